@@ -15,6 +15,7 @@ import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { KvElection } from "../units/shell/kv-election.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "../units/shell/leader-locator.ts";
+import { isUnreachable } from "../units/shell/peer-http.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 
@@ -53,8 +54,16 @@ export async function openStore(config: AgentConfig, modules: StoreModules): Pro
     metrics.observe(server);
     return { kv: server.kv, admin: server.admin, server, uncertified: null };
   }
-  const endpoints = config.adminSocket ? fromRandomStart(store.endpoints) : store.endpoints;
-  const kv = new RemoteKv({ endpoints, requestTimeoutMs, tls: servers }, modules);
+  // The leader locator of a secured worker finds a dead server, so its connection can wait for a slow one.
+  const secured = config.adminSocket && {
+    endpoints: fromRandomStart(store.endpoints),
+    handshakeTimeoutMs: 10_000,
+    keepAlive: { everyMs: 6000, timeoutMs: 15_000 },
+  };
+  const kv = new RemoteKv(
+    { endpoints: store.endpoints, ...secured, requestTimeoutMs, tls: servers },
+    modules,
+  );
   scope.defer(() => kv.close());
   void kv.status({}, { signal: scope.signal }).catch((error) => {
     if (scope.signal.aborted) return;
@@ -88,7 +97,9 @@ export function openLeaderLocator(
     return new RemoteLeaderLocator({
       ...modules,
       kv,
-      ...(isSecured && { stalled: () => kv.switchServer() }),
+      ...(isSecured && {
+        server: { isUnreachable: (ms) => isUnreachable(kv.serverUrl, ms), replace: () => kv.switchServer() },
+      }),
     });
   }
   const election = new KvElection(

@@ -22,6 +22,8 @@ export interface ConnectionsOptions {
   readonly tls?: (() => ConnectionOptions) | undefined;
   /** How long one endpoint may take to answer. */
   readonly connectTimeoutMs?: number;
+  /** Replaces the rest of `connectTimeoutMs` once the TCP connection is established. */
+  readonly handshakeTimeoutMs?: number;
   readonly keepAlive?: KeepAlive;
 }
 
@@ -33,6 +35,7 @@ export class Connections {
   /** The reasons that were last logged for each endpoint. */
   readonly #handshakeProblems = new Map<Endpoint, readonly string[]>();
   #next = 0;
+  #url = "";
   #current: GrpcConnection | null = null;
   #pending: Promise<GrpcConnection> | null = null;
   #closed = false;
@@ -50,6 +53,10 @@ export class Connections {
     this.#endpoints = endpoints.map((each) => parseEndpoint(each, this.#options.tls !== undefined));
     this.#handshakeProblems.clear();
     this.#next = 0;
+  }
+
+  get url(): string {
+    return this.#url;
   }
 
   get count(): number {
@@ -90,6 +97,7 @@ export class Connections {
     for (let tries = 0; tries < this.#endpoints.length; tries++) {
       if (this.#closed) break;
       const endpoint = this.#endpoints[this.#next % this.#endpoints.length]!;
+      this.#url = endpoint.origin.href;
       try {
         const connection = await this.#open(endpoint);
         if (this.#closed) {
@@ -124,12 +132,12 @@ export class Connections {
   }
 
   #open(endpoint: Endpoint): Promise<GrpcConnection> {
-    const { tls, keepAlive } = this.#options;
+    const { tls, keepAlive, handshakeTimeoutMs } = this.#options;
     const timeoutMs = this.#options.connectTimeoutMs ?? connectTimeoutMs;
     const secure = endpoint.origin.protocol === "https:";
     return GrpcConnection.open(
       endpoint,
-      { timeoutMs, tls: secure ? tls?.() : undefined, keepAlive },
+      { timeoutMs, handshakeTimeoutMs, tls: secure ? tls?.() : undefined, keepAlive },
       this.#clock,
     );
   }

@@ -44,12 +44,13 @@ export class GrpcConnection {
     endpoint: Endpoint,
     options: {
       readonly timeoutMs: number;
+      readonly handshakeTimeoutMs?: number | undefined;
       readonly tls?: ConnectionOptions | undefined;
       readonly keepAlive?: KeepAlive | undefined;
     },
     clock: Clock,
   ): Promise<GrpcConnection> {
-    const { timeoutMs, keepAlive = defaultKeepAlive } = options;
+    const { timeoutMs, handshakeTimeoutMs, keepAlive = defaultKeepAlive } = options;
     // Loaded here because most servers never connect, and loading it takes 10 ms of a start.
     const session = process.getBuiltinModule("node:http2").connect(endpoint.origin, {
       ...options.tls,
@@ -63,7 +64,14 @@ export class GrpcConnection {
         session.destroy();
         reject(new Error(`${endpoint.name}: ${why}`, { cause }));
       };
-      const timer = clock.at(Instant(clock.now() + timeoutMs), () => fail("connection timed out"));
+      const failAfter = (ms: number): Timer =>
+        clock.at(Instant(clock.now() + ms), () => fail("connection timed out"));
+      let timer = failAfter(timeoutMs);
+      if (handshakeTimeoutMs)
+        session.socket.once("connect", () => {
+          timer.cancel();
+          timer = failAfter(handshakeTimeoutMs);
+        });
       const broken = (error: Error): void => fail(messageOf(error), refusal(endpoint, options.tls, error));
       session.once("error", broken);
       // Under TLS 1.3 a refused certificate comes after the handshake, and then the session does not tell.

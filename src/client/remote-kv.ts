@@ -60,6 +60,11 @@ export class RemoteKv implements KvClient, AdminClient {
     this.#connections.setEndpoints(endpoints);
   }
 
+  /** The server in use, or the last one that was tried. */
+  get serverUrl(): string {
+    return this.#connections.url;
+  }
+
   /** Moves watches and later calls to the next server. */
   switchServer(): void {
     this.#connections.abandonCurrent();

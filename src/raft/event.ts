@@ -36,6 +36,8 @@ export type RaftEvent = { readonly now: Instant } & (
    * follower of that peer need not wait for a whole election timeout.
    */
   | { readonly type: "gone"; readonly peer: MemberId }
+  /** Replaces the election timeout. Members need not agree on it: it affects only how soon a failure is noticed. */
+  | { readonly type: "set-election-timeout"; readonly electionMs: number }
   | { readonly type: "transfer-leadership"; readonly to: MemberId }
 );
 

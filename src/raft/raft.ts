@@ -81,7 +81,7 @@ export interface Transfer {
 /** One member's consensus state. Fields change only inside `step`. */
 export interface Raft {
   readonly id: MemberId;
-  readonly limits: RaftLimits;
+  limits: RaftLimits;
   readonly log: RaftLog;
   readonly persistence: Persistence;
   readonly configurations: ConfigurationHistory;

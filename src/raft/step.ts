@@ -63,6 +63,9 @@ export function step(raft: Raft, event: RaftEvent): RaftEffect[] {
     case "gone":
       peerGone(raft, event.peer);
       break;
+    case "set-election-timeout":
+      raft.limits = { ...raft.limits, electionMs: event.electionMs };
+      break;
     case "transfer-leadership":
       transferLeadership(raft, event.to);
       break;

@@ -38,6 +38,7 @@ import { Authority } from "./shell/authority.ts";
 import { ClusterKey, openEncryptionKey } from "./shell/cluster-key.ts";
 import type { Connections } from "./shell/connections.ts";
 import { Credentials } from "./shell/credentials.ts";
+import { stretchElections } from "./shell/election-timeout.ts";
 import { guardedKv } from "./shell/guarded-kv.ts";
 import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
@@ -173,6 +174,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       scope.defer(() => link.close());
       link.start();
       watchRecords(roster, clusterKey, modules);
+      stretchElections(modules);
       keepTending(roster, clusterKey, modules);
     },
     async status() {

@@ -40,6 +40,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
   const firstCheckIn = Promise.withResolvers<true>();
   const link = new HostLink(settings, {
     ...{ files, clock, logger },
+    stretch: () => modules.leader.stretch ?? 1,
     async checkIn(request) {
       const response = await callLeader<CheckedIn>("/self/check-in", request);
       const saved = revoked.add(response.revoked ?? []);

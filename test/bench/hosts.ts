@@ -10,6 +10,7 @@ const counts = process.argv.length > 3 ? process.argv.slice(3).map(Number) : [10
 if (!counts.every((count) => Number.isInteger(count) && count >= 5 && count <= 250))
   throw new Error("a number of hosts must be from 5 to 250");
 
+const joinsAtOnce = 3;
 const idleMs = 20_000;
 const outageMs = 60_000;
 /** Longer than the agent TTL, so that replicas which are going to move have moved. */
@@ -68,7 +69,10 @@ async function measure(count) {
   for (const host of servers.slice(1))
     await run(host, `/opt/agent join ${await run(servers[0], "agent token create --role server")}`);
   const token = await run(servers[0], "agent token create");
-  for (const host of workers) await run(host, `/opt/agent join ${token}`);
+  for (let at = 0; at < workers.length; at += joinsAtOnce)
+    await Promise.all(
+      workers.slice(at, at + joinsAtOnce).map((host) => run(host, `/opt/agent join ${token}`)),
+    );
   await idle("without services");
 
   server().write(
@@ -84,6 +88,7 @@ async function measure(count) {
   );
   await outcome("deployed");
   await idle("with the service");
+  if (count < Math.max(...counts)) return;
 
   await (await leader()).powerOff();
   await delay(settleMs);

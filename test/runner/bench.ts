@@ -14,7 +14,7 @@ npm run bench -- etcd [small medium large txn single three three-single get watc
 npm run bench -- rivals [argosy swarm nomad]
     Compare dist/agent (or $AGENT) with Docker Swarm and Nomad on lab hosts. Requires root and micromamba, and downloads the rivals.
 npm run bench -- hosts [10 40 100]
-    Run clusters of this many real agents: a deploy, the idle cost, a network outage and the loss of the leader. Requires root and 10 GB.
+    Run clusters of this many real agents: a deploy and the idle cost, and for the largest a lost leader and an outage. Requires root and 10 GB.
 npm run bench -- scale [services]
     Benchmark 1,000 machines and 50,000 units or replicas in one process, without dist/agent or etcd.
 npm run bench -- dns [SECONDS]

@@ -31,6 +31,8 @@ export interface HostLinkModules {
   /** Only on a server: changes whenever a check-in could get another response, or the leader could be out of reach. */
   readonly clusterState?: () => string;
   readonly serversChanged?: (servers: readonly string[], previous: readonly string[]) => void;
+  /** Only on a worker: the factor for its pauses (units/core/pace.ts). */
+  readonly stretch?: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -91,7 +93,7 @@ export class HostLink {
   }
 
   get #isOutOfContact(): boolean {
-    return this.#modules.clock.now() - this.#contactAt > hostDownMs;
+    return this.#modules.clock.now() - this.#contactAt > hostDownMs * this.#stretch;
   }
 
   start(): void {
@@ -120,7 +122,16 @@ export class HostLink {
     // Unless a report has postponed it, the next check-in is near anyway.
     if (!mayWait && !tag.isRenewed) return;
     tag.isRenewed = mayWait;
-    this.#startIn(mayWait ? reportWaitMs : 0);
+    this.#startIn(mayWait ? reportWaitMs * this.#stretch : this.#spreadMs());
+  }
+
+  get #stretch(): number {
+    return this.#modules.stretch?.() ?? 1;
+  }
+
+  /** All workers of a large cluster learn of a new leader or a new host together. They use the further time that the leader gives them. */
+  #spreadMs(): number {
+    return (Math.random() * (this.#stretch - 1) * hostDownMs) / 2;
   }
 
   #isCertificateFresh(): boolean {
@@ -165,7 +176,7 @@ export class HostLink {
       if (this.#isOutOfContact && !this.#closed) this.#failures.warn({ error: this.problem }, "");
       if (renewAlone && !this.#closed) await this.#renewIfDue(renewAlone).catch(ignoreOperatingError);
     }
-    if (!this.#closed) this.#startIn(pauseMs);
+    if (!this.#closed) this.#startIn(pauseMs && pauseMs + this.#spreadMs());
   }
 
   /** True if it renewed the certificate, which the leader should learn at once. */

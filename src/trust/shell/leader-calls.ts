@@ -18,7 +18,8 @@ export function leaderCalls({
     const method = body ? "POST" : "GET";
     const response = await callLeader(leader, {
       locally,
-      remotely: (url) => callHost<never>(url, { method, path, body, tls, timeoutMs, pool }),
+      remotely: (url) =>
+        callHost<never>(url, { method, path, body, tls, timeoutMs: timeoutMs * (leader.stretch ?? 1), pool }),
     });
     if (response !== null) return response;
     throw new TrustError("trust.unavailable", "no server is reachable, or the servers have no leader");

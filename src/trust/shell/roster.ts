@@ -118,14 +118,16 @@ export class Roster {
   }
 
   get #tag(): string {
-    const { server, authority } = this.#modules;
-    return `${server.shell.term} ${this.#recordChanges} ${authority.serverUrls}`;
+    const { shell, store } = this.#modules.server;
+    const members = store.members.list().map(({ name, peerURLs }) => name && peerURLs[0]);
+    return `${shell.term} ${this.#recordChanges} ${members}`;
   }
 
   /** On any server but the leader, the state of each host is unknown. */
   async list(): Promise<HostView[]> {
     const { records, clock } = this.#modules;
     const { hosts } = await records.state("local");
+    this.#stretch = stretchFor(hosts.length);
     const isAwaited = (host: HostRecord): boolean => this.#stateOf(host) === "down";
     while (clock.now() < this.#leadingSince + warmUpMs && hosts.some(isAwaited)) await sleep(clock, 100);
     return hosts.map((host) => {
@@ -168,6 +170,10 @@ export class Roster {
     if (host.joining) return "joining";
     if (!this.isLeader) return "unknown";
     const seenAt = this.#contactAt(host) ?? Number.NEGATIVE_INFINITY;
+    // The workers of a large cluster need time to find a new leader.
+    const extraMs = hostDownMs * (this.#stretch - 1);
+    if (seenAt < this.#leadingSince && this.#modules.clock.now() < this.#leadingSince + extraMs)
+      return "unknown";
     return this.#modules.clock.now() - seenAt < hostDownMs * this.#stretch ? "up" : "down";
   }
 

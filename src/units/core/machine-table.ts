@@ -286,7 +286,7 @@ function sameDescription(old: MachineDescription, description: MachineDescriptio
     old.name === description.name &&
     old.primaryIp === description.primaryIp &&
     old.draining === description.draining &&
-    JSON.stringify(old.offer) === JSON.stringify(description.offer) &&
+    (old.offer === description.offer || JSON.stringify(old.offer) === JSON.stringify(description.offer)) &&
     keys.length === Object.keys(old.metadata).length &&
     keys.every((key) => Object.hasOwn(old.metadata, key) && old.metadata[key] === metadata[key])
   );

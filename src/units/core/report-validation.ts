@@ -85,7 +85,8 @@ export function reportBytesMax(machine: string, registry: Registry): number {
 
 export function validateReport(given: MachineReport, context: ReportContext): ValidReport {
   const { registry, known, host } = context;
-  const machine = validMachine(given.machine, context);
+  const offer = given.sameOffer === true && given.since > 0 && known?.report.machine.offer;
+  const machine = { ...validMachine(given.machine, context), ...(offer && { offer }) };
   const mayHold = unitFilter(machine, context);
   const units = new Map<string, UnitReport>();
   let isComplete = true;
@@ -237,14 +238,12 @@ function validTraffic({ replicas, routes }: TrafficReport): TrafficReport {
     failures: Math.min(failures, requests, reportLimits.requests),
   });
   return {
-    replicas: replicas
-      .slice(0, reportLimits.trafficEntries)
-      .map((each) => ({
-        unit: line(each.unit, reportLimits.name),
-        ...counts(each),
-        unavailable: Math.min(each.unavailable, counts(each).failures),
-        repeats: Math.min(each.repeats, counts(each).failures),
-      })),
+    replicas: replicas.slice(0, reportLimits.trafficEntries).map((each) => ({
+      unit: line(each.unit, reportLimits.name),
+      ...counts(each),
+      unavailable: Math.min(each.unavailable, counts(each).failures),
+      repeats: Math.min(each.repeats, counts(each).failures),
+    })),
     routes: routes.slice(0, reportLimits.trafficEntries).map((each) => ({
       id: line(each.id, reportLimits.url),
       ...counts(each),

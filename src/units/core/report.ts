@@ -117,6 +117,8 @@ export interface MachineReport {
   readonly periodMs?: number;
   /** The machine was confirmed a moment ago, so the leader can save the round of Raft messages that a confirmation costs. */
   readonly skipConfirmation?: boolean;
+  /** In a delta: `machine.offer`, which is most of a report, is left out because it is unchanged. Only for an engine that states `machines`. */
+  readonly sameOffer?: true;
   /** The tag of a worker's last check-in. While it is current, reports take the place of check-ins. */
   readonly checkIn?: string;
   /** Tells the agents' processes on one machine apart: wall milliseconds of the start. Only for equality. 0: each report says everything. */

@@ -20,6 +20,8 @@ export interface EngineAccessModules {
   readonly leader: LeaderLocator;
   readonly http: PeerHttp;
   readonly clock: Clock;
+  /** True if this host has units with `Lost=stop`. Its fence leaves no time for longer timeouts. */
+  readonly isFenced?: () => boolean;
   readonly checkIns?: CheckIns | undefined;
   /** The engine of this agent, while it leads. */
   readonly own: () => EngineLoop | null;
@@ -158,8 +160,9 @@ export class EngineAccess {
       const [url, abort] = [await this.#url(), new AbortController()];
       this.#reporting = { url, abort };
       answer = (await this.#ask(url, "POST", path, { ...report, checkIn }, abort.signal)) as ReportAnswer;
-      if (typeof answer.machines === "number") this.#stretch = stretchFor(answer.machines);
-      leader.setStretch?.(this.#stretch);
+      if (typeof answer.machines === "number")
+        this.#stretch = this.#modules.isFenced?.() ? 1 : stretchFor(answer.machines);
+      if (leader.stretch) leader.stretch = this.#stretch;
       return answer;
     } finally {
       this.#reporting = null;
@@ -229,7 +232,7 @@ export class EngineAccess {
     const timeoutMs = method === "GET" ? Math.max(answerMs, this.#timeoutMs) : this.#timeoutMs;
     const request = {
       method,
-      timeoutMs: timeoutMs * this.#stretch,
+      timeoutMs: timeoutMs * this.#stretch ** 2,
       ...(signal && { signal }),
       ...(body === undefined ? {} : { body }),
     };

@@ -48,14 +48,21 @@ const stallMs = 1500;
 /** While the leader stays the same and the log grows, the members are listed this often. */
 const membersMs = 5000;
 
+/** The server that a worker is connected to. */
+export interface CurrentServer {
+  /** See PeerHttp. */
+  isUnreachable(timeoutMs: number): Promise<boolean>;
+  replace(): void;
+}
+
 /** What a worker knows of the leader: the last answer of a server, renewed in the background while it is asked for or listened to. */
 export class RemoteLeaderLocator implements LeaderLocator {
   readonly #kv: KvClient;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #stalled: (() => void) | undefined;
+  readonly #server: CurrentServer | undefined;
   #isLockedOut = false;
-  #stretch = 1;
+  stretch = 1;
   readonly #listeners = new Set<() => void>();
   #renewal: Timer | null = null;
   #known: Leader | null = null;
@@ -64,9 +71,9 @@ export class RemoteLeaderLocator implements LeaderLocator {
   #asking: Promise<void> | null = null;
   #freshUntil = Number.NEGATIVE_INFINITY;
 
-  /** `stalled` is called when the server does not respond in time; the question is then asked again. */
-  constructor(modules: { kv: KvClient; clock: Clock; logger: Logger; stalled?: () => void }) {
-    this.#stalled = modules.stalled;
+  /** With `server`, one that does not respond in time is replaced, and the question is asked again. */
+  constructor(modules: { kv: KvClient; clock: Clock; logger: Logger; server?: CurrentServer }) {
+    this.#server = modules.server;
     this.#kv = modules.kv;
     this.#clock = modules.clock;
     this.#logger = modules.logger;
@@ -89,10 +96,6 @@ export class RemoteLeaderLocator implements LeaderLocator {
     };
   }
 
-  setStretch(factor: number): void {
-    this.#stretch = factor;
-  }
-
   #renew(): void {
     const before = this.#known?.url;
     this.#renewal?.cancel();
@@ -106,15 +109,31 @@ export class RemoteLeaderLocator implements LeaderLocator {
     });
   }
 
+  /** In a large cluster, a server whose kernel answers gets much longer: if all its workers left it, they would overload the next one. */
+  #abortOnStall(server: CurrentServer, abort: AbortController): () => void {
+    let isWaiting = true;
+    const after = (ms: number, act: () => void): Timer =>
+      this.#clock.at(Instant(this.#clock.now() + ms), act);
+    const giveUp = (): void => {
+      if (!isWaiting) return;
+      server.replace();
+      abort.abort();
+    };
+    const probe = (): void => void server.isUnreachable(stallMs).then((isDown) => isDown && giveUp());
+    const timers = [
+      after(stallMs * this.stretch ** 2, giveUp),
+      ...(this.stretch > 1 ? [after(stallMs, probe)] : []),
+    ];
+    return () => {
+      isWaiting = false;
+      for (const timer of timers) timer.cancel();
+    };
+  }
+
   async #ask(): Promise<void> {
     const abort = new AbortController();
     const { signal } = abort;
-    const giveUp = (): void => {
-      this.#stalled?.();
-      abort.abort();
-    };
-    const timer =
-      this.#stalled && this.#clock.at(Instant(this.#clock.now() + stallMs * this.#stretch), giveUp);
+    const stopWaiting = this.#server && this.#abortOnStall(this.#server, abort);
     try {
       const status = await this.#kv.status({}, { signal });
       // A member publishes its URL through the log.
@@ -128,15 +147,16 @@ export class RemoteLeaderLocator implements LeaderLocator {
       }
       this.#isLockedOut = false;
     } catch (error) {
-      this.#known = null;
+      // A slow server says nothing about the leader, and reports must go on.
+      if (!signal.aborted) this.#known = null;
       // The first call to fail when auth is enabled while this worker runs.
       if (error instanceof KvError && error.code === "auth.user-empty" && !this.#isLockedOut) {
         this.#isLockedOut = true;
         this.#logger.warn({ problem: storeProblem(error) }, "the servers denied access to this worker");
       }
     }
-    timer?.cancel();
+    stopWaiting?.();
     if (!signal.aborted)
-      this.#freshUntil = this.#clock.now() + knowledgeMs * (this.#known ? this.#stretch : 1);
+      this.#freshUntil = this.#clock.now() + knowledgeMs * (this.#known ? this.stretch : 1);
   }
 }

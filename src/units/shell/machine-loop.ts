@@ -70,6 +70,8 @@ export class MachineLoop {
   /** The size of the cluster, as the leader last stated it. */
   #machines = 0;
   #failures = 0;
+  /** The offer that the engine took with the last report. */
+  #takenOffer: MachineDescription["offer"];
   /** A report is due at once, because the leader has changed since the last one was sent. */
   #hasNewLeader = false;
   #wakeTimer: Timer | null = null;
@@ -154,6 +156,10 @@ export class MachineLoop {
   /** Units that are here, or not quite gone. */
   get holds(): number {
     return this.#machine.reports().length;
+  }
+
+  get isFenced(): boolean {
+    return this.#machine.behindFence > 0;
   }
 
   /** Whether the engine confirmed the last report. */
@@ -312,10 +318,12 @@ export class MachineLoop {
     this.#hasNewLeader = false;
     this.#sentAt = sentAt;
     const report = this.#nextReport();
+    const { offer, ...machine } = report.machine;
+    const isSameOffer = report.since > 0 && offer !== undefined && offer === this.#takenOffer;
     let answer: ReportAnswer | null = null;
     let problem = "";
     try {
-      answer = await this.#modules.send(report);
+      answer = await this.#modules.send(isSameOffer ? { ...report, machine, sameOffer: true } : report);
     } catch (error) {
       problem = messageOf(error);
     }
@@ -323,6 +331,7 @@ export class MachineLoop {
     if (this.#closed) return;
     this.#answered(answer, sentAt, problem);
     const refusal = answer?.confirmed === false ? answer.reason : null;
+    this.#takenOffer = answer?.deltas && answer.machines ? offer : undefined;
     this.#failures = answer ? 0 : this.#failures + 1;
     if (this.#hasNewLeader || refusal === "resync") this.#report();
     else if (!answer) this.#reportAt(Instant(sentAt + this.#retryMs(report)));

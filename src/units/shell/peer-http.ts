@@ -89,32 +89,35 @@ export class NodePeerHttp implements PeerHttp {
     }
   }
 
-  async isUnreachable(url: string, timeoutMs: number): Promise<boolean> {
-    const parsed = URL.parse(url);
-    if (!parsed?.hostname || !parsed.port) return false;
-    const socket = connect({ host: urlToHttpOptions(parsed).hostname!, port: Number(parsed.port) });
-    const { promise, resolve } = Promise.withResolvers<boolean>();
-    let timer: NodeJS.Timeout | undefined;
-    // The time counts from the SYN, not from the name lookup. After a blocked event loop, timers run before waiting I/O is seen.
-    socket.on("connectionAttempt", () => {
-      clearTimeout(timer);
-      timer = setTimeout(() => setImmediate(resolve, true), timeoutMs).unref();
-    });
-    socket.on("connect", () => resolve(false));
-    socket.on("error", (error) => resolve(errnoOf(error) === "EHOSTUNREACH"));
-    socket.unref();
-    try {
-      return await promise;
-    } finally {
-      clearTimeout(timer);
-      socket.destroy();
-    }
-  }
+  readonly isUnreachable: PeerHttp["isUnreachable"] = isUnreachable;
 
   close(): void {
     for (const { plain, secure } of Object.values(this.#connections)) {
       plain.destroy();
       secure.destroy();
     }
+  }
+}
+
+/** See PeerHttp. */
+export async function isUnreachable(url: string, timeoutMs: number): Promise<boolean> {
+  const parsed = URL.parse(url);
+  if (!parsed?.hostname || !parsed.port) return false;
+  const socket = connect({ host: urlToHttpOptions(parsed).hostname!, port: Number(parsed.port) });
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  let timer: NodeJS.Timeout | undefined;
+  // The time counts from the SYN, not from the name lookup. After a blocked event loop, timers run before waiting I/O is seen.
+  socket.on("connectionAttempt", () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => setImmediate(resolve, true), timeoutMs).unref();
+  });
+  socket.on("connect", () => resolve(false));
+  socket.on("error", (error) => resolve(errnoOf(error) === "EHOSTUNREACH"));
+  socket.unref();
+  try {
+    return await promise;
+  } finally {
+    clearTimeout(timer);
+    socket.destroy();
   }
 }

@@ -18,8 +18,8 @@ export interface LeaderLocator {
   leader(): Promise<{ readonly url: string; readonly self: boolean } | null>;
   /** Calls `listener` whenever a known leader may have changed, until the returned function is called. Without it, callers poll. */
   onChange?(listener: () => void): () => void;
-  /** For a locator that polls: the factor for its period and its timeout (core/pace.ts). */
-  setStretch?(factor: number): void;
+  /** On a worker: the factor for periods and timeouts (core/pace.ts), which each response to a report sets. */
+  stretch?: number;
 }
 
 /** Lets the reports of a secured cluster's workers take the place of their check-ins (trust/DESIGN.md). */

@@ -112,7 +112,11 @@ export class UnitsModule implements UnitsService {
     this.view = new RegistryView({ kv, clock, logger });
     this.#store = new UnitStore({ kv });
     this.#order = new NameOrder({ clock });
-    this.#access = new EngineAccess(options, { ...modules, own: () => this.#engine });
+    this.#access = new EngineAccess(options, {
+      ...modules,
+      own: () => this.#engine,
+      isFenced: () => this.#machine?.isFenced === true,
+    });
   }
 
   /** Null unless this agent is the leader. */

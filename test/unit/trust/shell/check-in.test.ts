@@ -55,6 +55,7 @@ test("raft responses count as contact only after a recent check-in with this lea
   let leaderChanged = () => {};
   const roster = new Roster({
     server: {
+      store: { members: { list: () => [] } },
       identity: { memberId: 1n },
       shell: { role: "leader", onLeaderChange: (listener) => (leaderChanged = listener) },
       raft: { progress: new Map([[2n, progress]]), stalledMs: 0 },
@@ -109,21 +110,21 @@ test("a report counts as contact only with the current tag", async (t) => {
   const clock = new HandClock();
   const host = { id: "2", machineId: "m2", name: "h2", role: "worker", version: "1", issuer: "ca" };
   const shell = { role: "leader", term: 1, onLeaderChange() {} };
-  const authority = { serverUrls: ["a"] };
+  const members = [];
   const roster = new Roster({
-    server: { shell },
+    server: { shell, store: { members: { list: () => members } } },
     hosts: { find: async () => host, memberOf: () => undefined },
     records: {
       list: async () => [],
       authority: async () => ({ certificate: "" }),
       state: async () => ({ hosts: [host] }),
     },
-    authority,
+    authority: {},
     clock,
   });
   const changes = {
     "a new term": () => shell.term++,
-    "a new server": () => authority.serverUrls.push("b"),
+    "a new server": () => members.push({ name: "h3", peerURLs: ["url"] }),
     "a changed record": () => roster.recordsChanged(),
   };
   for (const [name, change] of Object.entries(changes)) {
