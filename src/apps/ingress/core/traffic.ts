@@ -23,6 +23,8 @@ interface RouteHistory {
   samples: Sample[];
   /** The replicas at the latest failure. */
   suspects: readonly (string | undefined)[];
+  /** The suspects are gone. Their samples are not reported, and count again only if the next requests fail too. */
+  isReplaced?: boolean;
 }
 
 /** A route with little traffic keeps older samples, so that it has enough of them. */
@@ -88,7 +90,8 @@ export class TrafficLog {
         .sort((a, b) => Number(failing.has(b.service)) - Number(failing.has(a.service)))
         .slice(0, reportLimits.trafficEntries)
         .map(({ service: _service, ...entry }) => entry),
-      routes: Array.from(this.#routes, ([id, { samples }]) => routeTraffic(id, samples))
+      routes: [...this.#routes]
+        .flatMap(([id, { samples, isReplaced }]) => (isReplaced ? [] : routeTraffic(id, samples)))
         .sort((a, b) => b.failures - a.failures)
         .slice(0, reportLimits.trafficEntries),
     };
@@ -130,11 +133,15 @@ function advance(
 ): void {
   const { samples } = history;
   const last = samples.findLastIndex(({ failures }) => failures > 0);
+  history.isReplaced = false;
   if (last >= 0) {
     const isReplaced = targets.length > 0 && !targets.some(({ unit }) => history.suspects.includes(unit));
     const hasRecovered =
       now - samples[last]!.at >= recovery.ms && sum(samples.slice(last + 1)).requests >= recovery.successes;
-    if (isReplaced || hasRecovered) samples.splice(0, last + 1);
+    // Other failures may be the proxy's own responses from before the new replicas were ready.
+    const failsAgain = tally && tally.failures === tally.requests && tally.definiteFailures > 0;
+    if (hasRecovered || (isReplaced && tally && !failsAgain)) samples.splice(0, last + 1);
+    else history.isReplaced = isReplaced && !tally;
   }
   if (tally) samples.push({ ...tally, at: now });
   if (tally?.failures) history.suspects = targets.map(({ unit }) => unit);

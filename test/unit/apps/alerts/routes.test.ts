@@ -14,7 +14,11 @@ function changes(traffic, { unit = (_second) => "web@1", replicas = (_second) =>
     const reports = logs.map((log, host) => {
       const [successes = 0, failures = 0, distinctFailures = failures] = traffic(second, host) || [];
       const requests = successes + failures;
-      const added = new Map(requests > 0 ? [["a.test", { requests, failures, distinctFailures }]] : []);
+      const added = new Map(
+        requests > 0
+          ? [["a.test", { requests, failures, distinctFailures, definiteFailures: failures }]]
+          : [],
+      );
       return { report: { machine: { ingress: { traffic: log.update(added, routes, second * 1000) } } } };
     });
     const cluster = {
@@ -32,6 +36,7 @@ function changes(traffic, { unit = (_second) => "web@1", replicas = (_second) =>
 
 test("a route fails for as long as its requests do", async (t) => {
   const untilLater = (second) => second < 100 && [0, 9];
+  const replaced = { unit: (second) => (second < 100 ? "web@1" : "web@2") };
   for (const [name, expected, traffic, options] of [
     ["only errors, of one URL", [21], () => [0, 3, 0]],
     ["half of the requests", [21], () => [3, 3]],
@@ -43,7 +48,15 @@ test("a route fails for as long as its requests do", async (t) => {
     ["one broken URL on another host", [], (_second, host) => (host === 0 ? [1] : [0, 100, 0])],
     ["recovery", [21, 109], (second) => untilLater(second) || [1]],
     ["the traffic stops", [21, 160], untilLater],
-    ["new replicas", [21, 100], untilLater, { unit: (second) => (second < 100 ? "web@1" : "web@2") }],
+    ["new replicas", [21, 100], untilLater, replaced],
+    ["new replicas that work", [21, 100], (second) => untilLater(second) || [1], replaced],
+    ["new replicas that fail too", [21], () => [0, 9], replaced],
+    [
+      "the same after a pause",
+      [21, 100, 103],
+      (second) => (second < 100 || second > 102) && [0, 9],
+      replaced,
+    ],
     ["scaled to 0", [21, 100], () => [0, 9], { replicas: (second) => Number(second < 100) }],
   ])
     t.strictSame(changes(traffic, options), expected, name);
