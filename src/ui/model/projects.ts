@@ -27,7 +27,7 @@ export function projectsOf(
     const failing = (served.get(name) ?? []).map(routeState).filter(({ tone }) => tone === "bad");
     const worst = worstFirst([serviceState(sorted[0]!), ...failing], (state) => state)[0]!;
     const state = worst.tone === "good" ? stateOf("healthy") : worst;
-    return { name, state, services: sorted, routes: served.get(name) ?? [] };
+    return { name, state, services: sorted, routes: worstFirst(served.get(name) ?? [], routeState) };
   });
   return worstFirst(
     projects.sort((a, b) => a.name.localeCompare(b.name)),
