@@ -99,9 +99,11 @@ export async function followChanges(
       terminal.progress?.([...health.values()].join("; "));
     },
   };
+  const anyFailure = new AbortController();
   const results = await Promise.all(
     followed.map(async (change) => {
-      const result = await follow(change, client, reporter, changes.length);
+      const result = await follow(change, client, reporter, changes.length, anyFailure.signal);
+      if (result.failure) anyFailure.abort();
       board?.set(change.name, result.failure ? "failed" : outcomeText(change, result.status!), true);
       return result;
     }),
@@ -125,6 +127,7 @@ async function follow(
   client: ApiClient,
   reporter: Reporter,
   followed: number,
+  anyFailure?: AbortSignal,
 ): Promise<Result> {
   const { name } = change;
   let start = performance.now();
@@ -172,6 +175,9 @@ async function follow(
         deadlineMs ??= await deadlineOf(change, client);
         const unhealthy = status.replicas.find(({ health }) => health !== "stable" && health !== "healthy");
         const cause = unhealthy?.problem ? `; ${unhealthy.unit}: ${unhealthy.problem}` : "";
+        // Waiting for an unchanged service would only delay the report of the failure.
+        if (anyFailure?.aborted && change.action === "none" && status.healthy < status.wanted)
+          return await failed(healthText(status) + cause, unhealthy?.unit ?? null);
         if (elapsedMs > deadlineMs)
           return await failed(
             `${healthText(status)} after ${shortDurationText(deadlineMs)}${cause}`,

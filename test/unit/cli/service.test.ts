@@ -112,6 +112,21 @@ test("scaling fails at the deadline, and a server's text cannot forge a line", a
   t.match(await agent("service remove .."), { code: 1, err: "not a service name" });
 });
 
+test("a failed deploy does not wait for an unchanged service that is down", async (t) => {
+  const file = join(t.testdir(), "web.service");
+  writeFileSync(file, "[Service]\nExecStart=/bin/web\n");
+  const agent = await scripted(t, {
+    "/deploys": [[200, { changes: [change("update"), { ...change("none"), name: "db" }] }]],
+    "/services/web": [[200, status("rolled-back")]],
+    "/services/db": [[200, status("deployed", { name: "db", healthy: 0 })]],
+    "/services/db/history": [[200, { versions: [] }]],
+  });
+  t.match(await agent(`deploy ${file}`), {
+    code: 1,
+    err: /web: version 2 failed.*db: 0 of 1 replicas healthy\n/s,
+  });
+});
+
 test("a server's rejection names the line of the file", async (t) => {
   const file = join(t.testdir(), "web.service");
   writeFileSync(file, "[Service]\nExecStart=/bin/web\n[X-Deploy]\nSecret=key\n");
