@@ -180,6 +180,8 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const lost = lostVolumeOf(replica, cluster);
   if (lost && cluster.table.isRemoved(lost.machine))
     return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost)}`;
+  if (lost && cluster.table.answering.has(lost.machine))
+    return `its host ${lost.host} is down, but answered on the network after its agent fell silent, so the replica may still be serving; run systemctl restart argosy on ${lost.host}, or see agent volume list if the host is lost`;
   if (lost)
     return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost)}`;
   if (machine === null) {
