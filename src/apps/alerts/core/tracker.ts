@@ -95,7 +95,14 @@ export class Tracker {
       times.reduce((a, b) => Math.min(a, b), never),
       this.#announcedAt + groupMs,
     );
-    if (now < firstAt || times.some((at) => at > now && at <= firstAt + groupMs)) return null;
+    // An outage waits for no resolution, and the pause after the last message counts toward its wait.
+    const outageAt = causes.reduce(
+      (at, { problem, dueAt }) => (problem.severity === "critical" ? Math.min(at, dueAt) : at),
+      never,
+    );
+    const awaited = outageAt <= now ? causes.map(({ dueAt }) => dueAt) : times;
+    const lastAt = Math.min(firstAt, outageAt) + groupMs;
+    if (now < firstAt || awaited.some((at) => at > now && at <= lastAt)) return null;
     const due = (list: readonly Omit<Active, "foundAt">[]) =>
       list.flatMap(({ problem, dueAt }) => (dueAt <= now ? problem : [])).sort(bySeverity);
     const told = new Set([...stored.keys(), ...due(causes).map(({ id }) => id)]);

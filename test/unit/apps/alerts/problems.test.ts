@@ -74,9 +74,25 @@ test("a lost host is one message with its consequences, and so is its return", a
       message: /^db is down: its host h\d is down/,
     },
   ]);
+  world.cluster().table.answering.add(host);
+  t.match(world.look()[1].message, /may still be serving; run systemctl restart argosy on h\d/);
+  t.notMatch(world.look()[1].message, "--empty");
   world.down.clear();
   await world.addHost(host);
   t.strictSame(await world.watch(100), [`-host:${host} -service:db`]);
+});
+
+test("the message about an outage does not wait for a resolution", async (t) => {
+  const announced = [{ id: "rollout:web" }];
+  for (const [severity, count] of [
+    ["critical", 1],
+    ["warning", undefined],
+  ]) {
+    const tracker = new Tracker();
+    const findings = [{ id: "service:web", severity, causedBy: null, holdMs: 40_000 }];
+    tracker.observe({ findings, undecided: [] }, announced, { now: 0, wallMs: 0 });
+    t.equal(tracker.change(announced, 40_000)?.firing.length, count, severity);
+  }
 });
 
 test("a slow rollout, a drain and a restart of an agent send nothing", async (t) => {
