@@ -8,7 +8,7 @@ import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { UnitsError } from "../core/errors.ts";
 import type { UnitExplanation } from "../core/explain.ts";
-import { stretchFor } from "../core/pace.ts";
+import { machinesAfter, stretchFor } from "../core/pace.ts";
 import { type MachineReport, type ReportAnswer, reportRetryMs } from "../core/report.ts";
 import type { MachineQuery, MachineView, StatePiece, UnitFacts, UnitStateView } from "../core/service.ts";
 import type { EngineAnswers } from "./engine-answers.ts";
@@ -40,17 +40,20 @@ const settlingMax = 2;
 export class EngineAccess {
   /** A report that takes so long is better replaced by a fresh one. */
   readonly #timeoutMs: number;
+  /** A stretched timeout leaves time for another report before the TTL ends. */
+  readonly #stretchedMsMax: number;
   readonly #modules: EngineAccessModules;
   readonly #lists = new StateLists();
   /** Since when nobody has found an engine. */
   #absentSince: Instant | null = null;
   #settling = 0;
-  #stretch = 1;
+  #machines = 0;
   #reporting: { readonly url: string; readonly abort: AbortController } | null = null;
   #lastRevision = 0;
 
   constructor({ agentTtlMs }: { readonly agentTtlMs: number }, modules: EngineAccessModules) {
     this.#timeoutMs = Math.max(200, reportRetryMs(agentTtlMs) * 2);
+    this.#stretchedMsMax = agentTtlMs * 0.6;
     this.#modules = modules;
   }
 
@@ -151,17 +154,21 @@ export class EngineAccess {
     if (this.#reporting?.url !== url) this.#reporting?.abort.abort();
   }
 
+  get #stretch(): number {
+    return this.#modules.isFenced?.() ? 1 : stretchFor(this.#machines);
+  }
+
   async #send(report: MachineReport): Promise<ReportAnswer> {
     const { checkIns, leader } = this.#modules;
     const path = `/argosy/v1/machines/${encodeURIComponent(report.machine.id)}/report`;
     const checkIn = checkIns?.tag?.();
+    if (leader.stretch) leader.stretch = this.#stretch;
     let answer: ReportAnswer | undefined;
     try {
       const [url, abort] = [await this.#url(), new AbortController()];
       this.#reporting = { url, abort };
       answer = (await this.#ask(url, "POST", path, { ...report, checkIn }, abort.signal)) as ReportAnswer;
-      if (typeof answer.machines === "number")
-        this.#stretch = this.#modules.isFenced?.() ? 1 : stretchFor(answer.machines);
+      this.#machines = machinesAfter(answer, this.#machines);
       if (leader.stretch) leader.stretch = this.#stretch;
       return answer;
     } finally {
@@ -232,7 +239,7 @@ export class EngineAccess {
     const timeoutMs = method === "GET" ? Math.max(answerMs, this.#timeoutMs) : this.#timeoutMs;
     const request = {
       method,
-      timeoutMs: timeoutMs * this.#stretch ** 2,
+      timeoutMs: Math.max(timeoutMs, Math.min(timeoutMs * this.#stretch ** 2, this.#stretchedMsMax)),
       ...(signal && { signal }),
       ...(body === undefined ? {} : { body }),
     };

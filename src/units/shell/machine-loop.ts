@@ -12,7 +12,7 @@ import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { desiredUnits } from "../core/desired.ts";
 import type { DriverEvent, UnitDriver } from "../core/driver.ts";
 import { Machine, type MachineEffect, type MachineEvent } from "../core/machine.ts";
-import { batchMsFor, stretchFor } from "../core/pace.ts";
+import { batchMsFor, machinesAfter, stretchFor } from "../core/pace.ts";
 import type { RegistryDelta } from "../core/registry.ts";
 import {
   drainingKey,
@@ -120,7 +120,7 @@ export class MachineLoop {
   /** A change that affects no unit. It is reported as often as a host with replicas reports, or with the next retry. */
   updateFigures(machine: MachineDescription): void {
     this.#options = { ...this.#options, machine };
-    if (this.#sending || this.#closed || !this.confirmed) return;
+    if (this.#sending || this.#unreported || this.#closed || !this.confirmed) return;
     this.#reportAt(
       Instant(
         this.#sentAt +
@@ -268,6 +268,7 @@ export class MachineLoop {
 
   /** In a large cluster, changes that follow each other closely share a report. */
   #reportChange(): void {
+    this.#unreported = true;
     const at = this.#sentAt + Math.min(batchMsFor(this.#machines), reportRetryMs(this.#options.ttlMs));
     if (this.#sending || this.#closed || at <= this.#now()) this.#report();
     else this.#reportAt(Instant(at));
@@ -364,7 +365,7 @@ export class MachineLoop {
   #answered(answer: ReportAnswer | null, sentAt: Instant, problem: string): void {
     const { ttlMs } = this.#options;
     const confirmed = answer?.confirmed === true;
-    if (typeof answer?.machines === "number") this.#machines = answer.machines;
+    if (answer) this.#machines = machinesAfter(answer, this.#machines);
     if (answer?.deltas) this.#delta.taken();
     else if (answer) this.#delta.forget();
     if (answer?.confirmed === false && answer.reason === "skipped") return;

@@ -159,3 +159,60 @@ test("a long TTL delays only the failover of a machine with fenced units", async
   hasty.take(reportOf({ id: "m1" }), Instant(0));
   t.equal(hasty.conditionOf("m1", Instant(3000)), "live", "the limit leaves time for the next report");
 });
+
+test("request counts are limited and consistent, and malformed ones are rejected", async (t) => {
+  const { trafficEntries, requests, failingMs, name, url } = reportLimits;
+  const [huge, text] = [2 ** 50, `\u001b${"x".repeat(5000)}`];
+  const counts = { requests: huge, failures: huge, unavailable: huge, repeats: huge, failingMs: huge };
+  const entry = { ...counts, unit: text, id: text, extra: 1 };
+  const ingressOf = (traffic, rejectedRoutes = []) => ({
+    revision: 1,
+    requests: [],
+    connections: [],
+    traffic,
+    rejectedRoutes,
+  });
+  const list = [{ ...entry, requests: 3 }, ...Array(trafficEntries).fill(entry)];
+  const ingress = ingressOf(
+    { replicas: list, routes: list },
+    list.map(({ id }) => id),
+  );
+  const { traffic, rejectedRoutes } = validate({ machine: { ingress } }).report.machine.ingress;
+  for (const each of [traffic.replicas, traffic.routes, rejectedRoutes]) t.equal(each.length, trafficEntries);
+  for (const [index, count] of [3, requests].entries()) {
+    const [{ unit, ...replica }, { id, ...route }] = [traffic.replicas[index], traffic.routes[index]];
+    t.strictSame(replica, { requests: count, failures: count, unavailable: count, repeats: count });
+    t.strictSame(route, { requests: count, failures: count, repeats: count, failingMs });
+    t.ok(unit.length <= name && id.length <= url && rejectedRoutes[index].length <= url);
+    t.notOk([unit, id, rejectedRoutes[index]].join().includes("\u001b"));
+  }
+  const entries = [
+    null,
+    { ...entry, unit: 1, id: 1 },
+    ...[-1, 0.5, "1", null].map((failures) => ({ ...entry, failures })),
+  ];
+  const lists = entries.flatMap((each) => [
+    { replicas: [each], routes: [] },
+    { replicas: [], routes: [each] },
+  ]);
+  for (const bad of [...[null, {}, ...lists].map((each) => ingressOf(each)), ingressOf(undefined, [1])])
+    t.equal(readReport({ ...honest, machine: { ...honest.machine, ingress: bad } }), undefined);
+});
+
+test("sameOffer repeats the validated offer, and only in a delta", async (t) => {
+  const offer = { cpuMillis: 1, memoryBytes: 1, features: ["overlay", "systemd"] };
+  const host = { ...worker, subnets: [] };
+  const table = new MachineTable({ ttlMs, since: Instant(0) });
+  table.take(validate({ machine: { offer }, session: 1, sequence: 1 }, { host }).report, Instant(0));
+  const next = (changes = {}, context = {}) =>
+    validate(
+      { sameOffer: true, session: 1, sequence: 2, since: 1, ...changes },
+      { host, known: table.machines.get("m1"), ...context },
+    ).report;
+  t.same(next().machine.offer, { ...offer, features: ["systemd"] });
+  t.ok(table.follows(next()));
+  for (const changes of [{ since: 0 }, { sameOffer: "yes" }]) t.equal(next(changes).machine.offer, undefined);
+  t.equal(next({}, { known: undefined }).machine.offer, undefined);
+  t.notOk(table.follows(next({ session: 2 })), "a restarted agent must send it again");
+  t.notOk(table.follows(next({}, { host: worker })), "so must a host with a new lease");
+});

@@ -1,4 +1,4 @@
-import { test } from "tap";
+import { type Test, test } from "tap";
 import { type Logger, silent } from "../../../../src/base/ports.ts";
 import type { MachineReport, ReportAnswer } from "../../../../src/units/core/report.ts";
 import { MachineLoop } from "../../../../src/units/shell/machine-loop.ts";
@@ -53,4 +53,75 @@ test("a host that is refused because of its id says so once, with what to do", a
   answer = { confirmed: false, reason: "duplicate-id", revision: 0 };
   await clock.pass(8_000, 100);
   t.equal(errors.length, 2, "and again when it happens again");
+});
+
+/** A host that has just sent its second report to the leader of 100 hosts. */
+async function inLargeCluster(t: Test) {
+  const clock = new VirtualClock();
+  const view = new RegistryView({ kv: new MemoryKv(), clock, logger: silent });
+  const offer = { cpuMillis: 1000, memoryBytes: 2 ** 30, features: [] };
+  const machine = { id: "m1", name: "h1", primaryIp: "", metadata: {}, draining: false, offer };
+  const reports: MachineReport[] = [];
+  const answers: (ReportAnswer | Error)[] = [];
+  const send = async (report: MachineReport): Promise<ReportAnswer> => {
+    reports.push(report);
+    const answer = answers.shift() ?? { confirmed: true, deltas: true, machines: 100 };
+    if (answer instanceof Error) throw answer;
+    return answer;
+  };
+  const driver = new FakeUnitHost({ stepMs: () => 0 }, { clock }).connect();
+  const loop = new MachineLoop(
+    { machine, ttlMs: 30_000, incarnation: "first" },
+    { driver, view, clock, logger: silent, send, lost: () => {} },
+  );
+  t.teardown(() => {
+    loop.close();
+    view.close();
+  });
+  /** The report after `skipped` further ones, and the time until it was sent. */
+  const next = async (skipped = 0) => {
+    const [index, start] = [reports.length + skipped, clock.now()];
+    while (!reports[index]) await clock.pass(100, 100);
+    return { ...reports[index], afterMs: clock.now() - start };
+  };
+  await loop.start();
+  await next(1);
+  return { clock, loop, machine, answers, next };
+}
+
+test("an offer is left out only while the leader is known to have it", async (t) => {
+  const { loop, machine, answers, next } = await inLargeCluster(t);
+  const cpuIn = async (skipped = 0) => {
+    const report = await next(skipped);
+    return report.machine.offer?.cpuMillis ?? report.sameOffer;
+  };
+  t.equal(await cpuIn(), true);
+  loop.describe({ ...machine, offer: { ...machine.offer, cpuMillis: 500 } });
+  t.same([await cpuIn(), await cpuIn()], [500, true]);
+  for (const [what, answer] of Object.entries({
+    "a lost response": new Error("lost"),
+    "a new leader": { confirmed: false, reason: "resync", revision: 0 },
+    "an older leader": { confirmed: true, deltas: true },
+  })) {
+    answers.push(answer);
+    t.same([await cpuIn(1), await cpuIn()], [500, true], what);
+  }
+});
+
+test("request counts do not postpone a change that waits for its batch", async (t) => {
+  const { clock, loop, machine, next } = await inLargeCluster(t);
+  loop.describe(machine);
+  await clock.pass(200, 100);
+  loop.updateFigures(machine);
+  t.equal((await next()).afterMs, 800);
+  loop.updateFigures(machine);
+  t.equal((await next()).afterMs, 3000);
+});
+
+test("an older leader gets changes at once", async (t) => {
+  const { loop, machine, answers, next } = await inLargeCluster(t);
+  answers.push({ confirmed: true, deltas: true });
+  await next();
+  loop.describe(machine);
+  t.equal((await next()).afterMs, 100);
 });
