@@ -6,7 +6,7 @@
  * 3. Replicas are created in batches, because their hosts all call the servers while they set them up.
  */
 import { batchMsFor } from "../../../units/core/pace.ts";
-import type { Endpoints } from "../../spec/endpoints.ts";
+import type { Endpoints, SlotEndpoint } from "../../spec/endpoints.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { ServiceState } from "./records.ts";
@@ -42,7 +42,10 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
   const isDue = plan.state.rollout !== state.rollout || plan.replicas.some((each) => plan.isLeaving(each));
   if (plan.membership && !isDue && !plan.hasLasted("membership", "", batchMs)) plan.membership = null;
 
-  const [before, after] = [catalog.endpoints(state.name), plan.endpoints];
+  const before = catalog.endpoints(state.name);
+  // Some hosts may still be waiting to apply the last write.
+  const isHurried = isDue && !plan.isFinal && (before?.applyWithinMs ?? 0) > batchMs;
+  const after = plan.endpoints ?? (isHurried && before);
   if (!after) return;
   const longMs = unimportantFactor * batchMsFor(Math.min(hosts, after.slots?.length ?? 0));
   const waitMs = isDue || isImportant(plan, before, after) ? batchMs : Math.max(batchMs, longMs);
@@ -55,6 +58,9 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
 function isImportant({ state, cluster }: Plan, before: Endpoints | undefined, after: Endpoints): boolean {
   // A rollout that checks requests must see them before the replica is stable.
   if (state.rollout.baseline) return true;
+  const isOutdated = (slot: SlotEndpoint | null, index: number): boolean =>
+    slot?.addresses.some((address) => !after.slots?.[index]?.addresses.includes(address)) ?? false;
+  if (before?.slots?.some(isOutdated)) return true;
   if (!before?.replicas.length) return state.stable !== null;
   const slow = after.silent?.filter(({ machine }) => cluster.table.answering.has(machine)) ?? [];
   const working = new Set([...after.replicas, ...slow].map((each) => JSON.stringify(each)));

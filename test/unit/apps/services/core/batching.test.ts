@@ -78,3 +78,25 @@ test("a host applies endpoints within the stated time, and confirms no revision 
   write("e", undefined);
   t.equal(await after(0), "6 a,b,c,d,e");
 });
+
+test("the end of a rollout shortens the time that hosts have for an earlier write", async (t) => {
+  const world = await worldOf(t, 20);
+  await world.deploy(spec("web", "unproven", { replicas: 20, rollout: { deadlineMs: 60_000 } }));
+  await world.pass(2000);
+  t.match(world.endpoints("web"), { replicas: { length: 20 }, applyWithinMs: 4000 });
+  for (const replica of world.running.values()) replica.set({ health: "stable" });
+  await world.pass(500);
+  t.equal((await world.status("web")).rollout.phase, "deployed");
+  t.equal(world.endpoints("web").applyWithinMs, 200);
+});
+
+test("the name of a slot does not keep an address that its replica has given up", async (t) => {
+  const world = await worldOf(t, 20);
+  await world.deploy(spec("db", "good", { replicas: 20 }));
+  const { set } = world.running.get("db@1.service");
+  set({ health: "unhealthy" });
+  await world.pass(1000);
+  set({ health: "starting", address: "10.5.9.9" });
+  await world.pass(1000);
+  t.match(world.endpoints("db"), { slots: [{ addresses: ["10.5.9.9"] }], applyWithinMs: 200 });
+});
