@@ -186,7 +186,7 @@ export function checkAutoMove(plan: Plan): void {
     return;
   }
   const failure = failureOf(replacement, plan);
-  const reason = failure ?? interruptionOf(replacement, plan);
+  const reason = failure ?? interruptionOf(replacement, original, plan);
   if (reason === null) return;
   plan.remove(replacement, `${original.name} stays where it is, because ${reason}`);
   plan.set(ended);
@@ -214,11 +214,13 @@ function failureOf(replacement: Replica, plan: Plan): string | null {
 }
 
 /** A new leader knows no host to be stable, and so cancels the move. */
-function interruptionOf({ machine, draining }: Replica, plan: Plan): string | null {
+function interruptionOf({ machine, draining }: Replica, original: Replica, plan: Plan): string | null {
   const { state, cluster } = plan;
   if (!isIdle(state)) return "the service is being changed";
   if (isRoomNeeded(plan) && plan.hasLasted("room needed", "", pollMs.moving))
     return "a rollout may need the room";
+  // The replacement may be the only one of the two that still serves.
+  if (original.health !== "stable") return null;
   const isUnstable = machine !== null && (draining || cluster.table.stableInMs(machine, cluster.now) > 0);
   return isUnstable ? `${hostName(machine, cluster)} is not known to be stable` : null;
 }

@@ -197,3 +197,39 @@ test("none of 100 hosts ever gets more than two of 100 replicas", async (t) => {
   await mute(world, ids.slice(20, 53), 60_000);
   await heal("a third of the hosts is cut off");
 });
+
+test("a new leader keeps the replacement of a move whose original was lost with the old leader", async (t) => {
+  const world = await worldOf(t, 1);
+  await world.deploy(spec("web", "good", { replicas: 2, rollout: { deadlineMs: 60_000 } }));
+  world.faults.set("h2", { health: "healthy" });
+  await world.addHost("h2", host);
+  await world.pass(63_000);
+  t.equal(world.hostsOf("web"), "h1 h1 h2");
+  world.powerOff("h1");
+  await world.replaceLeader(5000);
+  t.ok(world.running.has("web@3.service"));
+  world.faults.clear();
+  for (const { set } of world.running.values()) set({ health: "stable" });
+  await world.pass(20_000);
+  t.equal(world.hostsOf("web"), "h2 h2");
+});
+
+for (const isRemoved of [false, true])
+  test(`the copy on a ${isRemoved ? "removed" : "silent"} host gets no traffic after a restore`, async (t) => {
+    const offer = { features: [...host.offer.features, "volumes"] };
+    const world = await servicesWorld(
+      t,
+      { h1: { ...host, offer }, h2: { ...host, offer } },
+      { hasHostRecords: true },
+    );
+    const settings = { ...mount("data"), networks: [{ name: "back" }] };
+    await world.deploy(spec("db", "good", settings));
+    const [{ unit, machine }] = world.endpoints("db").replicas;
+    if (isRemoved) world.removeHost(machine);
+    await mute(world, [machine], isRemoved ? 0 : 15_000);
+    await world.volume("reset", "db/data", {});
+    t.notMatch(JSON.stringify(world.endpoints("db")), unit);
+    await world.pass(12_000);
+    t.match(world.endpoints("db").replicas, { length: 1, 0: { machine: "h2" } });
+    t.notMatch(JSON.stringify(world.cluster().catalog.membership("db")), unit);
+  });
