@@ -23,6 +23,12 @@ test("safety at every step and liveness after the faults", async (t) => {
   );
 });
 
+test("members may change their election timeouts at any time", async (t) => {
+  const first = Number(process.env.ARGOSY_SEED ?? 1);
+  for (let seed = first; seed < first + repetitions(40); seed++)
+    t.equal(run({ seed, variesTimeouts: true }).violation, null, `seed ${seed}`);
+});
+
 test("the same seed gives the same story", async (t) => {
   const stories = [1, 2].map(() => {
     const lines: string[] = [];

@@ -21,6 +21,8 @@ export interface RunOptions {
   readonly seed: number;
   /** Virtual time under faults. */
   readonly faultsMs?: number;
+  /** Members change their election timeouts independently while the faults last. */
+  readonly variesTimeouts?: boolean;
   /** Gets every line of the story. */
   readonly narrate?: (line: string) => void;
 }
@@ -84,6 +86,7 @@ class World implements Surroundings, Stage {
   #replacing = 0;
   #isFaulty = true;
   readonly #mode: Mode;
+  readonly #electionMs: number;
   #proposal = 0;
 
   constructor(options: RunOptions) {
@@ -106,6 +109,7 @@ class World implements Surroundings, Stage {
     // Small windows make many messages of few entries: more states between "nothing" and "everything" to crash in.
     const isHasty = this.#mode !== "faults";
     const pace = isHasty ? { heartbeatMs: 40, electionMs: 300 } : { heartbeatMs: 100, electionMs: 1000 };
+    this.#electionMs = pace.electionMs;
     const limits =
       this.#mode === "figure 8"
         ? { ...pace, maxAppendBytes: 1, maxInflight: 1 }
@@ -129,6 +133,7 @@ class World implements Surroundings, Stage {
     else this.#every(20, this.random.pick([200, 600, 2000]), () => this.#direct());
     this.#every(5, this.random.pick([60, 300]), () => this.#client());
     this.#every(200, 2000, () => this.random.pick(this.members).checkpoint(this.random.below(20)));
+    if (this.#options.variesTimeouts) this.#varyTimeouts();
     this.agenda.runUntil(this.#faultsMs);
     this.#heal();
     checkEnding(this);
@@ -210,6 +215,16 @@ class World implements Surroundings, Stage {
       act();
       this.#every(low, high, act);
     });
+  }
+
+  #varyTimeouts(): void {
+    const set = (member: SimulatedMember, factor: number): void =>
+      member.event({ type: "set-election-timeout", electionMs: this.#electionMs * factor });
+    this.#every(50, 1000, () => {
+      if (this.#isFaulty) set(this.random.pick(this.members), this.random.pick([1, 1.5, 3]));
+    });
+    // The deadlines of ending.ts assume the configured timeout.
+    for (const member of this.members) this.agenda.after(this.#faultsMs, () => set(member, 1));
   }
 
   /** Slow, one entry per message, clients who write at every leader while it lives. */
