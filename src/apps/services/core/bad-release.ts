@@ -7,7 +7,8 @@
  * Neither applies while another part of the deploy is starting. It may be migrating data, and may be the cause of the errors.
  */
 import { shortDurationText } from "../../../base/duration.ts";
-import type { ReplicaCounts, RequestCounts } from "../../../units/core/report.ts";
+import { batchMsFor, stretchFor } from "../../../units/core/pace.ts";
+import { type ReplicaCounts, type RequestCounts, replicaReportPeriodMs } from "../../../units/core/report.ts";
 import { defaultStartPeriodMs } from "../../spec/spec.ts";
 import { outageOf } from "./dependencies.ts";
 import { type Cluster, hostName, problemOf, type Replica, replicasOf } from "./observe.ts";
@@ -22,6 +23,8 @@ const failuresMin = 5;
 const riseMin = 0.3;
 /** Neither request counts nor the replicas of other services cause a plan. */
 const pollMs = 1000;
+/** `requestMs` is the time for a request to reach a new replica, and for the proxy's counters to be read. */
+const firstCounts = { baselineMin: 5, requestMs: 4000, pollMs: 200 } as const;
 
 /** Null while the rollout may continue. */
 export function badReleaseOf(plan: Plan, version: Version, isLate: boolean): Rollout["failure"] {
@@ -55,6 +58,13 @@ function failedRequests(
   plan.wakeIn(pollMs);
   const old = plan.replicas.filter((replica) => replica.version === plan.state.stable?.version);
   const [all, oldCounts] = [requestsOf(current, plan.cluster), requestsOf(old, plan.cluster)];
+  const expectsCounts =
+    baseline.requests >= firstCounts.baselineMin && justGotTraffic(plan, version, current);
+  if (expectsCounts && all.requests === 0 && !isLate) {
+    if (current.some(({ health }) => health === "stable")) plan.wakeIn(firstCounts.pollMs);
+    plan.withholdStable(version.version);
+    return null;
+  }
   // Old replicas that get the same requests without a failure show that no client is at fault.
   const counts = oldCounts.requests > 0 && oldCounts.failures === 0 ? all : withoutRepeats(all);
   if (!isWorse(counts, baseline)) return null;
@@ -76,6 +86,16 @@ function failedRequests(
   }
   const failing = current.find((replica) => requestsOf([replica], plan.cluster).failures > 0);
   return { reason: `${failuresText(counts)} (TrafficCheck=no ignores this)`, unit: failing!.name };
+}
+
+/** True if the first new replica became healthy so recently that its requests may not have been reported yet. */
+function justGotTraffic(plan: Plan, { spec }: Version, current: readonly Replica[]): boolean {
+  if (!current.some(isHealthy)) return false;
+  const hosts = plan.cluster.table.machines.size;
+  // The write of the endpoints, their use by a proxy, and its report are each batched.
+  const delayMs = 3 * batchMsFor(hosts) + replicaReportPeriodMs * stretchFor(hosts);
+  const waitMs = Math.min(firstCounts.requestMs + delayMs, spec.rollout.deadlineMs / 4);
+  return !plan.hasLasted("first counts", plan.state.rollout.id, waitMs);
 }
 
 /** While other requests succeed, a client that repeats a broken URL counts once. */

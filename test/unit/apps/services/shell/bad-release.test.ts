@@ -102,6 +102,40 @@ for (const [
     t.equal(world.running.has("web@1.service"), !settings.volumes);
   });
 
+/** The new replicas are stable at once. With `failures`, their first counts arrive after `afterMs`. */
+for (const [title, { size = 1, before = 10, afterMs = 0, failures, ...settings }, phase, withinMs] of [
+  ["late failures", { afterMs: 4000, failures: 10 }, "rolled-back", 14_000],
+  ["later failures among 40 hosts", { size: 40, afterMs: 6000, failures: 10 }, "rolled-back", 14_000],
+  ["late successes", { afterMs: 1000, failures: 0 }, "deployed", 600],
+  ["traffic that has ended", { replicas: 3 }, "deployed", 7000],
+  ["traffic that has ended and a short deadline", { rollout: { deadlineMs: 3000 } }, "deployed", 2000],
+  ["hardly any traffic", { before: 2 }, "deployed", 600],
+  ["no routes", { routes: undefined }, "deployed", 600],
+])
+  test(`a short rollout with ${title} is ${phase}`, async (t) => {
+    const entries = Array.from({ length: size }, (_, index) => [`h${index + 1}`, hosts.h1]);
+    const world = await servicesWorld(t, Object.fromEntries(entries));
+    const replicas = [];
+    const count = (unit, counts) => replicas.push({ unit, ...counts, unavailable: 0, repeats: 0 });
+    const serve = async (ms) => {
+      for (let left = ms; left > 0; left -= 200) {
+        const traffic = { replicas: [...replicas], routes: [] };
+        const { revision } = world.view.registry;
+        world.confirm("h1", {}, { revision, requests: [], connections: [], traffic });
+        await world.pass(200);
+      }
+    };
+    await world.deploy(service("web", "good", { routes, ...settings }));
+    count("web@1.service", { requests: before, failures: 0 });
+    await serve(1000);
+    await world.call("deploy", [service("web", "good 2", { routes, ...settings })], false);
+    await serve(afterMs);
+    if (failures !== undefined) count("web@2.service", { requests: 10, failures });
+    await serve(withinMs);
+    t.equal(await phaseOf(world), phase);
+    if (failures) t.ok(world.running.has("web@1.service"));
+  });
+
 for (const [fix, versions] of [
   ["good 3", [2, 2, 3]],
   ["crash", [1, 1, 1]],
