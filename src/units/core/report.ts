@@ -75,7 +75,7 @@ export interface TrafficReport {
 /** The latest requests of a route. A failure is a status of 5xx that the client received. */
 export interface RouteTraffic extends RequestCounts {
   readonly id: string;
-  /** The failures with the same client and path as the failure before. */
+  /** The failures with the same client as the failure before, on one of its last three failed paths. */
   readonly repeats: number;
   /** For how long these requests have kept failing. */
   readonly failingMs: number;

@@ -4,7 +4,7 @@ import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
 import { authRules } from "./logins.ts";
-import { backendName, definiteFailureVariable, digest, failureVariable, protectionComment } from "./names.ts";
+import { backendName, digest, failureVariable, protectionComment } from "./names.ts";
 import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
 
 export interface PlannedRoute {
@@ -27,6 +27,8 @@ export const rewriteBytes = 8192;
 export const responseHeaderBytesMax = 6144;
 /** HAProxy reads at most 64 words per line. */
 const networksPerLine = 32;
+/** More would hide an outage of a small site whose visitors arrive through one address. */
+const rememberedPaths = 3;
 
 /** One word that HAProxy reads unchanged: single quotes prevent the expansion of variables. */
 export function quoted(text: string): string {
@@ -105,18 +107,38 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
   return userLines ? section(`userlist ${name}`, userLines) + backend : backend;
 }
 
-/** Counts the failures whose client or path differs from that of the previous one, and all failures of the route's front page. */
+/**
+ * Updates the route's variable, DISTINCT/DEFINITE/CLIENT/PATH/PATH/...: two counts of failures, the client of the latest one, and the
+ * checksums of the last paths that failed for it. Another failure of that client on one of those paths is not distinct, unless the path
+ * is the route's front page.
+ *
+ * HAProxy 2.6 searches all process variables for each mention of one, so several per route would make large configurations slow to load.
+ */
 function failureRules(route: Route, client: string): string[] {
-  const count = failureVariable(backendName(route));
-  const definite = definiteFailureVariable(backendName(route));
-  const onFailure = (action: string): string => `http-after-response ${action} if { status ge 500 }`;
+  const variable = failureVariable(backendName(route));
+  const set = (action: string, condition = ""): string =>
+    `http-after-response ${action} if failed ${condition}`.trimEnd();
+  const fields = ["var(txn.distinct)", "var(txn.definite)", client, "var(txn.paths)"];
   return [
     `http-request set-var(txn.front) bool(1) if { pathq -m len ${route.path.length} }`,
-    onFailure(`set-var-fmt(txn.failure) %[${client}]/%[var(txn.path),crc32]`),
-    `acl repeated var(${count}_last),strcmp(txn.failure) eq 0`,
-    `${onFailure(`set-var(${count}) var(${count},0),add(1)`)} !repeated || { status ge 500 } { var(txn.front) -m found }`,
-    onFailure(`set-var(${count}_last) var(txn.failure)`),
-    `${onFailure(`set-var(${definite}) var(${definite},0),add(1)`)} !{ status 502:504 }`,
+    "acl failed status ge 500",
+    ...Array.from(
+      { length: rememberedPaths },
+      (_, index) => `acl repeated var(txn.paths),field(${index + 1},/),strcmp(txn.checksum) eq 0`,
+    ),
+    set(`set-var(txn.before) var(${variable},0/0/-)`),
+    ...["distinct", "definite", "last_client"].map((name, index) =>
+      set(`set-var(txn.${name}) var(txn.before),field(${index + 1},/)`),
+    ),
+    set(
+      `set-var(txn.paths) var(txn.before),field(4,/,${rememberedPaths})`,
+      `{ ${client},strcmp(txn.last_client) eq 0 }`,
+    ),
+    set("set-var-fmt(txn.checksum) %[var(txn.path),crc32]"),
+    set("set-var(txn.distinct) var(txn.distinct),add(1)", "!repeated || failed { var(txn.front) -m found }"),
+    set("set-var(txn.definite) var(txn.definite),add(1)", "!{ status 502:504 }"),
+    set("set-var-fmt(txn.paths) %[var(txn.checksum)]/%[var(txn.paths)]", "!repeated"),
+    set(`set-var-fmt(${variable}) ${fields.map((field) => `%[${field}]`).join("/")}`),
   ];
 }
 

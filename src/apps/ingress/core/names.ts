@@ -29,14 +29,9 @@ export function backendName(route: Pick<Route, "host" | "path" | "exact">): stri
   );
 }
 
-/** HAProxy's variable with the number of a backend's distinct failures. */
+/** HAProxy's variable with a backend's failures. backend.ts describes its fields. */
 export function failureVariable(backend: string): string {
   return `proc.failed_${digest(backend)}`;
-}
-
-/** HAProxy's variable with the number of a backend's failures other than 502, 503 and 504. */
-export function definiteFailureVariable(backend: string): string {
-  return `${failureVariable(backend)}_definite`;
 }
 
 /** A comment in the route's backend that identifies its `allow` and `basicAuth`. */

@@ -119,12 +119,12 @@ export function parseTallies(output: string): Map<string, RequestCounts> {
   return tallies;
 }
 
-/** The integers from `get var`, by name. */
-export function parseVariables(output: string): Map<string, number> {
+/** The distinct and definite failures from `get var`, by variable. */
+export function parseFailures(output: string): Map<string, [number, number]> {
   return new Map(
-    Array.from(output.matchAll(/(proc\.\w+): type=sint value=<(\d+)>/g), (match) => [
+    Array.from(output.matchAll(/(proc\.\w+): type=str value=<(\d+)\/(\d+)\//g), (match) => [
       match[1]!,
-      countIn(match[2]!),
+      [countIn(match[2]!), countIn(match[3]!)],
     ]),
   );
 }

@@ -46,7 +46,7 @@ export interface RouteCounts {
 }
 
 export interface RequestTally extends RequestCounts {
-  /** Of a backend: the failures that did not repeat the one before. */
+  /** Of a backend: the failures that did not repeat a recent one of the same client. */
   readonly distinctFailures: number;
   /** Of a backend: the failures other than 502, 503 and 504. */
   readonly definiteFailures: number;

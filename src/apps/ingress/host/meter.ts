@@ -1,6 +1,6 @@
 /** Reads the requests that HAProxy has finished since the previous reading. */
-import { definiteFailureVariable, failureVariable } from "../core/names.ts";
-import { type Activity, parseTallies, parseVariables } from "../core/output.ts";
+import { failureVariable } from "../core/names.ts";
+import { type Activity, parseFailures, parseTallies } from "../core/output.ts";
 import type { RequestTally, Tallies } from "../core/state.ts";
 import type { RuntimeApi } from "./runtime-api.ts";
 
@@ -46,16 +46,16 @@ export class Meter {
         .filter(
           ([key, { failures }]) => !key.includes("/") && failures !== (before.get(key) ?? none).failures,
         )
-        .map(([backend]) => [backend, [failureVariable(backend), definiteFailureVariable(backend)]]),
+        .map(([backend]) => [backend, failureVariable(backend)]),
     );
-    const values = parseVariables(
-      await this.#api.worker(...[...names.values()].flat().map((name) => `get var ${name}`)),
+    const values = parseFailures(
+      await this.#api.worker(...[...names.values()].map((name) => `get var ${name}`)),
     );
     return new Map(
       counts.map(([key, each]) => {
         const known = before.get(key) ?? none;
         const [distinctFailures = known.distinctFailures, definiteFailures = known.definiteFailures] =
-          names.get(key)?.map((name) => values.get(name)) ?? [];
+          values.get(names.get(key) ?? "") ?? [];
         return [key, { ...each, distinctFailures, definiteFailures }];
       }),
     );

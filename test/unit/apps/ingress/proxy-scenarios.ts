@@ -468,9 +468,13 @@ test("requests are counted by route and replica, with retried connections and wi
   await world.serve([
     to([one], { host: "count.test" }),
     to([one, { ...two, port: 1 }], { host: "retry.test" }),
-    to([], { host: "empty.test" }),
+    ...["empty", "ab", "abc", "abcd", "clients"].map((name) => to([], { host: `${name}.test` })),
   ]);
   await until(() => readings > 0);
+  for (const paths of ["ab", "abc", "abcd"])
+    for (const path of paths.repeat(3)) await status(`https://${paths}.test/${path}`);
+  for (const client of [7, 8, 7, 8])
+    await status("https://clients.test/a", { localAddress: `127.0.0.${client}` });
   for (const path of ["/", "/drop", "/drop", "/fail", "/", "/fail"])
     for (const host of ["count", "empty"]) await status(`https://${host}.test${path}`);
   await status("https://count.test/fail", { localAddress: "127.0.0.7" });
@@ -479,7 +483,11 @@ test("requests are counted by route and replica, with retried connections and wi
   t.has(sums, {
     "count.test": [7, 5, 3, 3],
     [`count.test/${one.address}:${one.port}`]: [7, 5, 0],
-    "empty.test": [8, 8, 7, 0],
+    "empty.test": [8, 8, 6, 0],
+    "ab.test": [6, 6, 2],
+    "abc.test": [9, 9, 3],
+    "abcd.test": [12, 12, 12],
+    "clients.test": [4, 4, 4],
     "retry.test": [2, 0, 0],
   });
   const [requests, failures] = sums[`retry.test/${two.address}:1`];
