@@ -103,9 +103,14 @@ export function parseActivity(output: string): Activity {
   };
 }
 
+export interface StatCounts extends RequestCounts {
+  /** The part of a server's failures that comes from the column `eresp`. */
+  readonly responseErrors: number;
+}
+
 /** By BACKEND and BACKEND/SERVER, from `show stat`. Leaves out those without requests. */
-export function parseTallies(output: string): Map<string, RequestCounts> {
-  const tallies = new Map<string, RequestCounts>();
+export function parseTallies(output: string): Map<string, StatCounts> {
+  const tallies = new Map<string, StatCounts>();
   for (const row of statRows(output)) {
     const [backend = "", server = ""] = row;
     const isServer = serverPattern.test(server);
@@ -113,7 +118,11 @@ export function parseTallies(output: string): Map<string, RequestCounts> {
     const responses = responsesIn(row);
     // Failed connections and responses, retries and redispatches. A server's row has no status for them.
     const errors = isServer ? total(row.slice(column.errors, column.errors + 4).map(countIn)) : 0;
-    const counts = { requests: total(responses) + errors, failures: (responses[4] ?? 0) + errors };
+    const counts = {
+      requests: total(responses) + errors,
+      failures: (responses[4] ?? 0) + errors,
+      responseErrors: isServer ? countIn(row[column.errors + 1] ?? "") : 0,
+    };
     if (counts.requests > 0) tallies.set(isServer ? `${backend}/${server}` : backend, counts);
   }
   return tallies;

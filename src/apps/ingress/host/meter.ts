@@ -1,15 +1,24 @@
 /** Reads the requests that HAProxy has finished since the previous reading. */
 import { failureVariable } from "../core/names.ts";
-import { type Activity, parseFailures, parseTallies } from "../core/output.ts";
+import { type Activity, parseFailures, parseTallies, type StatCounts } from "../core/output.ts";
 import type { RequestTally, Tallies } from "../core/state.ts";
 import type { RuntimeApi } from "./runtime-api.ts";
 
-const none: RequestTally = { requests: 0, failures: 0, distinctFailures: 0, definiteFailures: 0 };
+type Reading = RequestTally & StatCounts;
+type Readings = ReadonlyMap<string, Reading>;
+
+const none: Reading = {
+  requests: 0,
+  failures: 0,
+  distinctFailures: 0,
+  definiteFailures: 0,
+  responseErrors: 0,
+};
 
 export class Meter {
   readonly #api: RuntimeApi;
   #activity: Activity | null = null;
-  #totals: Tallies = new Map();
+  #totals: Readings = new Map();
 
   constructor(api: RuntimeApi) {
     this.#api = api;
@@ -17,10 +26,10 @@ export class Meter {
 
   /** Sends no command to an idle proxy. Rejects with ProxyError. */
   async read(activity: Activity): Promise<Tallies> {
-    const added = new Map<string, RequestTally>();
+    const added = new Map<string, Reading>();
     const isSameWorker = activity.pid === this.#activity?.pid;
     if (isSameWorker && activity.responses === this.#activity?.responses) return added;
-    const before: Tallies = isSameWorker ? this.#totals : new Map();
+    const before: Readings = isSameWorker ? this.#totals : new Map();
     const totals = await this.#readTotals(before);
     // The requests of an adopted worker may be of any age.
     for (const [key, total] of this.#activity ? totals : []) {
@@ -33,13 +42,14 @@ export class Meter {
           failures: Math.max(0, total.failures - start.failures),
           distinctFailures: Math.max(0, total.distinctFailures - start.distinctFailures),
           definiteFailures: Math.max(0, total.definiteFailures - start.definiteFailures),
+          responseErrors: Math.max(0, total.responseErrors - start.responseErrors),
         });
     }
     [this.#activity, this.#totals] = [activity, totals];
-    return added;
+    return withoutDoubleCounts(added);
   }
 
-  async #readTotals(before: Tallies): Promise<Tallies> {
+  async #readTotals(before: Readings): Promise<Readings> {
     const counts = [...parseTallies(await this.#api.worker("show stat -1 6 -1"))];
     const names = new Map(
       counts
@@ -60,4 +70,22 @@ export class Meter {
       }),
     );
   }
+}
+
+/**
+ * HAProxy 3.0 and 3.2 count two response errors if a server closes without a response. The client gets one 502, so the errors of a
+ * backend's servers are scaled down to its responses with 502 to 504.
+ */
+function withoutDoubleCounts(added: Readings): Tallies {
+  const tallies = new Map<string, RequestTally>();
+  for (const [backend, rows] of Map.groupBy(added, ([key]) => key.split("/")[0]!)) {
+    const { failures, definiteFailures } = added.get(backend) ?? none;
+    const errors = rows.reduce((sum, [, { responseErrors }]) => sum + responseErrors, 0);
+    const excessShare = Math.min(1 / 2, Math.max(0, 1 - (failures - definiteFailures) / Math.max(1, errors)));
+    for (const [key, { responseErrors, ...tally }] of rows) {
+      const excess = Math.floor(Math.min(responseErrors, tally.failures, tally.requests) * excessShare);
+      tallies.set(key, { ...tally, requests: tally.requests - excess, failures: tally.failures - excess });
+    }
+  }
+  return tallies;
 }
