@@ -16,7 +16,7 @@ import type { Plan } from "./plan.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { replicaRequests } from "./requests.ts";
 
-const rejectedMs = 15_000;
+const rejectedMs = 10_000;
 const failingMs = 10_000;
 const failuresMin = 5;
 /** The share of failed requests must rise by this much, so that 45 % against 55 % decides nothing. */

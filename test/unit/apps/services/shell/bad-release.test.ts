@@ -37,7 +37,7 @@ test("a database that is starting is neither rolled back nor replaced for anothe
   await world.pass(25_000);
   await t.rejects(deploy("good 3", "good 3"), /db has a rollout in progress/);
   world.running.get("db@2.service").set({ health: "stable" });
-  await world.pass(10_000);
+  await world.pass(7000);
   t.equal(await phaseOf(world), "rolling");
   await world.pass(10_000);
   t.equal(await phaseOf(world, "db"), "rolled-back");
