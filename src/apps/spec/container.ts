@@ -1,7 +1,6 @@
 /** The `container` of a service. spec.ts has the rules for new fields. */
 import { choice, duration, type Field, flag, integer, list, object, text } from "./field.ts";
 
-export const defaultStopGraceMs = 10_000;
 export const defaultAutoUpdateMs = 3_600_000;
 
 export const slotTemplate = "{{.Task.Slot}}";
@@ -59,7 +58,7 @@ export const container = object(
     user: text(/^\w[\w.-]{0,63}(?::\w[\w.-]{0,63})?$/, "USER or USER:GROUP", "nginx").nullable(),
     workingDirectory: absolutePath.nullable(),
     readOnly: flag.default(false),
-    stopGraceMs: duration(0, hourMs).default(defaultStopGraceMs).describe("Time between SIGTERM and SIGKILL"),
+    stopGraceMs: duration(0, hourMs).default(10_000).describe("Time between SIGTERM and SIGKILL"),
     init: flag.optional().describe("Runs an init process that forwards signals and reaps zombies"),
     autoUpdate: choice("registry").optional().describe("Rolls out the image that the tag has moved to"),
     autoUpdateIntervalMs: duration(5000, 30 * 24 * hourMs)

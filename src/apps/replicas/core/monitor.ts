@@ -7,7 +7,6 @@
  */
 import { type Backoff, backoffMs } from "../../../base/backoff.ts";
 import { historyOf, type ReplicaHealth, type SystemdState, unknownState } from "../../../units/core/state.ts";
-import { defaultStopGraceMs } from "../../spec/container.ts";
 import { type Cause, delayOf, exitCause, type Workload } from "./causes.ts";
 import { isRejection } from "./check-status.ts";
 import type { ImageCheck } from "./image-check.ts";
@@ -53,7 +52,6 @@ const launchTimeoutMs = 60_000;
 const launchRetryMs = 500;
 /** How long a started unit may stay inactive, waiting for its dependencies. */
 const dependencyTimeoutMs = 300_000;
-const rejectedGraceMs = 2000;
 
 export class ReplicaMonitor {
   #options: MonitorOptions;
@@ -74,8 +72,6 @@ export class ReplicaMonitor {
   /** The unit has left the inactive state since it was launched. */
   #hasBegun = false;
   #beginDeadline = never;
-  /** An earlier agent may have seen the replica healthy. */
-  #isAdopted = false;
   #isDown = false;
   #runningSince: number | null = null;
   #healthySince: number | null = null;
@@ -188,7 +184,6 @@ export class ReplicaMonitor {
   /** Takes over a unit that an earlier agent started. */
   adopt(unit: SystemdState, earlierRestarts: number, now: number): void {
     this.#unit = unit;
-    this.#isAdopted = true;
     this.#restarts = earlierRestarts + (unit.restarts ?? 0);
     this.#enter("started");
     this.#hasBegun = true;
@@ -198,15 +193,6 @@ export class ReplicaMonitor {
   stop(): void {
     this.#enter("stopped");
     this.#result = null;
-  }
-
-  /**
-   * The time until SIGKILL if the replica is stopped now, or null for all of `graceMs`. A replica that has never been healthy and rejects
-   * its check has no requests to finish, and the previous version may be waiting for its volumes or ports.
-   */
-  shortenedGraceMs(graceMs: number | undefined): number | null {
-    const isRejected = this.#health === "starting" && this.#rejection !== null && !this.#isAdopted;
-    return isRejected && graceMs === defaultStopGraceMs ? rejectedGraceMs : null;
   }
 
   finish(result: JobResult): void {

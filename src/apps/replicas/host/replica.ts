@@ -148,26 +148,18 @@ export class Replica implements LocalReplica {
   }
 
   async stop(): Promise<void> {
-    await this.#stopWith(() => this.#resources.stop());
+    this.#monitor.stop();
+    this.#advance();
+    await this.#resources.step(() => this.#resources.stop());
     this.#advance();
   }
 
   async unload(): Promise<void> {
     // After a power loss, the unit that would have removed the container is gone.
     const mayHaveContainer = this.#reported.load === "not-found" && this.#unit.settings.container !== null;
-    await this.#stopWith(() => this.#resources.unload(mayHaveContainer));
-  }
-
-  #stopWith(work: () => Promise<void>): Promise<void> {
-    const { clock } = this.#host;
-    const graceMs = this.#monitor.shortenedGraceMs(this.#unit.settings.container?.stopGraceMs);
     this.#monitor.stop();
     this.#advance();
-    return this.#resources.step(() => {
-      if (graceMs === null) return work();
-      const timer = clock.at(Instant(clock.now() + graceMs), () => this.#resources.killContainer());
-      return work().finally(() => timer.cancel());
-    });
+    await this.#resources.step(() => this.#resources.unload(mayHaveContainer));
   }
 
   observe(state: SystemdState): void {

@@ -210,13 +210,6 @@ export class ReplicaResources {
     this.#host.local.changed();
   }
 
-  /** Shortens a stop that is under way. If this fails, the unit's own timeout applies. */
-  killContainer(): void {
-    podman(this.#host.commands, ["kill", containerNameOf(this.#unit.name)], removalTimeoutMs).catch(
-      this.warn,
-    );
-  }
-
   fenceFired(): void {
     this.isStarted = false;
   }

@@ -228,22 +228,6 @@ test("only a definite HTTP error after the image's start period rejects a check"
   t.same([500, 503, 404, 0, 429, 502, 504].filter(rejects), [500, 404]);
 });
 
-test("only a replica that was never healthy and rejects its check has its default stop timeout shortened", async (t) => {
-  const graceAfter = (statuses: number[], graceMs = 10_000): number | null => {
-    const replica = new Replica({ health: http });
-    for (const status of statuses) {
-      replica.checkProblem = status === 200 ? null : "failed";
-      replica.checkStatus = status;
-      replica.runUntil(replica.now + 500);
-    }
-    return replica.monitor.shortenedGraceMs(graceMs);
-  };
-  t.equal(graceAfter([503, 500]), 2000);
-  t.equal(graceAfter([500], 30_000), null);
-  t.equal(graceAfter([500, 503]), null);
-  t.equal(graceAfter([200, ...Array(20).fill(500)]), null);
-});
-
 test("a replica without a check waits for all ports of its routes, and later for one", async (t) => {
   const replica = new Replica();
   const at = (ms: number) => [replica.runUntil(ms).health, replica.monitor.portsNeeded(ms)];
