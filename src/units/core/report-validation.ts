@@ -267,7 +267,7 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(typeof exitStatus === "number" && { exitStatus: Math.min(exitStatus, reportLimits.exitStatus) }),
     ...(health && replicaHealths.includes(health) && { health }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
-    ...(unit.rejectsCheck === true && { rejectsCheck: true }),
+    ...(Number.isInteger(unit.checkStatus) && { checkStatus: Math.min(unit.checkStatus!, 999) }),
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),

@@ -52,8 +52,8 @@ export interface SystemdState {
   readonly problem?: string;
   /** The problem arose before the program began, so another host may not have it. */
   readonly cannotStart?: true;
-  /** It is not stable yet, and its last check got an HTTP error that does not mean "try later". */
-  readonly rejectsCheck?: true;
+  /** It is not stable yet, and its last check got this HTTP error, which does not mean "try later". */
+  readonly checkStatus?: number;
   /** Its overlay address. */
   readonly address?: string;
   /** Its IPv6 address, if it has one of each family. */
@@ -86,7 +86,7 @@ const stateFields = [
   "health",
   "problem",
   "cannotStart",
-  "rejectsCheck",
+  "checkStatus",
   "address",
   "address6",
   "imageVolumes",

@@ -78,7 +78,7 @@ export class ReplicaMonitor {
   #hasPassed = false;
   #failedChecks = 0;
   /** The problem of the last check, if the application rejected it. */
-  #rejection: string | null = null;
+  #rejection: { readonly problem: string; readonly checkStatus: number } | null = null;
   /** Checks that fail before this time are not counted. */
   #countFrom = 0;
   #checkAt = never;
@@ -115,7 +115,7 @@ export class ReplicaMonitor {
       ...history,
       health: this.#health,
       ...cause,
-      ...(this.#rejection !== null && { problem: this.#rejection, rejectsCheck: true }),
+      ...this.#rejection,
     };
   }
 
@@ -270,7 +270,8 @@ export class ReplicaMonitor {
     else this.#checkFailed(problem, now);
     const counts =
       this.#health !== "stable" && this.#ageMs(now) >= (this.#options.health?.declaredStartMs ?? 0);
-    this.#rejection = counts && isRejection(status) ? problem : null;
+    this.#rejection =
+      problem !== null && counts && isRejection(status) ? { problem, checkStatus: status } : null;
   }
 
   /** How many of its routes' ports a replica without a check must have open for the `check` action to pass. */

@@ -128,7 +128,7 @@ export function failingReason(state: ServiceState, cluster: Cluster): string | n
     (health === "pending" ||
       (health === "starting" && report?.active === "active" && !setsStartPeriod(version)));
   const failing = current.find(
-    (each) => each.health === "unhealthy" || rejectsCheck(each) || isOverdue(each),
+    (each) => each.health === "unhealthy" || rejectsCheck(each, 400) || isOverdue(each),
   );
   if (failing) return `${failing.name}: ${problemOf(failing, cluster) ?? failing.health}`;
   const counts = withoutRepeats(requestsOf(current, cluster));
@@ -170,8 +170,9 @@ function hasNoFallback(
   return !replicas.some((other) => other.slot === slot && other.version === stable.version);
 }
 
-function rejectsCheck({ condition, report }: Replica): boolean {
-  return condition === "live" && report?.rejectsCheck === true;
+/** A 4xx is not enough for a rollback: Tomcat, for example, returns 404 until its application has started. */
+function rejectsCheck({ condition, report }: Replica, statusMin = 500): boolean {
+  return condition === "live" && (report?.checkStatus ?? 0) >= statusMin;
 }
 
 function isHealthy({ health }: Replica): boolean {

@@ -222,7 +222,7 @@ test("only a definite HTTP error after the image's start period rejects a check"
   replica.checkProblem = "failed";
   const rejects = (status: number): boolean => {
     replica.checkStatus = status;
-    return replica.runUntil(replica.now + 3000).rejectsCheck === true;
+    return replica.runUntil(replica.now + 3000).checkStatus !== undefined;
   };
   t.notOk(rejects(500));
   t.same([500, 503, 404, 0, 429, 502, 504].filter(rejects), [500, 404]);
