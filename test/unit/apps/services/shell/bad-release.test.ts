@@ -195,3 +195,15 @@ test("deploying the good file after a rollback clears the failure", async (t) =>
   t.match(await world.deploy(service("web", "good")), [{ action: "none" }]);
   t.has((await world.status("web")).rollout, { version: 1, phase: "deployed", failure: null });
 });
+
+test("a replica that returns 404 to its check keeps its time, but a deploy can replace it", async (t) => {
+  const world = await servicesWorld(t);
+  const release = (command) =>
+    spec("web", command, { rollout: { order: "stop-first", deadlineMs: 300_000 } });
+  await world.deploy(release("good"));
+  await world.deploy(release("notfound"));
+  await world.pass(20_000);
+  t.match(await world.status("web"), { healthy: 0, rollout: { phase: /^rolling$/ } });
+  await world.deploy(release("good 2"));
+  t.match(await world.status("web"), { healthy: 1, rollout: { phase: "deployed", version: 3 } });
+});
