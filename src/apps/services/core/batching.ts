@@ -38,17 +38,21 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
   const hosts = table.machines.size;
   const batchMs = batchMsFor(hosts);
   if (batchMs === 0) return;
-  // A drain counts from its write, and a finished rollout promises that its replicas receive traffic.
-  const isDue = plan.state.rollout !== state.rollout || plan.replicas.some((each) => plan.isLeaving(each));
+  // A drain counts from its write, and a finished rollout promises that every host reaches the service.
+  const drains = plan.replicas.some((each) => plan.isLeaving(each));
+  const isDue = drains || plan.state.rollout !== state.rollout;
   if (plan.membership && !isDue && !plan.hasLasted("membership", "", batchMs)) plan.membership = null;
 
   const before = catalog.endpoints(state.name);
-  // Some hosts may still be waiting to apply the last write.
-  const isHurried = isDue && !plan.isFinal && (before?.applyWithinMs ?? 0) > batchMs;
-  const after = plan.endpoints ?? (isHurried && before);
+  const longMs =
+    unimportantFactor * batchMsFor(Math.min(hosts, (plan.endpoints ?? before)?.slots?.length ?? 0));
+  // Until then, some hosts may have yet to apply the first write that listed a replica.
+  const isReached = Boolean(before?.replicas.length) && plan.hasLasted("listed", "", longMs);
+  const isUrgent = drains || (isDue && !isReached);
+  const after =
+    plan.endpoints ?? (isUrgent && !plan.isFinal && (before?.applyWithinMs ?? 0) > batchMs && before);
   if (!after) return;
-  const longMs = unimportantFactor * batchMsFor(Math.min(hosts, after.slots?.length ?? 0));
-  const waitMs = isDue || isImportant(plan, before, after) ? batchMs : Math.max(batchMs, longMs);
+  const waitMs = isUrgent || isImportant(plan, before, after) ? batchMs : Math.max(batchMs, longMs);
   const waits =
     before && !isDue && !plan.hasLasted("endpoints", `${catalog.endpointsRevision(state.name)}`, waitMs);
   plan.endpoints = waits ? null : { ...after, applyWithinMs: waitMs };

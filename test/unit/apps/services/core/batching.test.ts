@@ -31,6 +31,7 @@ test("in a large cluster, replicas that become healthy one by one share their wr
   await world.pass(1000);
   t.equal(listed(), 40, "nor does the end of the rollout");
   t.equal(writes, 1);
+  t.equal(world.endpoints("web").applyWithinMs, 8000, "hosts that already reach the service need not hurry");
 });
 
 test("replicas are created in batches", async (t) => {
