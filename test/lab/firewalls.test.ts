@@ -58,6 +58,8 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
       }
       const passed = /reaches DNS, 2 virtual IPs and 2 published ports\s+\d+ passed, 0 failed, 0 skipped/;
       await isHealthy(host);
+      // The doctor takes its targets from this file, which is written a second after a change.
+      await prints(t, host, `grep -o '"replicas":.{' ${dataDir}/dns/zones.json | wc -l`, /^2\n/);
       t.match((await attempt(host, "agent doctor")).stdout, passed);
     }
   }
