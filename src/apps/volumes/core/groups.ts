@@ -142,12 +142,24 @@ export function isLive(machine: string, { table, now }: Cluster): boolean {
   return table.conditionOf(machine, now) === "live" && !table.isRemoved(machine);
 }
 
-/** A rejection that a host's next report may end: the host is late, or has not yet reported to a new leader. */
+/** A rejection that a host's next report may end: the host is late, is starting, or has not yet reported to a new leader. */
 export class LateHostError extends ServiceError {}
 
-function hostError(error: ServiceError, machines: readonly string[], { table, now }: Cluster): ServiceError {
-  const isLate = machines.some((id) => table.conditionOf(id, now) === "suspect" && !table.isRemoved(id));
-  return isLate ? new LateHostError(error.detail.code, error.message) : error;
+/** An agent reports before it has opened the overlay. */
+const overlayStartMs = 10_000;
+
+function isLate(id: string, { table, now }: Cluster): boolean {
+  const known = table.machines.get(id);
+  const isStarting =
+    known?.report.machine.offer?.features.includes("overlay") === false &&
+    now - known.steadySince < overlayStartMs;
+  return (isStarting || table.conditionOf(id, now) === "suspect") && !table.isRemoved(id);
+}
+
+function hostError(error: ServiceError, machines: readonly string[], cluster: Cluster): ServiceError {
+  return machines.some((id) => isLate(id, cluster))
+    ? new LateHostError(error.detail.code, error.message)
+    : error;
 }
 
 /** Throws unless the host can work on its volumes now. */

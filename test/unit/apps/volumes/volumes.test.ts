@@ -665,3 +665,14 @@ test("a command waits for a host that is late with its report", async (t) => {
   await world.pass(4000);
   await t.rejects(world.volume("move", "db/data", { to: "h3" }), /h3: down or not responding/);
 });
+
+test("a command waits for a host whose agent has not opened the overlay yet", async (t) => {
+  const world = await worldWithDb(t);
+  await world.addHost("h4", { offer: { features: offer.features.filter((each) => each !== "overlay") } });
+  await world.pass(500);
+  const move = world.volumes().move("db/data", { to: "h4" });
+  await world.pass(1000);
+  world.offer("h4", offer);
+  await Promise.all([move, world.pass(5000)]);
+  isOn(t, world, "h4");
+});
