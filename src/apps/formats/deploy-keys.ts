@@ -31,6 +31,10 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   HealthTimeout: sets("health.timeoutMs", duration),
   HealthRetries: sets("health.retries", wholeNumber),
   HealthStartPeriod: sets("health.startPeriodMs", duration),
+  Primary: sets("primary", (text) => polledProbe(text, "http PORT PATH, tcp PORT or exec COMMAND")),
+  StoreAccess(text, spec) {
+    if (boolean(text)) spec.set("storeAccess", true);
+  },
   Parallelism: sets("rollout.parallelism", wholeNumber),
   Order: sets("rollout.order", choice("start-first", "stop-first")),
   HealthyFor: sets("rollout.healthyForMs", duration),
@@ -72,15 +76,19 @@ function replicaCount(text: string): number | "all" {
 }
 
 function probe(text: string): HealthProbe {
+  if (words(text).join(" ") === "notify") return { type: "notify" };
+  return polledProbe(text, "http PORT PATH, tcp PORT, exec COMMAND or notify");
+}
+
+function polledProbe(text: string, forms: string): Exclude<HealthProbe, { type: "notify" }> {
   const [type, ...rest] = words(text);
   const [port = "", path = "/"] = rest;
-  if (type === "notify" && rest.length === 0) return { type };
   if (type === "exec" && rest.length > 0) return { type, command: rest };
   if (/^\d+$/.test(port)) {
     if (type === "tcp" && rest.length === 1) return { type, port: Number(port) };
     if (type === "http" && rest.length <= 2) return { type, port: Number(port), path };
   }
-  return expected("http PORT PATH, tcp PORT, exec COMMAND or notify", text);
+  return expected(forms, text);
 }
 
 function published(text: string, spec: SpecWriter): void {

@@ -241,6 +241,8 @@ function deploySettings(spec: ServiceSpec): Setting[] {
       : deployKey("Replicas", replicas === 1 ? null : replicas, "deploy.replicas"),
     deployKey("Network", spec.network, spec.network === "host" ? "network_mode" : undefined),
     ...healthSettings(spec),
+    deployKey("Primary", spec.primary && probeText(spec.primary)),
+    deployKey("StoreAccess", spec.storeAccess ? "yes" : null),
     ...(limitsOnly
       ? [
           containerSetting(["deploy.resources.limits.cpus", "--cpus"], cpus),

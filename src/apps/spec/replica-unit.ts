@@ -29,6 +29,8 @@ export interface ReplicaSettings
     | "pod"
     | "files"
     | "mayComplete"
+    | "primary"
+    | "storeAccess"
   > {
   readonly service: string;
   /** The unit's `Slot=`, which `settingsOf` adds. */

@@ -64,7 +64,7 @@ const oneLine = text(
 const identifier = text(/^[A-Za-z][\w.-]{0,127}$/, 'letters, digits, ".", "-" and "_"', "Service");
 const port = integer(1, 65_535).example(8080);
 
-const probe = variants({
+const polledProbes = {
   http: { port, path: text(/^\/[!-~]{0,1023}$/, "a URL path such as /healthz", "/healthz").default("/") },
   tcp: { port },
   exec: {
@@ -72,8 +72,9 @@ const probe = variants({
       .refine((command, parent) => (command[0] ? command : parent.fail("needs a command")))
       .describe("Runs without a shell, inside the container if there is one"),
   },
-  notify: {},
-});
+};
+
+const probe = variants({ ...polledProbes, notify: {} });
 
 const health = object(
   {
@@ -278,6 +279,12 @@ const service = object(
     rebalance: choice("off")
       .optional()
       .describe("Replicas are not moved automatically to restore the spread"),
+    primary: variants(polledProbes)
+      .optional()
+      .describe("Only the replica that passes this check receives the service's traffic"),
+    storeAccess: flag
+      .optional()
+      .describe("Gives the replicas a prefix in the store, and certificates for it"),
   },
   "ServiceSpec",
 );

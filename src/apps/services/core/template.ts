@@ -94,6 +94,8 @@ function replicaOptions(
       ...(pod && { pod }),
       ...(files && { files }),
       ...(mayComplete && { mayComplete }),
+      ...(spec.primary && !oneOff && { primary: spec.primary }),
+      ...(spec.storeAccess && { storeAccess: true }),
       ...(pullOnly && { mode: "job", pullOnly }),
       ...(oneOff && { mode: "job", oneOff: true }),
     }),
