@@ -222,6 +222,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/services/web/rollback`, { version: 1 });
   await deployed();
   await call(`POST ${v1}/rebalance`);
+  await call(`POST ${v1}/machines/${machine}/stop-members`, undefined, 409);
   await call(`POST ${v1}/services/web/scale`, { replicas: 0 });
   await call(`GET ${v1}/services/none`, undefined, 404);
   await call(`DELETE ${v1}/machines/${machine}`, undefined, 409);

@@ -293,6 +293,51 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
   /** A SYN that is sent again after a second can reach another replica, but an impatient client would have failed. */
   const failedOrStalled = ({ error, connectMs }: Outcome) => error !== undefined || connectMs > 700;
 
+  steps.add("idle connections to a former primary are reset", async (t) => {
+    const greeter = "/bin/busybox nc -ll -p 7000 -e /bin/sh -c 'hostname; exec sleep 600'";
+    const file = unitFile(greeter, "Replicas=3\nPublish=7000\nPrimary=exec test -e /run/primary");
+    await h1.must("touch /run/primary");
+    t.match(await deploy({ "db.service": file }), { code: 0 });
+    const { address } = await service("db");
+    const replica = `nsenter -t ${await pidOf(h2, "client@*.service")} -n`;
+    const clients = [
+      [outside, "", h1.ip],
+      [outside, "", h3.ip],
+      [h3, "", "127.0.0.1"],
+      [h1, "", address],
+      [h2, replica, address],
+    ];
+    for (const [primary, next] of [
+      [h1, h2],
+      [h2, null],
+    ]) {
+      const ends = [];
+      for (const [host, prefix, target] of clients) {
+        const read = (program) =>
+          attempt(host, `${prefix} timeout 60 bash -c '${program} </dev/tcp/${target}/7000'`);
+        await eventually(
+          `${target} leads to ${primary.name}`,
+          async () => (await read("head -1")).stdout.trim() === primary.name,
+        );
+        const path = `/run/greeting-${primary.name}-${target}`;
+        ends.push(read(`cat >${path}`));
+        await eventually(
+          "the client is connected",
+          async () => (await attempt(host, `test -s ${path}`)).code === 0,
+        );
+      }
+      t.match(await agent("service status db"), new RegExp(`Primary: .* on ${primary.name}\n`));
+      await next?.must("touch /run/primary");
+      await primary.must("rm /run/primary");
+      t.match(
+        await Promise.all(ends),
+        clients.map(() => ({ stderr: "reset by peer" })),
+      );
+    }
+    t.match(await attempt(h1, "agent status --check-all"), { code: 1, stdout: "db has no primary" });
+    await agent("service remove db");
+  });
+
   const leaderOff = steps.add(
     "the leader is powered off: failures end within 5 s, and spares start",
     async (t) => {

@@ -143,18 +143,27 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
       load: async (unit, text) => void texts.set(unit, text),
       async start(unit) {
         const address = `10.5.${++addresses >> 8}.${addresses % 256}`;
-        const set = (more) =>
+        let last = {};
+        const role = {};
+        const set = (more) => {
+          last = more;
           listener({
             type: "state",
             unit,
-            state: { load: "loaded", active: "active", sub: "running", address, ...more },
+            state: { load: "loaded", active: "active", sub: "running", address, ...role, ...more },
           });
-        const { service, volumes = [] } = settingsOf(parseUnitFile(texts.get(unit))) ?? {};
+        };
+        const setPrimary = (primary) => {
+          role.primary = primary;
+          set(last);
+        };
+        const { service, volumes = [], primary } = settingsOf(parseUnitFile(texts.get(unit))) ?? {};
+        if (primary) role.primary = false;
         const isTied = texts.get(unit).includes("Lost=wait");
         const mounts = isTied ? volumes.map((mount) => disks.mount(host, nameOfMount(service, mount))) : [];
         const problem = mounts.find((mount) => typeof mount === "string");
         if (problem) return set({ health: "starting", problem });
-        running.set(unit, { host, set, mounts });
+        running.set(unit, { host, set, setPrimary, mounts, state: () => ({ ...role, ...last }) });
         set({ health: "starting" });
         if (texts.get(unit).includes("PullOnly=true")) {
           set(

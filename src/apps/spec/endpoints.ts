@@ -37,6 +37,8 @@ export interface Endpoints {
   /** From slot 1. Null for one without an address. */
   readonly slots?: readonly (SlotEndpoint | null)[];
   readonly resolvesToReplicas?: true;
+  /** `replicas` has at most the primary, and hosts close the service's connections to any other replica. */
+  readonly primaryOnly?: true;
   /** `isEndpoints` does not check them, so that a bad one affects nothing else; use `routesIn`. */
   readonly routes?: readonly ServedRoute[];
   /** The replicas that may receive new connections. Some may be on silent hosts, so this is not a list of healthy ones. */

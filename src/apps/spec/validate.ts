@@ -31,6 +31,7 @@ export function checkedSpecs(json: unknown): ServiceSpec[] {
       unitProblems,
       jobProblems,
       settingProblems,
+      primaryProblems,
       projectProblems,
       routeProblems,
       deployProblems,
@@ -130,6 +131,25 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
     ];
   const variables = spec.container?.environment.map(({ name }) => name) ?? [];
   yield* repeats("container.environment", variables, "variable");
+}
+
+function* primaryProblems({
+  primary,
+  mode,
+  replicas,
+  rollout,
+  resolvesToReplicas,
+}: ServiceSpec): Generator<Problem> {
+  if (!primary) return;
+  if (mode === "job") yield ["primary", "a job cannot have Primary=, because it receives no traffic"];
+  if (replicas === "all") yield ["primary", "Primary= needs a fixed number of replicas, such as 3"];
+  if (rollout.order === "start-first")
+    yield ["rollout.order", "start-first cannot be used with Primary=; use stop-first"];
+  if (resolvesToReplicas)
+    yield [
+      "primary",
+      "Primary= needs the virtual IP, to close connections to a former primary; remove endpoint_mode",
+    ];
 }
 
 function* projectProblems(spec: ServiceSpec): Generator<Problem> {

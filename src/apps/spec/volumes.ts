@@ -51,6 +51,8 @@ export interface Task {
   readonly to: string;
   readonly startedAt: number;
   readonly problem: string | null;
+  /** The move stops its member of a replica set only while the others are stable. */
+  readonly inTurn?: true;
 }
 
 export type Sharing = NonNullable<VolumeSpec["sharing"]>;

@@ -53,7 +53,11 @@ export const handleDeploy: Handler = async (given, terminal) => {
       replace: given.flag("replace"),
       startEmpty: given.flag("start-empty"),
     };
-    const body = { ...(await withImages(files, client, given, terminal)), application };
+    const body = {
+      ...(await withImages(files, client, given, terminal)),
+      application,
+      ...(given.flag("force") && { force: true }),
+    };
     const response = await submit(body, client, terminal, (spec) =>
       withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
     ).catch((error: unknown) => {

@@ -2,7 +2,7 @@
 import type { Action } from "../command.ts";
 import { engineOption } from "../image/index.ts";
 import { projectOption } from "../project/index.ts";
-import { rolloutOptions } from "../service/index.ts";
+import { forceOption, rolloutOptions } from "../service/index.ts";
 
 export const deploy: Action = {
   name: "deploy",
@@ -59,6 +59,7 @@ export const deploy: Action = {
       describe: "File of variables for Compose files",
       defaultDescription: ".env beside the Compose file",
     },
+    ...forceOption,
     ...rolloutOptions,
   },
   examples: [

@@ -40,6 +40,8 @@ export const handleDrain: Handler = async (given, terminal) => {
   const steps = forSteps(given, terminal);
   const { code, results } = await setDraining(true, client, given, steps);
   const accepted = results.filter(({ draining }) => draining);
+  for (const { id } of given.flag("force") ? accepted : [])
+    await client.call("POST /argosy/v1/machines/:id/stop-members", { params: { id: id! } });
   const movesVolumes = given.flag("move-volumes");
   if (movesVolumes)
     for (const result of accepted)
@@ -48,7 +50,16 @@ export const handleDrain: Handler = async (given, terminal) => {
   const later = await eachResult(accepted, steps, async (result) => {
     const id = result.id!;
     const label = result.name || id;
+    const printed = new Set<string>();
+    const printWaiting = (occupants: readonly Occupant[]): void => {
+      for (const { unit, waitsFor } of occupants) {
+        if (!waitsFor || printed.has(unit)) continue;
+        printed.add(unit);
+        steps.out(escaping`${unit} keeps running for now, because ${waitsFor}; --force stops it anyway\n`);
+      }
+    };
     const printStaying = (occupants: readonly Occupant[]): void => {
+      printWaiting(occupants);
       result.staying = occupants.filter(({ staysBecause }) => staysBecause !== null);
       for (const { unit, staysBecause } of result.staying)
         steps.out(escaping`${unit} stays on ${result.name || id.slice(0, 8)}: ${staysBecause!}\n`);
@@ -70,6 +81,7 @@ export const handleDrain: Handler = async (given, terminal) => {
     for (const end = performance.now() + timeoutMs; ; await sleep(pollMs)) {
       const occupants = await throughOutage(() => occupantsOf(id, client));
       const moving = occupants.filter(({ staysBecause }) => staysBecause === null).map(({ unit }) => unit);
+      printWaiting(occupants);
       terminal.progress?.(`Draining ${label}; units left to move: ${moving.length}`);
       if (moving.length > 0 && performance.now() < end) continue;
       printStaying(occupants);

@@ -1,6 +1,7 @@
 /** `agent machine`: the hosts that can run units. */
 import type { Action, Group } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { forceOption } from "../service/index.ts";
 import { sshAction } from "../unit/actions.ts";
 import { ofAgent } from "../unit/index.ts";
 
@@ -123,6 +124,7 @@ export const machine: Group = {
           type: "boolean",
           describe: "Also move its volumes and their replicas, one replica at a time, and wait for them",
         },
+        ...forceOption,
         timeout: { type: "string", default: "10m", describe: "Time limit for --wait; 0 waits indefinitely" },
         ...connectionOptions,
         ...outputOption,

@@ -5,15 +5,18 @@ export interface Occupant {
   readonly unit: string;
   /** Null for a unit that will move, or is stopping. */
   readonly staysBecause: string | null;
+  /** Why it cannot stop yet. */
+  readonly waitsFor?: string;
 }
 
 /** None at a server of a release without services. */
 export async function replicasOn(machine: string, client: ApiClient): Promise<Occupant[]> {
   const found = await client.find("GET /argosy/v1/machines/:id/replicas", { params: { id: machine } });
   const replicas = found?.replicas ?? [];
-  return replicas.map(({ unit, health, tiedBy }) => ({
+  return replicas.map(({ unit, health, tiedBy, drainWaitsFor }) => ({
     unit,
     staysBecause: health === "draining" ? null : tiedBy,
+    ...(drainWaitsFor && { waitsFor: drainWaitsFor }),
   }));
 }
 

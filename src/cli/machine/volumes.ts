@@ -51,16 +51,17 @@ export interface VolumeMove {
 
 /** One replica at a time, so that only one is down, and the scheduler sees each result before it chooses the next host. */
 export async function moveVolumesOff(machine: string, context: TaskContext): Promise<VolumeMove[]> {
-  const { client, terminal } = context;
+  const { client, given, terminal } = context;
+  const body = given.flag("force") ? { force: true } : {};
   const { volumes } = await throughOutage(() => client.call("GET /argosy/v1/volumes"));
   const moves = new Map<string, VolumeMove>();
   for (const { id, host } of volumes.filter(({ machineId }) => machineId === machine)) {
     if (moves.has(id)) continue;
     let group = [id];
     try {
-      const start = await client.call("POST /argosy/v1/volumes/:id/move", { ...ofVolume(id), body: {} });
+      const start = await client.call("POST /argosy/v1/volumes/:id/move", { ...ofVolume(id), body });
       group = [...start.volumes];
-      const { problems } = await completeMove(start, {}, context);
+      const { problems } = await completeMove(start, body, context);
       reportProblems(problems, terminal);
       const error = problems.length > 0 ? { error: problems.join("; ") } : {};
       for (const volume of group) moves.set(volume, { volume, host: start.host, ...error });

@@ -27,10 +27,10 @@ export const handleScale: Handler = async (given, terminal) => {
 
 export const handleRestart: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const { changes } = await client.call(
-    "POST /argosy/v1/services/:name/restart",
-    ofService(given.text("service")),
-  );
+  const { changes } = await client.call("POST /argosy/v1/services/:name/restart", {
+    ...ofService(given.text("service")),
+    ...(given.flag("force") && { query: { force: true } }),
+  });
   return followChanges(changes, client, given, terminal);
 };
 
@@ -41,7 +41,10 @@ export const handleRollback: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const input = {
     ...ofService(given.text("service")),
-    body: text === undefined ? {} : { version: Number(text) },
+    body: {
+      ...(text !== undefined && { version: Number(text) }),
+      ...(given.flag("force") && { force: true }),
+    },
   };
   const { changes } = await client.call("POST /argosy/v1/services/:name/rollback", input);
   return followChanges(changes, client, given, terminal);

@@ -5,6 +5,14 @@ import { serviceRun } from "../exec/index.ts";
 
 const options: Action["options"] = { ...outputOption, ...connectionOptions };
 
+export const forceOption: Action["options"] = {
+  force: {
+    type: "boolean",
+    noVariable: true,
+    describe: "Stop healthy members of a clustered database although another member is down",
+  },
+};
+
 /** For commands that start a rollout. */
 export const rolloutOptions: Action["options"] = {
   detach: {
@@ -62,7 +70,7 @@ export const service: Group = {
       name: "restart",
       positionals: "<service>",
       summary: "Replace every replica in a rollout, or run an unscheduled job again",
-      options: rolloutOptions,
+      options: { ...forceOption, ...rolloutOptions },
       examples: [
         ["service restart web", "Replace the replicas and wait"],
         ["service restart web --detach", "Start the rollout and return"],
@@ -84,7 +92,7 @@ export const service: Group = {
       name: "rollback",
       positionals: "<service> [version]",
       summary: "Abort a rollout, or return to an earlier version",
-      options: rolloutOptions,
+      options: { ...forceOption, ...rolloutOptions },
       examples: [
         ["service rollback web", "Return to the previous version"],
         ["service rollback web 3", "Deploy version 3 again"],

@@ -1,5 +1,6 @@
 /** `agent service status`, `history` and `explain`. */
 
+import { primaryText } from "../../apps/services/core/views.ts";
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
 import { shortDigest } from "../../apps/spec/image.ts";
 import { escaping } from "../../base/printable.ts";
@@ -31,6 +32,7 @@ export const handleStatus: Handler = reading(
     const facts: (readonly [label: string, value: Cell])[] = [
       [mode === "job" ? "Job" : "Service", name],
       ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],
+      ["Primary", primaryText(replicas)],
       ["Version", version ?? "none"],
       ["Image", image],
       ["Digest", service.imageDigest ?? null],

@@ -34,7 +34,9 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
   const { healthy, wanted, replicas } = status;
   const isSettled =
     healthy >= wanted && replicas.length <= wanted && !replicas.some(({ health }) => health === "draining");
-  return { type: replaces || status.mode === "job" || isSettled ? "succeeded" : "converging" };
+  // An application can be deployed while a standby of its database is down.
+  const isServing = change.action === "none" && replicas.some((each) => each.primary && isHealthy(each));
+  return { type: replaces || isServing || status.mode === "job" || isSettled ? "succeeded" : "converging" };
 }
 
 function cancelVerdict(change: ServiceChange, status: ServiceStatus): Verdict {

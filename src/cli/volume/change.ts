@@ -11,7 +11,11 @@ import { copyOf, ofVolume, removeCommand } from "./names.ts";
 import { awaitTask, completeMove, followTask, showResult } from "./task.ts";
 
 export const handleMove: Handler = async (given, terminal) => {
-  const body = { to: given.maybe("to"), alreadyCopied: given.flag("already-copied") };
+  const body = {
+    to: given.maybe("to"),
+    alreadyCopied: given.flag("already-copied"),
+    ...(given.flag("force") && { force: true }),
+  };
   const input = { ...ofVolume(given.text("volume")), body };
   const client = await connect(given, terminal);
   const start = await client.call("POST /argosy/v1/volumes/:id/move", input);

@@ -2,6 +2,7 @@
 import { restoreOptions, volumeBackup } from "../backup/index.ts";
 import type { Group, Option } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { forceOption } from "../service/index.ts";
 
 const common = { ...outputOption, ...connectionOptions };
 
@@ -80,6 +81,7 @@ export const volume: Group = {
       options: {
         to: to("chosen by the scheduler"),
         "already-copied": flag("Confirm that you have copied the replica's host paths to that host"),
+        ...forceOption,
         ...taskOptions,
       },
       examples: [

@@ -79,7 +79,7 @@ export async function completeTask(
         escaping`${id}: the previous data is kept on ${copy.host}; delete it with ${removeCommand(id, copy.id)}\n`,
       );
   }
-  return { ...start, results, problems: await awaitServices(start.services, context) };
+  return { ...start, results, problems: await awaitServices(start.services, context, start.host) };
 }
 
 /** `completeTask` for a move. One that a new leader has recorded as cancelled can no longer take effect, so it is started again. */
@@ -133,11 +133,15 @@ export async function awaitTask(
   }
 }
 
-/** Waits until the services are healthy, for as long as a rollout would. Returns one line for each that is not. */
-export async function awaitServices(names: readonly string[], context: TaskContext): Promise<string[]> {
+/** Waits until the services, or their replicas on `host`, are healthy, for as long as a rollout would. Returns one line for each that is not. */
+export async function awaitServices(
+  names: readonly string[],
+  context: TaskContext,
+  host?: string,
+): Promise<string[]> {
   const problems = await Promise.all(
     names.map((name) =>
-      awaitService(name, context).catch((error: unknown) => {
+      awaitService(name, context, host).catch((error: unknown) => {
         if (!(error instanceof CliError)) throw error;
         return `cannot read the status of ${name}: ${error.message}`;
       }),
@@ -174,7 +178,11 @@ function phaseText({ kind, phase, host }: TaskView): string {
   return phase === "copying" ? `copying to ${host}` : `finishing on ${host}`;
 }
 
-async function awaitService(name: string, { client, given, terminal }: TaskContext): Promise<string | null> {
+async function awaitService(
+  name: string,
+  { client, given, terminal }: TaskContext,
+  host?: string,
+): Promise<string | null> {
   const steps = forSteps(given, terminal);
   const progress = progressOf(steps);
   const start = performance.now();
@@ -183,7 +191,10 @@ async function awaitService(name: string, { client, given, terminal }: TaskConte
     if (status === null || status.version === null || status.mode === "job") return null;
     const { healthy, wanted, replicas, version } = status;
     const health = `${name}: ${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
-    if (healthy >= wanted) {
+    const here = replicas.filter((replica) => replica.host === host);
+    const isUpHere =
+      here.length > 0 && here.every((each) => each.health === "healthy" || each.health === "stable");
+    if (healthy >= wanted || isUpHere) {
       steps.out(escaping`${health}\n`);
       return null;
     }

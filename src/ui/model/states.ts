@@ -12,7 +12,16 @@ export interface State {
 }
 
 const words: Readonly<Record<Tone, readonly string[]>> = {
-  bad: ["down", "failed", "unhealthy", "lost", "last run failed", "last run lost"],
+  bad: [
+    "down",
+    "failed",
+    "unhealthy",
+    "lost",
+    "no primary",
+    "several primaries",
+    "last run failed",
+    "last run lost",
+  ],
   warn: [
     "degraded",
     "paused",

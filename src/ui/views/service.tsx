@@ -1,6 +1,7 @@
 /** One service: its rollout replica by replica, its placement, its versions, and the actions on it. */
 import type { JSX } from "preact";
 import type { ServiceStatus } from "../../apps/services/core/views.ts";
+import { primaryText } from "../../apps/services/core/views.ts";
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
 import { serviceLimits } from "../../apps/spec/spec.ts";
 import type { Usage } from "../../apps/usage/core/views.ts";
@@ -67,6 +68,7 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
                     ? null
                     : `${Math.min(service.healthy, service.wanted)} of ${service.wanted}`,
                 ],
+                ["Primary", visible(primaryText(service.replicas) ?? "") || null],
                 ["Next run", service.nextRunAt && `in ${duration(service.nextRunAt - Date.now())}`],
                 ["Restarts", service.restarts],
                 ["DNS name", service.address && <Name key="name" text={`${name}.${serviceDomain}`} />],

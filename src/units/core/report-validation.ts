@@ -268,6 +268,7 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(health && replicaHealths.includes(health) && { health }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
     ...(Number.isInteger(unit.checkStatus) && { checkStatus: Math.min(unit.checkStatus!, 999) }),
+    ...(typeof unit.primary === "boolean" && { primary: unit.primary }),
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),

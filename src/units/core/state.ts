@@ -54,6 +54,8 @@ export interface SystemdState {
   readonly cannotStart?: true;
   /** It is not stable yet, and its last check got this HTTP error, which does not mean "try later". */
   readonly checkStatus?: number;
+  /** The result of its Primary= check. Absent without one, and until a restarted agent has run it. */
+  readonly primary?: boolean;
   /** Its overlay address. */
   readonly address?: string;
   /** Its IPv6 address, if it has one of each family. */
@@ -87,6 +89,7 @@ const stateFields = [
   "problem",
   "cannotStart",
   "checkStatus",
+  "primary",
   "address",
   "address6",
   "imageVolumes",

@@ -3,8 +3,10 @@ import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { type Cluster, problemOf, type Replica, replicasOf } from "../../services/core/observe.ts";
+import { primaryFault } from "../../services/core/primary.ts";
 import { goalOf, isInProgress, type ServiceState } from "../../services/core/records.ts";
 import { redactedState } from "../../services/core/redact.ts";
+import { replicaSetOf } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
 import { nameOfMount } from "../../spec/volumes.ts";
 import type { Finding } from "./findings.ts";
@@ -30,7 +32,9 @@ export function serviceFindings(stored: ServiceState, context: Context): (Findin
   const state = redactedState(stored);
   const version = context.cluster.catalog.goalVersion(state);
   const own = version?.spec.mode === "job" ? jobFinding(state, context) : healthFinding(state, context);
-  return [own, rolloutFinding(state, context.cluster)].filter((each) => each !== null);
+  return [own, primaryFinding(state, context), rolloutFinding(state, context.cluster)].filter(
+    (each) => each !== null,
+  );
 }
 
 function about(name: string): Pick<Finding, "subject" | "project" | "command" | "causedBy"> {
@@ -65,6 +69,24 @@ function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | str
       holdMs: 0,
     },
     message: `the rollout of version ${target.version} of ${name} failed${outcome}: ${rollout.failure.reason}`,
+  };
+}
+
+function primaryFinding({ name, stable }: ServiceState, { cluster, lost }: Context): Finding | null {
+  if (!stable?.replicas || !cluster.catalog.endpoints(name)?.primaryOnly) return null;
+  const replicas = replicasOf(name, cluster);
+  const fault = primaryFault(name, replicas, cluster);
+  if (!fault) return null;
+  const isMissing = fault.status === "no primary";
+  return {
+    ...about(name),
+    id: `primary:${name}`,
+    kind: isMissing ? "service-no-primary" : "service-several-primaries",
+    severity: "critical",
+    message: `${name} ${fault.text}`,
+    command: `agent logs ${name}`,
+    causedBy: (isMissing && replicas.map((replica) => lostHostOf(replica, lost)).find(Boolean)) || null,
+    holdMs: holdMs.usual,
   };
 }
 
@@ -128,7 +150,9 @@ function healthFinding(
   if (healthy >= wanted && !crashing)
     return trends.includes("unknown") && announced.some(isSlowLoop) ? id : null;
   const failing = replicas.filter(({ health }) => !["healthy", "stable", "draining"].includes(health));
-  const cause = (crashing ? [crashing] : failing).map((replica) => problemOf(replica, cluster)).find(Boolean);
+  const cause =
+    (crashing ? [crashing] : failing).map((replica) => problemOf(replica, cluster)).find(Boolean) ??
+    replicaSetOf(state, cluster).find((member) => state.drained?.[member.slot])?.text;
   const counts = `${healthy} of ${wanted} replicas ${wanted === 1 ? "is" : "are"} healthy`;
   const [kind, text] = crashing
     ? (["service-crashing", `keeps crashing (${crashing.report?.restarts ?? 0} restarts)`] as const)

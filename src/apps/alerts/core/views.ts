@@ -7,6 +7,8 @@ export const problemKinds = [
   "service-down",
   "service-crashing",
   "service-degraded",
+  "service-no-primary",
+  "service-several-primaries",
   "rollout-failed",
   "job-failed",
   "backup-failed",

@@ -24,6 +24,8 @@ export interface Frontend {
   readonly targets: readonly string[];
   /** Where existing flows may continue to go. This includes the remote replicas while local ones are preferred. */
   readonly healthy: readonly string[];
+  /** Established connections to other targets are closed too. */
+  readonly primaryOnly?: true;
 }
 
 export interface FrontendChange {
@@ -71,7 +73,7 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
     const targets = (local.length > 0 ? local : healthy).toSorted();
     frontends.push({ kind: protocol, key: String(hostPort), targets, healthy, ...(address && { address }) });
   }
-  return frontends;
+  return service.primaryOnly ? frontends.map((each) => ({ ...each, primaryOnly: true })) : frontends;
 }
 
 /** The frontends of all services. The cost of a change depends only on the size of the changed service. */

@@ -4,6 +4,8 @@ import { type BalancerHost, type Frontend, type FrontendChange, idOf } from "./f
 
 export interface Flow {
   readonly protocol: "tcp" | "udp";
+  readonly clientAddress: string;
+  readonly clientPort: number;
   /** What the client addressed. */
   readonly address: string;
   readonly port: number;
@@ -25,19 +27,22 @@ export function strandsFlows({ before, after }: FrontendChange): boolean {
 export interface FlowScope {
   /** The IDs of the frontends whose flows are examined. */
   readonly suspects: ReadonlySet<string>;
+  /** Those of them that lead, or led, to a primary. */
+  readonly primaryOnly?: ReadonlySet<string>;
   readonly active: ReadonlyMap<string, Frontend>;
   /** The addresses on which ports are published. */
   readonly localAddresses: ReadonlySet<string>;
 }
 
-export function isStale(flow: Flow, { suspects, active, localAddresses }: FlowScope): boolean {
-  // An established connection may finish on a replica that is draining.
-  if (flow.protocol === "tcp" && flow.isReplied) return false;
+export function isStale(flow: Flow, { suspects, primaryOnly, active, localAddresses }: FlowScope): boolean {
   const isPort = localAddresses.has(flow.address);
   const id = idOf(
     isPort ? { kind: flow.protocol, key: String(flow.port) } : { kind: "virtual", key: flow.address },
   );
   if (!suspects.has(id)) return false;
+  // An established connection may finish on a replica that is draining, but not on a former primary.
+  const mayFinish = !primaryOnly?.has(id) || flow.targetAddress === flow.address;
+  if (flow.protocol === "tcp" && flow.isReplied && mayFinish) return false;
   const frontend = active.get(id);
   if (!frontend) return flow.targetAddress !== flow.address;
   return !frontend.healthy.includes(isPort ? `${flow.targetAddress}:${flow.targetPort}` : flow.targetAddress);

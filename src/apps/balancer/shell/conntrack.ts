@@ -6,6 +6,7 @@ import { AF_INET, attribute, decodeAttributes, nestedFlag } from "../../../netwo
 import { RequestSocket } from "../../../network/host/netlink/request-socket.ts";
 import { isRefusal } from "../../../network/host/netlink/rtnetlink.ts";
 import { NETLINK_NETFILTER } from "../../../network/host/netlink/socket.ts";
+import { challengePacket } from "../core/challenge.ts";
 import type { Flow } from "../core/stale-flows.ts";
 
 /** From linux/netfilter/nfnetlink_conntrack.h. */
@@ -20,6 +21,7 @@ const TCP_CONNTRACK_SYN_SENT = 1;
 const TCP_CONNTRACK_LAST_ACK = 6;
 const IPS_SEEN_REPLY = 2;
 const IPS_NAT_MASK = 0x30;
+const [SOCK_RAW, SOCK_NONBLOCK, SOCK_CLOEXEC, IPPROTO_RAW] = [3, 0x800, 0x80000, 255];
 const protocols: Readonly<Record<number, Flow["protocol"]>> = { 6: "tcp", 17: "udp" };
 
 const header = Buffer.from([AF_INET, 0, 0, 0]);
@@ -44,28 +46,40 @@ export function* connectedTargets(libc: Libc, matches: (flow: Flow) => boolean):
   }
 }
 
-/** Returns the number of deleted entries. Throws NetlinkError. */
+/** Also resets the clients of established connections. Returns the number of deleted entries. Throws NetlinkError. */
 export function* deleteFlows(libc: Libc, isStale: (flow: Flow) => boolean): Steps<number> {
   const socket = new RequestSocket(libc, NETLINK_NETFILTER);
   try {
     const stale = yield* socket.dumpSteps(list, (body) => {
       const entry = decodeAttributes(body, 4);
       const flow = flowOf(entry);
-      return flow && isStale(flow) ? identityOf(entry) : null;
+      return flow && isStale(flow) ? { flow, identity: identityOf(entry) } : null;
     });
-    for (const identity of stale) {
+    for (const { flow, identity } of stale) {
       const parts = [header, ...identity];
       try {
         socket.change({ operation: "delete conntrack entry", type: message.delete, flags: 0, parts });
       } catch (error) {
         if (!isRefusal(error, errno.ENOENT)) throw error;
       }
+      if (flow.protocol === "tcp" && flow.isReplied) challenge(libc, flow);
       yield;
     }
     return stale.length;
   } finally {
     socket.close();
   }
+}
+
+/** Errors are ignored: the client then gets its reset when it next sends something. */
+function challenge(libc: Libc, flow: Flow): void {
+  const socket = libc.socket(AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_RAW);
+  if (socket < 0) return;
+  const [packet, destination] = [challengePacket(flow), Buffer.alloc(16)];
+  destination.writeUInt16LE(AF_INET);
+  destination.set(flow.clientAddress.split(".").map(Number), 4);
+  libc.sendto(socket, packet, packet.length, 0, destination, destination.length);
+  libc.close(socket);
 }
 
 /** The ID protects a newer entry with the same addresses and ports. */
@@ -89,6 +103,8 @@ function flowOf(entry: ReadonlyMap<number, Buffer>): Flow | null {
   return {
     protocol,
     plainSource: status & IPS_NAT_MASK ? undefined : addresses.get(IP.SRC)!.join("."),
+    clientAddress: addresses.get(IP.SRC)!.join("."),
+    clientPort: ports.get(PROTO.SRC_PORT)!.readUInt16BE(),
     address: addresses.get(IP.DST)!.join("."),
     port: ports.get(PROTO.DST_PORT)!.readUInt16BE(),
     targetAddress: decodeAttributes(reply.get(TUPLE.IP)!).get(IP.SRC)!.join("."),

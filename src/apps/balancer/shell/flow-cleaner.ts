@@ -22,6 +22,7 @@ export class FlowCleaner {
   readonly #modules: CleanerModules;
   readonly #passes = new SharedRun(() => this.#pass());
   #suspects = new Set<string>();
+  #primaryOnly = new Set<string>();
   #frontends: Frontends | null = null;
   #checksOutbound = false;
   #hasWarned = false;
@@ -33,8 +34,11 @@ export class FlowCleaner {
   /** Call it when the kernel has the changes. */
   clean(frontends: Frontends, changes: readonly FrontendChange[]): void {
     this.#frontends = frontends;
-    for (const change of changes.filter(strandsFlows))
-      this.#suspects.add(idOf((change.after ?? change.before)!));
+    for (const { before, after } of changes.filter(strandsFlows)) {
+      const frontend = (after ?? before)!;
+      this.#suspects.add(idOf(frontend));
+      if (frontend.primaryOnly) this.#primaryOnly.add(idOf(frontend));
+    }
     if (this.#suspects.size > 0) void this.#passes.run();
   }
 
@@ -49,13 +53,15 @@ export class FlowCleaner {
     const { active, host } = this.#frontends!;
     const suspects = this.#suspects;
     const checksOutbound = this.#checksOutbound;
+    const primaryOnly = this.#primaryOnly;
     this.#suspects = new Set();
+    this.#primaryOnly = new Set();
     this.#checksOutbound = false;
     try {
       const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
       const localAddresses = new Set([host.gateway, ...addresses.map(({ address }) => address)]);
       const isDns = ({ address, port }: Flow): boolean => address === host.gateway && port === 53;
-      const scope = { suspects, active, localAddresses };
+      const scope = { suspects, primaryOnly, active, localAddresses };
       const isWrong = (flow: Flow): boolean =>
         (isStale(flow, scope) && !isDns(flow)) || (checksOutbound && missedMasquerade(flow, host));
       let deadline = 0;

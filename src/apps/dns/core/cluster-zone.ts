@@ -2,7 +2,7 @@
 import { foldHostName } from "../../../base/host-name.ts";
 import { familyOf } from "../../../network/core/address.ts";
 import { slotTemplate } from "../../spec/container.ts";
-import { type Endpoint, type Endpoints, serviceDomain } from "../../spec/endpoints.ts";
+import { type Endpoints, type SlotEndpoint, serviceDomain } from "../../spec/endpoints.ts";
 import { fullName, localName, projectOf } from "../../spec/names.ts";
 import {
   addressRecord,
@@ -194,8 +194,13 @@ function slotLookup(name: string, service: Endpoints | undefined, slot: number):
   return { records: addressRecords(name, service.slots[slot - 1]?.addresses ?? [], shortTtl) };
 }
 
+/** The members of a database use these names to find each other, so they include the standbys. */
+function namedReplicas({ primaryOnly, replicas, slots = [] }: Endpoints): readonly SlotEndpoint[] {
+  return primaryOnly ? slots.filter((slot) => slot !== null) : replicas;
+}
+
 function replicasLookup(name: string, service: Endpoints, number: string | undefined): Lookup {
-  const replicas = service.replicas.filter((each) => number === undefined || numberOf(each) === number);
+  const replicas = namedReplicas(service).filter((each) => number === undefined || numberOf(each) === number);
   if (number !== undefined && replicas.length === 0) return "missing";
   const locations = replicas.map((replica): DnsRecord => {
     const data = { priority: 0, weight: 1, port: service.port, target: replicaName(service, replica) };
@@ -212,15 +217,15 @@ function replicasLookup(name: string, service: Endpoints, number: string | undef
 }
 
 /** The 4 of web@4.service. */
-function numberOf({ unit }: Endpoint): string {
+function numberOf({ unit }: SlotEndpoint): string {
   return /@([\w-]{1,63})\./.exec(unit)?.[1]?.toLowerCase() ?? "0";
 }
 
-function replicaName(service: Endpoints, replica: Endpoint): string {
+function replicaName(service: Endpoints, replica: SlotEndpoint): string {
   return `${numberOf(replica)}.replicas.${service.name.toLowerCase()}.${serviceDomain}`;
 }
 
-function replicaAddresses(name: string, replicas: readonly Endpoint[]): DnsRecord[] {
+function replicaAddresses(name: string, replicas: readonly SlotEndpoint[]): DnsRecord[] {
   const addresses = replicas.flatMap((replica) => replica.addresses);
   return addressRecords(name, addresses, shortTtl);
 }
@@ -236,7 +241,7 @@ function reverseEntries(service: Endpoints | undefined): [address: string, name:
     (familyOf(address) === "ipv6" && canonicalAddress(address)) || address;
   return [
     [service.address, `${service.name.toLowerCase()}.${serviceDomain}`],
-    ...service.replicas.flatMap((replica) =>
+    ...namedReplicas(service).flatMap((replica) =>
       replica.addresses.map((address): [string, string] => [key(address), replicaName(service, replica)]),
     ),
   ];

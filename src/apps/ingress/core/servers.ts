@@ -5,7 +5,12 @@ import type { ProxyRoute } from "./state.ts";
 /** By backend. */
 export type WantedServers = ReadonlyMap<
   string,
-  { readonly names: readonly string[]; readonly isSticky: boolean; readonly protection: string | null }
+  {
+    readonly names: readonly string[];
+    readonly isSticky: boolean;
+    readonly protection: string | null;
+    readonly primaryOnly?: true;
+  }
 >;
 
 /** By backend and server, whether the server is enabled. */
@@ -13,13 +18,18 @@ export type LoadedServers = ReadonlyMap<string, ReadonlyMap<string, boolean>>;
 
 export function wantedServers(routes: readonly ProxyRoute[]): WantedServers {
   return new Map(
-    routes.map(({ route, targets }) => {
+    routes.map(({ route, targets, primaryOnly }) => {
       const names = targets
         .filter(({ address, port }) => /^\d{1,3}(\.\d{1,3}){3}$/.test(address) && Number.isInteger(port))
         .map((target) => serverName(target, route));
       return [
         backendName(route),
-        { names: [...new Set(names)], isSticky: route.sticky === true, protection: protectionComment(route) },
+        {
+          names: [...new Set(names)],
+          isSticky: route.sticky === true,
+          protection: protectionComment(route),
+          ...(primaryOnly && { primaryOnly }),
+        },
       ];
     }),
   );
@@ -61,7 +71,7 @@ export function backendsIn(config: string): string[] {
 export function serverCommands(loaded: LoadedServers, wanted: WantedServers): Map<string, string[]> {
   const changes = new Map<string, string[]>();
   for (const [backend, servers] of loaded) {
-    const { names = [], isSticky = false } = wanted.get(backend) ?? {};
+    const { names = [], isSticky = false, primaryOnly } = wanted.get(backend) ?? {};
     const missing = names.filter((name) => !servers.has(name));
     const commands = [
       ...missing.map((name) => `add server ${backend}/${serverWords(name)}`),
@@ -70,7 +80,10 @@ export function serverCommands(loaded: LoadedServers, wanted: WantedServers): Ma
       ...names.filter((name) => !servers.get(name)).map((name) => `enable server ${backend}/${name}`),
       ...[...servers]
         .filter(([name, isEnabled]) => isEnabled && !names.includes(name))
-        .map(([name]) => `disable server ${backend}/${name}`),
+        .flatMap(([name]) => [
+          `disable server ${backend}/${name}`,
+          ...(primaryOnly ? [`shutdown sessions server ${backend}/${name}`] : []),
+        ]),
     ];
     if (commands.length > 0) changes.set(backend, commands);
   }

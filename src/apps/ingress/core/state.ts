@@ -22,6 +22,8 @@ export interface ProxyRoute {
   readonly route: ServedRoute;
   /** The healthy replicas. */
   readonly targets: readonly Target[];
+  /** Requests to a former target are ended. */
+  readonly primaryOnly?: true;
 }
 
 export interface ProxyState {

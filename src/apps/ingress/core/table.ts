@@ -38,7 +38,12 @@ export class RouteTable {
       name,
       routes.map((route) => [
         routeId(route),
-        { service: name, route, targets: targets.get(upstreamOf(route))! },
+        {
+          service: name,
+          route,
+          targets: targets.get(upstreamOf(route))!,
+          ...(endpoints.primaryOnly && { primaryOnly: true }),
+        },
       ]),
     );
     this.#routes = null;

@@ -119,6 +119,10 @@ export class ReplicaMonitor {
     };
   }
 
+  get isRunning(): boolean {
+    return this.#runningSince !== null;
+  }
+
   get isStopped(): boolean {
     return this.#phase === "stopped";
   }

@@ -19,6 +19,7 @@ import type { Failure, ReplicaHost } from "./replica-host.ts";
 const markVariable = "ARGOSY_HEALTH_CHECK";
 /** Levels of processes that are killed one after the other, and the time that their parents get to reap them. */
 const reaping = { rounds: 5, ms: 100 } as const;
+const primaryTimeoutMs = 3000;
 const routePortTimeoutMs = 1000;
 const responseBytesMax = 64 * 1024;
 
@@ -48,6 +49,24 @@ export async function checkHealth(
         );
   const check = unit.settings.health ? `${probe.type} health check` : "the image's HEALTHCHECK";
   return failure && { ...failure, problem: `${check} failed: ${failure.problem}` };
+}
+
+export async function checkPrimary(
+  unit: ReplicaUnit,
+  address: string | null,
+  host: ReplicaHost,
+): Promise<"passed" | "failed" | "timeout"> {
+  const probe = unit.settings.primary!;
+  const failure = await (probe.type === "exec"
+    ? checkCommand(unit, probe.command, primaryTimeoutMs, host)
+    : checkPort(
+        address ?? "127.0.0.1",
+        probe.port,
+        probe.type === "http" ? probe.path : null,
+        primaryTimeoutMs,
+      ));
+  if (!failure) return "passed";
+  return failure.isTimeout ? "timeout" : "failed";
 }
 
 /** On the host's network, a program may listen on any of the host's addresses. */
@@ -103,7 +122,10 @@ export function checkPort(
       clearTimeout(timer);
       socket.destroy();
     };
-    const timer = setTimeout(() => end(timedOut(timeoutMs)), timeoutMs);
+    const timer = setTimeout(() => {
+      resolve(timedOut(timeoutMs));
+      socket.destroy();
+    }, timeoutMs);
     socket.on("error", (error) =>
       end(errnoOf(error) === "ECONNREFUSED" ? `connection refused on port ${port}` : error.message),
     );
@@ -167,7 +189,7 @@ async function checkCommand(
   } catch (error) {
     if (!(error instanceof CommandError) || error.code !== "command.timeout") throw error;
     await killChildrenFirst(mark);
-    return { problem: timedOut(timeoutMs) };
+    return timedOut(timeoutMs);
   }
 }
 
@@ -224,6 +246,6 @@ function kill(pid: number): void {
   }
 }
 
-function timedOut(timeoutMs: number): string {
-  return `timed out after ${timeoutMs / 1000} s`;
+function timedOut(timeoutMs: number): Failure {
+  return { problem: `timed out after ${timeoutMs / 1000} s`, isTimeout: true };
 }

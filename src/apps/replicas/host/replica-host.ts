@@ -39,6 +39,7 @@ export interface Failure {
   readonly output?: string;
   /** The HTTP status that a health check received. */
   readonly status?: number;
+  readonly isTimeout?: true;
 }
 
 export interface ImageFetch {

@@ -9,8 +9,9 @@ import type { RunState } from "../core/causes.ts";
 import type { ImageData } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
+import { PrimaryCheck } from "../core/primary-check.ts";
 import { configuresNetwork, type ReplicaUnit, serviceOption } from "../core/unit.ts";
-import { checkHealth, checkRoutePorts } from "./checks.ts";
+import { checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
 import { Launch } from "./launch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
 import { rememberDisks } from "./mounts.ts";
@@ -27,6 +28,7 @@ export class Replica implements LocalReplica {
   readonly #unit: ReplicaUnit;
   readonly #host: ReplicaHost;
   readonly #monitor: ReplicaMonitor;
+  readonly #primary: PrimaryCheck | undefined;
   readonly #resources: Readonly<ReplicaResources>;
   #order = 0;
   #reported: SystemdState = unknownState;
@@ -46,6 +48,7 @@ export class Replica implements LocalReplica {
     this.#unit = unit;
     this.#host = host;
     this.#resources = new ReplicaResources(unit, host);
+    this.#primary = unit.settings.primary && new PrimaryCheck(unit.settings.primary);
     this.#log = new FailureLog(unit.name, host);
     const { mode, health, healthyForMs, container, memoryBytes } = unit.settings;
     const restartsEnded = (serviceOption(unit, "Restart") ?? "always") === "always";
@@ -95,7 +98,7 @@ export class Replica implements LocalReplica {
   }
 
   get hasExecCheck(): boolean {
-    return this.#resources.healthCheck?.probe.type === "exec";
+    return this.#resources.healthCheck?.probe.type === "exec" || this.#unit.settings.primary?.type === "exec";
   }
 
   get isAttached(): boolean {
@@ -120,6 +123,7 @@ export class Replica implements LocalReplica {
     if (!found || !this.#monitor.isStopped) return;
     const now = this.#host.clock.now();
     this.#resources.adopt(found);
+    this.#primary?.adopt();
     if (found.launched) rememberDisks(this.#unit, this.#host).catch(this.#resources.warn);
     const { job, record } = this.#resources;
     this.#order = job?.order ?? found.order;
@@ -228,6 +232,7 @@ export class Replica implements LocalReplica {
     const state = { ...this.#monitor.state, ...(this.#monitor.isStopped && this.#setupFailure) };
     // The result of a job may have been saved by an older agent.
     const problem = withoutProgramOutput(oneLine(state.problem ?? "")).slice(0, problemLengthMax);
+    const primary = this.#primary?.result;
     const [address, address6] = this.#resources.addresses;
     const imageVolumes = this.#resources.record.imageVolumes
       ?.map(({ target }) => target)
@@ -236,6 +241,7 @@ export class Replica implements LocalReplica {
     return {
       ...state,
       ...(problem && { problem }),
+      ...(primary !== undefined && { primary }),
       ...(address && { address }),
       ...(address6 && { address6 }),
       ...(imageVolumes && { imageVolumes }),
@@ -250,7 +256,11 @@ export class Replica implements LocalReplica {
     const isSuspended = this.#suspensions.size > 0;
     const action = isSuspended ? null : this.#monitor.next(clock.now());
     this.#timer?.cancel();
-    const { wakeAt, signal, result } = this.#monitor;
+    const { signal, result } = this.#monitor;
+    this.#primary?.observe(this.#monitor.isRunning, clock.now());
+    const primaryCheck = isSuspended ? null : this.#primary?.next(clock.now());
+    if (primaryCheck) void this.#checkPrimary(primaryCheck);
+    const wakeAt = Math.min(this.#monitor.wakeAt, this.#primary?.wakeAt ?? Number.POSITIVE_INFINITY);
     this.#timer =
       !isSuspended && Number.isFinite(wakeAt) ? clock.at(Instant(wakeAt), () => this.#advance()) : null;
     const { job, record, warn } = this.#resources;
@@ -312,6 +322,15 @@ export class Replica implements LocalReplica {
     if (signal.aborted) return;
     if (this.#host.checks) this.#host.checks[problem === null ? "passed" : "failed"]++;
     this.#monitor.checked(problem, this.#host.clock.now(), failure?.status);
+    this.#advance();
+  }
+
+  async #checkPrimary(signal: AbortSignal): Promise<void> {
+    const [address = null] = this.#resources.addresses;
+    // A check that could not run, or met a frozen container, says as little as one without a response.
+    const outcome = await checkPrimary(this.#unit, address, this.#host).catch(() => "timeout" as const);
+    if (signal.aborted) return;
+    this.#primary!.checked(this.#suspensions.size > 0 ? "timeout" : outcome, this.#host.clock.now());
     this.#advance();
   }
 

@@ -38,7 +38,7 @@ interface Modules {
 }
 
 const route = routesWith<Modules>();
-const { closed, name, version } = schemas;
+const { closed, force, name, version } = schemas;
 
 const bodyLimit = 2 * fileLimits.deployBytes;
 const missing = { 404: "Not found" };
@@ -75,6 +75,7 @@ export const serviceRoutes = {
           dryRun: where(optional(flag(false, "Only report what would change")), {
             "x-error": '"dryRun" must be true or false',
           }),
+          force,
           pull: where(optional(dictionary(choice("always", "never"))), {
             description:
               "By service. `always` rolls out a tag that has moved, and `never` contacts no registry.",
@@ -86,12 +87,13 @@ export const serviceRoutes = {
       ),
       errors: { 409: conflict[409] },
       handle(request, { leader, userOf }) {
-        const { services, dryRun = false, pull = {}, application } = request.body;
+        const { services, dryRun = false, pull = {}, application, force } = request.body;
         const user = userOf(request);
-        if (application === undefined) return leader.call("deploy", services, dryRun, pull, undefined, user);
+        if (application === undefined)
+          return leader.call("deploy", services, dryRun, pull, undefined, user, force);
         // A leader of an earlier release ignores the last arguments of `deploy`, and rejects the other command.
         const operation = needsProjects(readApplication(application)) ? "deployApplication" : "deploy";
-        return leader.call(operation, services, dryRun, pull, application, user);
+        return leader.call(operation, services, dryRun, pull, application, user, force);
       },
     }),
     route("GET /argosy/v1/services", {
@@ -152,7 +154,9 @@ export const serviceRoutes = {
       summary: "Replace all replicas in a rollout",
       ...changing,
       dashboard: {},
-      handle: (request, { leader, userOf }) => leader.call("restart", request.params.name, userOf(request)),
+      query: { force },
+      handle: (request, { leader, userOf }) =>
+        leader.call("restart", request.params.name, userOf(request), request.query.force === "true"),
     }),
     route("POST /argosy/v1/services/:name/runs", {
       summary: "Run a job now",
@@ -170,12 +174,12 @@ export const serviceRoutes = {
       ...changing,
       dashboard: { accepts: namesOneVersion },
       body: closed(
-        { version: checkedByHandler(optional(nullable(version))), abort: optional(version) },
+        { version: checkedByHandler(optional(nullable(version))), abort: optional(version), force },
         { version: 1 },
       ),
       handle: ({ params, body }, { leader }) =>
         body.abort === undefined
-          ? leader.call("rollback", params.name, body.version)
+          ? leader.call("rollback", params.name, body.version, body.force)
           : leader.call("abort", params.name, body.abort),
     }),
     route("POST /argosy/v1/rebalance", {
@@ -198,6 +202,13 @@ export const serviceRoutes = {
       ...reading,
       ...pageOf("replicas", schemas.machineReplica, ({ unit }) => unit),
       handle: ({ params }, { leader }) => leader.call("replicasOn", params.id),
+    }),
+    route("POST /argosy/v1/machines/:id/stop-members", {
+      summary: "Stop the members of services with a primary on a drained machine, although others are down",
+      roles: operators,
+      response: object({ units: list(schemas.unit) }),
+      errors: { 409: "The machine is not drained" },
+      handle: ({ params }, { leader }) => leader.call("stopMembersOn", params.id),
     }),
     route("GET /argosy/v1/events", {
       summary: "List or wait for recent events, oldest first",

@@ -28,6 +28,9 @@ const imageDigest = optional(
   text(`sha256:${"5f".repeat(32)}`, "Absent if each host looks up the name itself"),
 );
 export const version = integer(2);
+export const force = optional(
+  flag(false, "Stop healthy members of a clustered database although another is down"),
+);
 const mode = choice("service", "job");
 const exitStatus = nullable(integer(0));
 const problem = nullable(text("no host has enough memory"));
@@ -84,6 +87,8 @@ const replica: PropertiesOf<views.ReplicaView> = {
   restarts: integer(0),
   exitStatus,
   problem,
+  primary: optional(flag(true, "Absent unless the service has a primary check")),
+  drainWaitsFor: optional(text("slot 2 of db on h2 is unhealthy", "Why a drain cannot stop the replica yet")),
   tiedBy: nullable(text("volume data", "Why the replica cannot move to another host")),
 };
 

@@ -14,6 +14,7 @@ import { outageOf } from "./dependencies.ts";
 import { type Cluster, hostName, problemOf, type Replica, replicasOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
+import { siblingsOf } from "./replica-set.ts";
 import { replicaRequests } from "./requests.ts";
 
 const rejectedMs = 10_000;
@@ -148,6 +149,9 @@ export function isStarting(state: ServiceState, cluster: Cluster): boolean {
   if (state.rollout.phase !== "rolling" || !version) return false;
   const replicas = replicasOf(state.name, cluster).filter(({ health }) => health !== "draining");
   const current = replicas.filter((replica) => replica.version === version.version);
+  // It waits for its turn.
+  if (current.length === 0 && replicas.some(isHealthy) && siblingsOf(state, cluster.catalog).length > 0)
+    return false;
   if (version.spec.mode === "job" || current.length === 0) return true;
   if (current.some((each) => (rejectsCheck(each) ? setsStartPeriod(version) : !isHealthy(each)))) return true;
   // A check that passes, or an open port, does not rule out a maintenance page.

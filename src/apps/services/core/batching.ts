@@ -9,6 +9,7 @@ import { batchMsFor } from "../../../units/core/pace.ts";
 import type { Endpoints, SlotEndpoint } from "../../spec/endpoints.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
+import { listedPrimary } from "./primary.ts";
 import type { ServiceState } from "./records.ts";
 
 /** How many times longer an unimportant change of a service with many replicas may wait. */
@@ -38,17 +39,18 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
   const hosts = table.machines.size;
   const batchMs = batchMsFor(hosts);
   if (batchMs === 0) return;
+  const before = catalog.endpoints(state.name);
+  const isFailover = plan.endpoints !== null && listedPrimary(plan.endpoints) !== listedPrimary(before);
   // A drain counts from its write, and a finished rollout promises that every host reaches the service.
   const drains = plan.replicas.some((each) => plan.isLeaving(each));
-  const isDue = drains || plan.state.rollout !== state.rollout;
+  const isDue = drains || isFailover || plan.state.rollout !== state.rollout;
   if (plan.membership && !isDue && !plan.hasLasted("membership", "", batchMs)) plan.membership = null;
 
-  const before = catalog.endpoints(state.name);
   const longMs =
     unimportantFactor * batchMsFor(Math.min(hosts, (plan.endpoints ?? before)?.slots?.length ?? 0));
   // Until then, some hosts may have yet to apply the first write that listed a replica.
   const isReached = Boolean(before?.replicas.length) && plan.hasLasted("listed", "", longMs);
-  const isUrgent = drains || (isDue && !isReached);
+  const isUrgent = drains || isFailover || (isDue && !isReached);
   const after =
     plan.endpoints ?? (isUrgent && !plan.isFinal && (before?.applyWithinMs ?? 0) > batchMs && before);
   if (!after) return;

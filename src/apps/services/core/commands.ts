@@ -20,6 +20,7 @@ import {
   withReplicas,
   withTargetFailed,
 } from "./records.ts";
+import { skippedMembers } from "./replica-set.ts";
 import { assertRoutesFree } from "./routes.ts";
 import { compareData } from "./slots/compare.ts";
 import { Placement } from "./slots/placement.ts";
@@ -160,7 +161,12 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
 }
 
 /** A rollout to the old version itself, so that replicas which still run it are kept. The number of replicas stays. */
-export function decideRollback(version: Version, serverNames: readonly string[], cluster: Cluster): Outcome {
+export function decideRollback(
+  version: Version,
+  serverNames: readonly string[],
+  cluster: Cluster,
+  force = false,
+): Outcome {
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
   const { stable } = before;
@@ -176,14 +182,16 @@ export function decideRollback(version: Version, serverNames: readonly string[],
   const data = compareData({ ...version, spec }, { placement, specs: [spec], isRollback: true });
   const report = { ...data, warnings: [...data.warnings, ...protectionWarnings(running, version)] };
   assertRoutesFree([version], cluster.catalog);
-  if (!running || unitVersionOf(running) !== unitVersionOf(version)) {
+  const replaces = !running || unitVersionOf(running) !== unitVersionOf(version);
+  const skipped = replaces ? skippedMembers(before, { changed: [name], force }, cluster) : undefined;
+  if (replaces) {
     assertNotDraining(withReplicas(version, replicas), cluster);
     assertReplaceable(withReplicas(version, replicas), cluster);
   }
   const state = {
     ...before,
     target: { version: version.version, replicas },
-    rollout: { ...newRollout(cluster, [], false), ...startingPoint(before, version, cluster) },
+    rollout: { ...newRollout(cluster, [], false), ...startingPoint(before, version, cluster), skipped },
     failed: withTargetFailed(before),
     lastTick: lastTickFor(before, version, cluster),
   };

@@ -7,10 +7,12 @@
  */
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { creationLimit } from "./batching.ts";
+import { mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
 import { moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Target, Version } from "./records.ts";
+import { memberId } from "./replica-set.ts";
 import { launchOnData, positionOf } from "./slots/controller.ts";
 import { awaitsHandover } from "./slots/handover.ts";
 import { slotsUpTo } from "./slots/placement.ts";
@@ -70,7 +72,17 @@ export function converge(plan: Plan, goal: Target, version: Version): Progress {
   createMissing(step, stopFirst);
   if (hasData) tieToVolumes(step);
   else if (plan.isEmpty) moveFailing(plan, version, step.current, step.outgoing.size > 0);
-  return { current: step.current, wanted, hasOutdated };
+  const ignored = ignoredSlots(step);
+  const current = step.current.filter(({ slot }) => !ignored.includes(slot));
+  return { current, wanted: wanted - ignored.length, hasOutdated };
+}
+
+/** The slots that a rollout does not wait for. */
+function ignoredSlots({ plan: { state }, slots }: Step): number[] {
+  const { name, drained, rollout } = state;
+  return [...slots.keys()].filter(
+    (slot) => drained?.[slot] || rollout.skipped?.includes(memberId(name, slot)),
+  );
 }
 
 /** With Replicas=all, a host keeps the slot of its replica or of its data. */
@@ -191,6 +203,10 @@ function removeSurplus(step: Step): void {
       replicas.splice(replicas.indexOf(replica), 1);
     }
   step.current = [...bySlot.values()].flat();
+  if (step.version.spec.primary && step.wanted > 0) {
+    removeInTurn(plan, step.version, surplus, `scaling to ${step.wanted}`);
+    return;
+  }
   const needsRoom = step.current.some(
     ({ name, machine }) => machine === null && plan.hasLasted(name, "pending", roomCheckMs),
   );
@@ -206,9 +222,10 @@ function removeSurplus(step: Step): void {
 const isStable = ({ health }: Replica): boolean => health === "stable";
 
 /** A deploy that also lowers the number of replicas keeps the old number until the new version has proven itself. */
-function sizeOf({ plan, wanted, current, outgoing, slots, hosts, hasData }: Step): number {
+function sizeOf({ plan, version, wanted, current, outgoing, slots, hosts, hasData }: Step): number {
   const isProven = current.length >= wanted && current.every(isStable);
-  if (plan.state.rollout.phase !== "rolling" || hosts || hasData || isProven) return wanted;
+  if (plan.state.rollout.phase !== "rolling" || hosts || hasData || version.spec.primary || isProven)
+    return wanted;
   return wanted + [...outgoing.keys()].filter(({ slot }) => !slots.has(slot)).length;
 }
 
@@ -218,14 +235,18 @@ function removeOutgoing(step: Step, stopFirst: boolean): void {
     plan.remove(replica, outgoing.get(replica)!) && outgoing.delete(replica);
   for (const replica of [...outgoing.keys()])
     if (isNotServing(replica, plan) || blocksOtherSlot(step, replica)) remove(replica);
-  const floor = Math.max(0, sizeOf(step) - (stopFirst ? version.spec.rollout.parallelism : 0));
+  const floor = Math.max(
+    0,
+    sizeOf(step) - ignoredSlots(step).length - (stopFirst ? version.spec.rollout.parallelism : 0),
+  );
   while (outgoing.size > 0) {
     const all = [...step.current, ...outgoing.keys()];
     const candidates = nextToLeave(step, stopFirst);
     if (candidates.length === 0) return;
     const replica = mostExpendable(candidates, crowdingAmong(all, step));
     const stableOthers = all.filter((other) => other !== replica && isStable(other)).length;
-    if (stableOthers < floor || !remove(replica)) return;
+    const skipped = replica.version === version.version ? [] : plan.state.rollout.skipped;
+    if (stableOthers < floor || !mayStopNow(plan, replica, skipped) || !remove(replica)) return;
   }
 }
 
@@ -242,8 +263,10 @@ function blocksOtherSlot(
 }
 
 /** The outgoing replicas whose slot no longer needs them. With stop-first, the others follow. */
-function nextToLeave(step: Step, stopFirst: boolean): Replica[] {
-  const { slots, current, outgoing } = step;
+function nextToLeave(step: Step, stopFirst: boolean): readonly Replica[] {
+  const { plan, slots, current, outgoing } = step;
+  if (plan.cluster.catalog.endpoints(plan.state.name)?.primaryOnly)
+    return plan.hasStopping ? [] : primaryLast(plan, [...outgoing.keys()]);
   const replaced = new Set(current.filter(isStable).map(({ slot }) => slot));
   const mayShrink = sizeOf(step) === step.wanted;
   const isUnwanted = ({ slot }: Replica): boolean => (slots.has(slot) ? replaced.has(slot) : mayShrink);
@@ -264,7 +287,7 @@ function createMissing(step: Step, stopFirst: boolean): void {
   if (current.length === wanted || awaitsHandover(plan, version)) return;
   const filled = new Set(current.map(({ slot }) => slot));
   const leaving = new Map([...outgoing.keys()].map((replica) => [replica.slot, replica]));
-  const open = [...slots.keys()].filter((slot) => !filled.has(slot));
+  const open = [...slots.keys()].filter((slot) => !filled.has(slot) && !plan.state.drained?.[slot]);
   const vacant = open.filter((slot) => !leaving.has(slot));
   const crowding = crowdingAmong([...current, ...outgoing.keys()], step);
   const occupied = open

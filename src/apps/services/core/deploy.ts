@@ -8,6 +8,7 @@ import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.
 import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { outagesOf } from "./dependencies.ts";
+import { placementsOf } from "./dry-run.ts";
 import {
   assertIdle,
   assertNotDraining,
@@ -20,8 +21,7 @@ import {
 } from "./guards.ts";
 import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { noMoves } from "./moves.ts";
-import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
-import { autoReplacements } from "./rebalance.ts";
+import { type Cluster, replicasOf } from "./observe.ts";
 import {
   formatOf,
   goalOf,
@@ -35,6 +35,7 @@ import {
   withReplicas,
   withTargetFailed,
 } from "./records.ts";
+import { skippedMembers } from "./replica-set.ts";
 import { assertRoutesFree } from "./routes.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
 import { compareData } from "./slots/compare.ts";
@@ -42,7 +43,7 @@ import { type PathSearch, recordFirstHosts, withoutEmptyCopies } from "./slots/f
 import { conflictsOf, contested, withSharers } from "./slots/handover.ts";
 import { Placement } from "./slots/placement.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
-import { awaitedPortsOf, stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
+import { awaitedPortsOf } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
@@ -65,6 +66,8 @@ export interface DeployFacts extends Files {
   readonly pull?: ReadonlyMap<string, PullPolicy>;
   /** Makes a new version even if nothing differs. */
   readonly force?: boolean;
+  /** The user's --force: healthy members of a replica set may stop although others are down. */
+  readonly skipsDownMembers?: boolean;
   readonly dryRun?: boolean;
   readonly provenance?: Provenance;
 }
@@ -124,6 +127,12 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
   const own = [...changed, ...stopped].map(({ version }) => version.spec.name);
   const joining = unfinishedPeers(own, cluster);
   const names = [...own, ...joining.map(({ name }) => name)];
+  const request = { changed: names, force: facts.skipsDownMembers === true };
+  const skipped = new Map(
+    changed
+      .filter(({ action, version }) => action === "update" && !version.unitsOf)
+      .map(({ before }) => [before!.name, skippedMembers(before!, request, cluster)]),
+  );
   const placements = facts.dryRun ? placementsOf(changed, placement) : null;
   const changes = drafts.map((draft): ServiceChange => {
     const { version, action, diff } = draft;
@@ -149,7 +158,15 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
     const [edited] = index < 0 ? [] : edits.splice(index, 1);
     edits.push(joinDeploy(edited?.state ?? state, newRollout(cluster, [], false).id, names));
   }
-  return { changes, edits, volumes: placement.records };
+  return {
+    changes,
+    edits: edits.map((edit) => withSkipped(edit, skipped.get(edit.state.name))),
+    volumes: placement.records,
+  };
+}
+
+function withSkipped(edit: Edit, skipped: Rollout["skipped"]): Edit {
+  return skipped ? { ...edit, state: { ...edit.state, rollout: { ...edit.state.rollout, skipped } } } : edit;
 }
 
 /** A restart or an update of an image or a secret deploys a stored spec, whose mounts are bound already. */
@@ -356,52 +373,6 @@ function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: De
     "secrets",
     `${spec.name} uses the secret ${secret}, which does not exist; run agent secret create ${secret}`,
   );
-}
-
-function placementsOf(
-  drafts: readonly Draft[],
-  placement: Placement,
-): Map<Draft, ServiceChange["placement"]> {
-  const { cluster } = placement;
-  const units = drafts.map((draft) => {
-    const { version, replicas } = draft;
-    const hosts = replicas === "all" ? eligibleHosts(version, cluster) : [];
-    const length = replicas === "all" ? hosts.length : replicas;
-    const machineOf = (index: number): string | undefined =>
-      hosts[index] ?? placement.hostOf(goalOfDraft(draft).spec, index + 1);
-    return Array.from({ length }, (_, index) => trialUnit(version, index, { machine: machineOf(index) }));
-  });
-  const without = drafts.flatMap(({ version }) =>
-    cluster.catalog.replicasOf(version.spec.name).map(({ name }) => name),
-  );
-  const places = cluster.engine
-    .tryPlacing({ units: units.flat(), without: [...new Set([...without, ...autoReplacements(cluster)])] })
-    .map(({ machine, verdicts }) => ({
-      host: machine && hostName(machine, cluster),
-      problem: machine ? null : obstaclesText(verdicts, cluster),
-    }));
-  return new Map(
-    drafts.map((draft, index) => [
-      draft,
-      [...places.splice(0, units[index]!.length), ...surgeProblem(draft, cluster)],
-    ]),
-  );
-}
-
-/** A start-first rollout needs room for one replica beside the old ones. */
-function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): ServiceChange["placement"] {
-  const { catalog, engine } = cluster;
-  const isReplacing =
-    action === "update" &&
-    !version.unitsOf &&
-    replicas !== 0 &&
-    catalog.replicasOf(version.spec.name).length > 0;
-  if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
-  const { machine, verdicts } = engine.tryPlacing({
-    units: [trialUnit(version, 0)],
-    without: autoReplacements(cluster),
-  })[0]!;
-  return machine ? [] : [{ host: null, problem: `${obstaclesText(verdicts, cluster)}; ${stopFirstAdvice}` }];
 }
 
 function editOf(draft: Draft, names: readonly string[], cause: string, cluster: Cluster): Edit {

@@ -8,6 +8,7 @@ import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { awaitedOutages, awaitedServices } from "./dependencies.ts";
 import { isBusy, nextTick, runLimitMsOf } from "./job.ts";
+import { drainObstacle, isDrainedHost, stopsForDrain } from "./member-stops.ts";
 import {
   type Cluster,
   eligibleHosts,
@@ -21,8 +22,10 @@ import {
   replicasOf,
   stoppingProblem,
 } from "./observe.ts";
+import { primariesOf, primaryFault } from "./primary.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
+import { replicaSetOf } from "./replica-set.ts";
 import { imageVolumeWarnings } from "./slots/warnings.ts";
 import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
@@ -68,7 +71,7 @@ export function summaryOf(
         ? jobStatus(state, version)
         : hasCompleted
           ? "completed"
-          : healthStatus(healthy, wanted)),
+          : (primaryFault(name, replicas, cluster)?.status ?? healthStatus(healthy, wanted))),
     wanted,
     healthy,
     updated: replicas.filter((each) => each.version === goal?.version && each.health === "stable").length,
@@ -127,6 +130,7 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
       ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas),
+      ...memberWarnings(state, replicas, cluster),
       ...oneOffWarnings(state.name, cluster),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
@@ -151,6 +155,37 @@ function pullsOf(service: string, cluster: Cluster): string[] {
     ];
   });
   return [...new Map(lines).values()].sort().slice(0, warningsMax);
+}
+
+/** A rollout that stops the members in turn is no cause for a warning, unless it waits for one that is down. */
+function memberWarnings(state: ServiceState, replicas: readonly Replica[], cluster: Cluster): string[] {
+  const { name, rollout, drained } = state;
+  const fault = isInProgress(rollout.phase) ? null : primaryFault(name, replicas, cluster);
+  const goal = goalOf(state);
+  const isWaiting = replicas.some(
+    ({ version, slot }) => version !== goal?.version || slot > Number(goal.replicas),
+  );
+  const texts = replicaSetOf(state, cluster).flatMap((member) => {
+    const isDown = member.state === "absent" || member.state === "down";
+    if (isWaiting && isDown && !rollout.skipped?.includes(member.id))
+      return `no healthy replica stops while ${member.text}`;
+    return member.service === name && drained?.[member.slot] ? member.text : [];
+  });
+  return [...(fault ? [`${name} ${fault.text}`] : []), ...texts.slice(0, warningsMax)];
+}
+
+function memberView(
+  replica: Replica,
+  state: ServiceState,
+  cluster: Cluster,
+): Pick<ReplicaView, "primary" | "drainWaitsFor"> {
+  if (!cluster.catalog.version(state.name, replica.version)?.spec.primary) return {};
+  const isDrained = isDrainedHost(replica.machine ?? "", cluster.catalog);
+  const drainWaitsFor = isDrained && drainObstacle(state, replica.slot, cluster);
+  return {
+    primary: primariesOf(state.name, [replica], cluster).length > 0,
+    ...(drainWaitsFor && { drainWaitsFor }),
+  };
 }
 
 function oneOffWarnings(service: string, cluster: Cluster): string[] {
@@ -218,6 +253,7 @@ function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): Replic
     exitStatus: report?.exitStatus ?? null,
     problem: problem && withoutProgramOutput(problem),
     tiedBy: tieOf(replica, state, cluster),
+    ...memberView(replica, state, cluster),
   };
 }
 
@@ -230,6 +266,8 @@ function tieOf(
   if (!version || health === "draining") return null;
   if (version.spec.mode === "job") return "a job runs to completion on its host";
   if (report?.health === "succeeded") return "it has completed, and does not run again";
+  if (isDrainedHost(pin ?? "", cluster.catalog) && stopsForDrain(cluster.catalog.goalVersion(state)?.spec))
+    return null;
   if (keepsData({ ...version.spec, replicas: goalOf(state)?.replicas ?? 1 }))
     return "its volume is on this host";
   if (pin !== null) return version.spec.replicas === "all" ? "Replicas=all" : `MachineID=${pin}`;

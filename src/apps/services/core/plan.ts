@@ -34,7 +34,9 @@ export class Plan {
   readonly events: string[] = [];
   readonly volumes: VolumeRecords;
   readonly placement: Placement;
-  readonly #leaving = new Set<Replica>();
+  /** The other services that must be unchanged when the plan is written. */
+  readonly dependencies: Set<string> = new Set();
+  readonly #leaving = new Set<string>();
   #textLength = 0;
   readonly #timeline: Timeline;
   readonly #before: ServiceState;
@@ -87,7 +89,7 @@ export class Plan {
 
   /** Whether this plan removes or withdraws the replica. */
   isLeaving(replica: Replica): boolean {
-    return this.#leaving.has(replica);
+    return this.#leaving.has(replica.name);
   }
 
   version(version: number | undefined): Version | undefined {
@@ -108,6 +110,10 @@ export class Plan {
     this.replicas = this.replicas.map((each) =>
       each.version === version && each.health === "stable" ? { ...each, health: "healthy" } : each,
     );
+  }
+
+  dependOn(others: readonly ServiceState[]): void {
+    for (const { name } of others) this.dependencies.add(name);
   }
 
   wakeIn(ms: number): void {
@@ -203,6 +209,8 @@ export class Plan {
     )
       return false;
     const endpoints = catalog.endpoints(this.state.name);
+    // No other replica can take over until the primary has stopped, so draining would only lengthen the outage.
+    if (endpoints?.primaryOnly) return false;
     if (listedIn(endpoints).some(({ unit }) => unit === replica.name)) return true;
     // A replica that has just failed a check still has its connections.
     return endpoints !== undefined && replica.health === "unhealthy" && !this.hasBeenUnlisted(replica);
@@ -210,7 +218,7 @@ export class Plan {
 
   #leave(replica: Replica, verb: string, reason: string): void {
     const { name, machine } = replica;
-    this.#leaving.add(replica);
+    this.#leaving.add(name);
     this.set({ evicted: this.state.evicted.filter((each) => each !== name) });
     this.events.push(`${verb} ${name}${machine ? ` on ${hostName(machine, this.cluster)}` : ""}: ${reason}`);
   }

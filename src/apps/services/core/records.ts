@@ -74,6 +74,10 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly peers: readonly string[];
   /** The recent requests of the deployed version when the rollout began. Without it, requests are not watched. */
   readonly baseline?: RequestCounts | undefined;
+  /** The members of the replica set that were down when the rollout was forced, such as `db/2`. */
+  readonly skipped?: readonly string[] | undefined;
+  /** The service was serving before, so the rollout succeeds only with a primary. A new database may need setting up first. */
+  readonly needsPrimary?: true;
 }
 
 /** The files that last deployed a service. The fields are those of `Application`. */
@@ -113,6 +117,8 @@ export interface ServiceState {
   readonly slots?: Readonly<Record<string, number>> | undefined;
   /** The one-shot replicas that have done their work. They keep their slots, and are not launched again. */
   readonly completed?: readonly string[] | undefined;
+  /** The slots whose member a drain has stopped, each with its machine. */
+  readonly drained?: Readonly<Record<number, string>> | undefined;
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
   /** The automatic move in progress (rebalance.ts). Its original is also in `evicted`. */
@@ -202,6 +208,7 @@ export function isState(value: unknown, name: string): boolean {
     state.provenance ? state.provenance.services : [],
     state.avoidEarlier ?? [],
     state.completed ?? [],
+    state.rollout?.skipped ?? [],
     state.failedMoves ? state.failedMoves.machines : [],
     ...Object.values(state.recorded ?? {}),
   ];

@@ -15,11 +15,13 @@ import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
 import { awaitedOutages } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
+import { mayStopNow, planDrains, primaryLast } from "./member-stops.ts";
 import { updateMembership } from "./members.ts";
 import { isCrashing } from "./moves.ts";
 import { type Cluster, hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import { removeEndedOneOffs } from "./one-off.ts";
 import { Plan } from "./plan.ts";
+import { primaryFault } from "./primary.ts";
 import { recordProblems } from "./problem-events.ts";
 import { keepProtection } from "./protection.ts";
 import { pullImages, pullProgress } from "./pull.ts";
@@ -33,7 +35,8 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { redactedState } from "./redact.ts";
-import { isOnHeldHost, recordChangedSharing, recordUse } from "./slots/controller.ts";
+import { awaitedMember, siblingsOf } from "./replica-set.ts";
+import { isOnHeldHost, movesInTurn, recordChangedSharing, recordUse } from "./slots/controller.ts";
 import { handoverReason } from "./slots/handover.ts";
 import { migrate, recordsSlots } from "./slots/migration.ts";
 import { planSpares } from "./spares.ts";
@@ -43,6 +46,8 @@ import { stopWithdrawn, updateEndpoints } from "./traffic.ts";
 
 /** The reports of a dependency's replicas do not cause a plan for the services that wait for it. */
 const dependencyPollMs = 500;
+/** How long stable replicas may take to elect a primary. */
+const electionMs = 60_000;
 
 export function planService(state: ServiceState, cluster: Cluster, timeline: Timeline): Plan {
   const plan = new Plan(state, cluster, timeline);
@@ -77,6 +82,7 @@ function planReplicas(plan: Plan): void {
   if (plan.isEmpty && state.rollout.phase === "rolling" && changesOnlyRoutes(plan)) succeed(plan);
   if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
   if (plan.isEmpty) stopForOthers(plan);
+  if (plan.isEmpty && version) planDrains(plan, version);
   if (plan.isEmpty && version) planSpares(plan, version);
   if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
@@ -123,7 +129,12 @@ function stopForOthers(plan: Plan): void {
       : handoverReason(plan, plan.version(replica.version));
     return reason && !replica.isCompleted ? { replica, reason } : [];
   });
+  const next = primaryLast(
+    plan,
+    held.map(({ replica }) => replica),
+  );
   for (const { replica, reason } of held) {
+    if (movesInTurn(plan, replica) && !(next.includes(replica) && mayStopNow(plan, replica))) continue;
     const [run] = plan.state.runs;
     if (run?.state === "running" && run.unit === replica.name) finishRun(plan, replica, "cancelled", reason);
     else if (held.length < plan.replicas.length) plan.remove(replica, reason);
@@ -199,14 +210,17 @@ function fail(plan: Plan, failure: { reason: string; unit: string | null }, paus
 }
 
 function isPastDeadline(plan: Plan, version: Version): boolean {
-  const { rollout, nextSerial } = plan.state;
+  const { rollout } = plan.state;
   // A delay that the engine imposes says nothing about the version.
   if (plan.replicas.some(({ name, machine }) => machine === null && plan.cluster.engine.delayed.has(name))) {
     plan.wakeIn(outageRoundMs);
     return false;
   }
-  // Each new replica gets the whole time, counted from the last progress of a pull.
-  const step = `${rollout.id} ${rollout.phase} ${nextSerial}`;
+  // Each new replica, also of a sibling, gets the whole time, counted from the last progress of a pull.
+  const serials = [plan.state, ...siblingsOf(plan.state, plan.cluster.catalog)].map(
+    (each) => each.nextSerial,
+  );
+  const step = `${rollout.id} ${rollout.phase} ${serials}`;
   return plan.hasLasted(
     "rollout",
     `${step} ${plan.highest("pulled", step, pullProgress([...plan.replicas, ...plan.pulls], version))}`,
@@ -241,17 +255,28 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
   const hasNoHost = wanted === 0 && version.spec.replicas === "all";
   const stuck = hasNoHost ? "no host became eligible" : "no old replica could be replaced";
   if (crashing) blame(crashing, `is unhealthy after ${crashing.report!.restarts} restarts`);
-  else if (!hasNoHost && !hasOutdated && current.length === wanted && unproven.length === 0) succeed(plan);
+  else if (!hasNoHost && !hasOutdated && current.length === wanted && unproven.length === 0)
+    awaitPrimary(plan, version);
   else if (!isPastDeadline(plan, version)) return;
   else if (unproven[0]) blame(unproven[0], `did not become healthy within ${limit}`);
   else {
-    const problem = stoppingProblem(plan.state.name, plan.cluster);
+    const problem =
+      stoppingProblem(plan.state.name, plan.cluster) ??
+      awaitedMember(plan.state, 0, plan.cluster, plan.state.rollout.skipped)?.text;
     fail(
       plan,
       { reason: `${stuck} within ${limit}${problem ? `: ${problem}` : ""}`, unit: null },
       onFailure === "pause",
     );
   }
+}
+
+function awaitPrimary(plan: Plan, { spec }: Version): void {
+  const { name, rollout } = plan.state;
+  const fault = rollout.needsPrimary && primaryFault(name, plan.replicas, plan.cluster);
+  if (!fault) succeed(plan);
+  else if (plan.hasLasted("election", rollout.id, Math.min(electionMs, spec.rollout.deadlineMs)))
+    fail(plan, { reason: `${name} ${fault.text}`, unit: null }, spec.rollout.onFailure === "pause");
 }
 
 /** A rollback ends even if the old version is not healthy either. Replicas keep converging afterwards. */

@@ -40,12 +40,15 @@ export function startingPoint(
   before: ServiceState,
   version: Version,
   cluster: Cluster,
-): Pick<Rollout, "baseline" | "replaced"> {
+): Pick<Rollout, "baseline" | "replaced" | "needsPrimary"> {
   const baseline = baselineOf(before, version, cluster);
+  const wasServing =
+    before.rollout.needsPrimary || Boolean(cluster.catalog.endpoints(before.name)?.replicas.length);
   const isReplaced = isInProgress(before.rollout.phase) && before.target.version !== version.version;
   const reason = isReplaced && failingReason(before, cluster);
   return {
     ...(baseline && { baseline }),
+    ...(version.spec.primary && wasServing && { needsPrimary: true }),
     ...(reason && { replaced: { version: before.target.version, reason: withoutProgramOutput(reason) } }),
   };
 }

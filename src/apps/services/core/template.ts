@@ -185,7 +185,8 @@ export function constraintsOf({ name, unit }: ServiceSpec): Requirements {
 /** True if a replica and its replacement may not run at the same time, even on different hosts. */
 export function forbidsOverlap(spec: ServiceSpec, defaultLost: LostMode): boolean {
   const { order } = spec.rollout;
-  if (keepsData(spec) || writtenPathsOf(spec).length > 0 || order === "stop-first") return true;
+  if (spec.primary || keepsData(spec) || writtenPathsOf(spec).length > 0 || order === "stop-first")
+    return true;
   return order === null && (constraintsOf(spec).lost ?? defaultLost) === "stop";
 }
 

@@ -19,7 +19,9 @@ import {
 import { hasMembership } from "../../spec/membership.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Cluster, Replica } from "./observe.ts";
+import { hostName } from "./observe.ts";
 import type { Plan } from "./plan.ts";
+import { choosePrimary, listedPrimary } from "./primary.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
 import { readyRoutes, routePortsOf, routesFeature, wantedRoutes } from "./routes.ts";
 import { drainMsOf } from "./template.ts";
@@ -122,8 +124,14 @@ export function updateEndpoints(plan: Plan): void {
     (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
   );
   const bound = ports.filter(({ address }) => address);
+  const primary = choosePrimary(members, before);
+  // While a rollout adds or removes Primary=, the replicas without the check serve unless another passes it.
+  const isUnchecked = ([{ version }]: [Replica, Endpoint]): boolean => !plan.version(version)?.spec.primary;
+  const primaryOnly =
+    Boolean(primary) || (versions.some(({ spec }) => spec.primary) && !members.some(isUnchecked));
   const hasMembers = members.some(([{ condition }]) => condition !== "gone");
-  const starting = !hasMembers && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
+  const starting =
+    !primaryOnly && !hasMembers && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
   const wanted = wantedRoutes(plan.state, plan.cluster.catalog);
   const listOf = (entries: readonly [Replica, Endpoint][]): Endpoint[] =>
     entries.map(([replica, { routePorts: _outdated, ...endpoint }]) => {
@@ -131,8 +139,10 @@ export function updateEndpoints(plan: Plan): void {
       const routePorts = version && routePortsOf(version, wanted);
       return routePorts ? { ...endpoint, routePorts } : endpoint;
     });
-  const best = receiversOf(serving, silent, before, plan.cluster);
-  const others = silent.filter((entry) => !best.includes(entry));
+  const best = primary
+    ? [primary]
+    : receiversOf(serving.filter(isUnchecked), silent.filter(isUnchecked), before, plan.cluster);
+  const others = primaryOnly ? [] : silent.filter((entry) => !best.includes(entry));
   const replicas = listOf(best);
   const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
   const after: Endpoints = {
@@ -141,6 +151,7 @@ export function updateEndpoints(plan: Plan): void {
     port: probe && "port" in probe ? probe.port : (goal?.spec.publish[0]?.port ?? 0),
     published: ports.filter(({ address }) => !address),
     ...(goal?.spec.resolvesToReplicas && { resolvesToReplicas: true }),
+    ...(primaryOnly && { primaryOnly }),
     ...(bound.length > 0 && { bound }),
     ...(starting.length > 0 && { starting }),
     slots: slotsOf(plan, before, replicas),
@@ -148,6 +159,8 @@ export function updateEndpoints(plan: Plan): void {
     replicas,
     ...(others.length > 0 && { silent: listOf(others) }),
   };
+  if (primary && primary[0].name !== listedPrimary(before))
+    plan.events.push(`${primary[0].name} on ${hostName(primary[1].machine, plan.cluster)} is the primary`);
   if (JSON.stringify(after) !== JSON.stringify({ ...before, applyWithinMs: undefined }))
     plan.endpoints = after;
 }
@@ -188,6 +201,13 @@ function slotsOf(
       !report && mayStillRun(replica, plan) && known?.unit === name ? known : endpointOf(replica, plan);
     if (found) slots[slot - 1] = { unit: name, addresses: found.addresses };
   }
+  // A member that shuts down may be handing over to the others.
+  const stopping = [
+    ...plan.cluster.catalog.stopping(plan.state.name),
+    ...plan.replicas.filter((replica) => plan.isLeaving(replica)).map(({ name }) => name),
+  ];
+  for (const [index, known] of (before?.primaryOnly && before.slots?.entries()) || [])
+    if (known && stopping.includes(known.unit)) slots[index] ??= known;
   const length = Math.max(slots.length, Number(goalOf(plan.state)?.replicas) || 0);
   return Array.from({ length }, (_, index) => slots[index] ?? null);
 }

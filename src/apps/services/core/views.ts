@@ -68,6 +68,10 @@ export interface ReplicaView {
   readonly exitStatus: number | null;
   /** Why it is not placed or not healthy. */
   readonly problem: string | null;
+  /** Absent without Primary=. */
+  readonly primary?: boolean;
+  /** Why a drain cannot stop it yet. */
+  readonly drainWaitsFor?: string;
   /** Why it would stay on a draining host; null if it can move. */
   readonly tiedBy: string | null;
 }
@@ -138,6 +142,7 @@ export interface DeployRequest {
   readonly services: readonly ServiceSpec[];
   readonly application?: Application;
   readonly dryRun?: boolean;
+  readonly force?: boolean;
   /** By service. */
   readonly pull?: Readonly<Record<string, PullPolicy>>;
 }
@@ -200,4 +205,11 @@ export interface EventPage {
 /** GET /machines/ID/replicas returns `{ replicas: MachineReplica[] }`. */
 export interface MachineReplica extends ReplicaView {
   readonly service: string;
+}
+
+/** Null for a service without Primary=. */
+export function primaryText(replicas: readonly ReplicaView[]): string | null {
+  if (replicas.every(({ primary }) => primary === undefined)) return null;
+  const primaries = replicas.filter(({ primary }) => primary);
+  return primaries.map(({ unit, slot, host }) => `${unit} (slot ${slot}) on ${host}`).join(", ") || "none";
 }

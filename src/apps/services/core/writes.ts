@@ -60,6 +60,8 @@ export class Write extends RecordWrite {
       const remains = remainsOf(state, this.#catalog);
       this.success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
+    for (const other of plan.dependencies)
+      this.compare.push(unchanged(storeKey(recordKeys.state(other)), this.#catalog.revisionOf(other)));
     if (plan.newVersion) this.#putVersion(state.name, plan.newVersion);
     this.#putEndpoints(plan);
     const membersKey = storeKey(recordKeys.membership(state.name));

@@ -27,6 +27,7 @@ import { assertPortsFree } from "../core/guards.ts";
 import type { ImageLookup } from "../core/image-choice.ts";
 import { runJobNow } from "../core/job.ts";
 import { withLabelRoutes } from "../core/label-routes.ts";
+import { forceDrain, isDrainedHost } from "../core/member-stops.ts";
 import type { Cluster } from "../core/observe.ts";
 import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
 import { Plan } from "../core/plan.ts";
@@ -131,13 +132,15 @@ export class Operations {
     policies?: Readonly<Record<string, PullPolicy>>,
     application?: unknown,
     user?: unknown,
+    force?: unknown,
   ): Promise<DeployResponse> {
-    if (application) return this.deployApplication(services, dryRun, policies, application, user);
+    if (application) return this.deployApplication(services, dryRun, policies, application, user, force);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
     return this.#deploy(() => specs, {
       cause: "deploy",
       user: userName(user),
+      skipsDownMembers: force === true,
       dryRun,
       pull,
       images: await this.#lookUpImages(specs, pull, dryRun),
@@ -150,6 +153,7 @@ export class Operations {
     policies?: Readonly<Record<string, PullPolicy>>,
     json?: unknown,
     user?: unknown,
+    force?: unknown,
   ): Promise<DeployResponse> {
     const [given, application] = [checkedSpecs(services), readApplication(json)];
     const pull = new Map(Object.entries(policies ?? {}));
@@ -165,6 +169,7 @@ export class Operations {
       const how = {
         cause: "deploy",
         user: userName(user),
+        skipsDownMembers: force === true,
         pull: renamed(pull),
         images: renamed(images),
         provenance,
@@ -200,10 +205,11 @@ export class Operations {
     return null;
   }
 
-  restart(name: string, user?: unknown): Promise<DeployResponse> {
+  restart(name: string, user?: unknown, force?: unknown): Promise<DeployResponse> {
     return this.#deploy((cluster) => [deployedSpec(this.#resolve(name), cluster)], {
       cause: "restart",
       user: userName(user),
+      skipsDownMembers: force === true,
       force: true,
     });
   }
@@ -216,7 +222,7 @@ export class Operations {
     return { changes };
   }
 
-  async rollback(given: string, wanted: unknown): Promise<DeployResponse> {
+  async rollback(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
     const name = this.#resolve(given);
     if (wanted === undefined || wanted === null) {
       const { changes } = await this.#change(
@@ -234,7 +240,7 @@ export class Operations {
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
-      return decideRollback(version, this.#ports.serverNames(), cluster);
+      return decideRollback(version, this.#ports.serverNames(), cluster, force === true);
     }, freesSpace);
     return { changes };
   }
@@ -283,6 +289,20 @@ export class Operations {
       },
       freesSpace,
     );
+  }
+
+  async stopMembersOn(machine: string): Promise<{ units: string[] }> {
+    const { catalog } = this.#controller.cluster;
+    // The client may have drained it through another server a moment ago.
+    for (let attempt = 0; !isDrainedHost(machine, catalog); attempt++) {
+      if (attempt === attemptsMax)
+        throw conflict("the machine is not drained; run agent machine drain HOST --force");
+      await sleep(this.#ports.clock, retryMs);
+    }
+    const units: string[] = [];
+    for (const { service } of replicasOn(machine, this.#controller.cluster))
+      units.push(...(await this.#plan(service, (plan) => forceDrain(plan, machine))));
+    return { units };
   }
 
   runJob(name: string): Promise<{ name: string; unit: string }> {
@@ -356,7 +376,16 @@ export class Operations {
     specsOf: (cluster: Cluster) => readonly ServiceSpec[],
     how: Pick<
       DeployFacts,
-      "cause" | "user" | "force" | "dryRun" | "images" | "pull" | "provenance" | "application" | "orphans"
+      | "cause"
+      | "user"
+      | "force"
+      | "skipsDownMembers"
+      | "dryRun"
+      | "images"
+      | "pull"
+      | "provenance"
+      | "application"
+      | "orphans"
     >,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {

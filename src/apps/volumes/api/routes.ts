@@ -7,7 +7,7 @@ import { flag, integer, optional, text, undescribed, where } from "../../../api/
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
-import { closed } from "../../services/api/schemas.ts";
+import { closed, force } from "../../services/api/schemas.ts";
 import type { VolumeAccess } from "../shell/access.ts";
 import * as schemas from "./schemas.ts";
 
@@ -49,7 +49,12 @@ export const volumeRoutes = {
       summary: "Start moving a volume and its replica to another host",
       ...starting,
       body: closed(
-        { to, alreadyCopied: optional(flag(false, "The host paths are on that host already")), dryRun },
+        {
+          to,
+          alreadyCopied: optional(flag(false, "The host paths are on that host already")),
+          force,
+          dryRun,
+        },
         { to: "h2" },
       ),
       handle: ({ params, body }, { volumes }) => volumes.leader.call("move", params.id, body),

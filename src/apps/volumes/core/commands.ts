@@ -2,7 +2,8 @@
 
 import { assertIdle } from "../../services/core/guards.ts";
 import { isBusy } from "../../services/core/job.ts";
-import { hostName } from "../../services/core/observe.ts";
+import { type Cluster, hostName } from "../../services/core/observe.ts";
+import { isUp, replicaSetOf, type SetMember, stopRefusal } from "../../services/core/replica-set.ts";
 import { latestSpec, Placement } from "../../services/core/slots/placement.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
@@ -26,6 +27,8 @@ import type { MoveRequest } from "./views.ts";
 export interface Choice {
   readonly volumes: readonly Volume[];
   readonly to: string;
+  /** See Task.inTurn. */
+  readonly inTurn?: boolean;
 }
 
 export function chooseMove(id: string, request: MoveRequest, { cluster, records }: Change): Choice {
@@ -59,7 +62,22 @@ export function chooseMove(id: string, request: MoveRequest, { cluster, records 
   }
   const to = targetFor(group, request.to, cluster);
   if (to === volume.machine) throw conflict(`${volumeId(volume)} is already on ${volume.host}`);
-  return { volumes: [...group, ...unused.filter((each) => !records.on(to, each))], to };
+  const inTurn = !request.force && stopsMember(group, cluster);
+  return { volumes: [...group, ...unused.filter((each) => !records.on(to, each))], to, inTurn };
+}
+
+/** Whether the move stops one healthy member of a replica set. Members that share a volume can only stop together. */
+function stopsMember(volumes: readonly Volume[], cluster: Cluster): boolean {
+  const users = usersOfAll(volumes, cluster.catalog);
+  const isMoved = ({ service, replica }: SetMember): boolean =>
+    replica?.machine === volumes[0]!.machine && users.some(({ name }) => name === service);
+  const sets = users.map((state) => replicaSetOf(state, cluster)).filter(({ length }) => length > 1);
+  for (const members of sets) {
+    const healthy = members.find((each) => isMoved(each) && isUp(each));
+    const down = members.find((each) => !isMoved(each) && (each.state === "down" || each.state === "absent"));
+    if (healthy && down) throw stopRefusal(healthy.service, down);
+  }
+  return sets.length > 0 && sets.every((members) => members.filter(isMoved).length <= 1);
 }
 
 /** On its own host only the named volume starts empty. A replica that leaves its host leaves all its volumes. */

@@ -4,6 +4,7 @@ import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { type Cluster, hostName, obstacleText, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState } from "../../services/core/records.ts";
+import { siblingHosts, siblingsOf } from "../../services/core/replica-set.ts";
 import { followsRecords, latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -228,17 +229,19 @@ export function machineNamed(text: string, cluster: Cluster): string {
   );
 }
 
-/** The host that the user named, or else the eligible one with the fewest volumes and units. Throws ServiceError. */
+/** The host that the user named, or else the eligible one with the fewest siblings, volumes and units. Throws ServiceError. */
 export function targetFor(volumes: readonly Volume[], to: string | undefined, cluster: Cluster): string {
   const { table, catalog } = cluster;
   const all = catalog.allVolumes();
   const load = (id: string): number =>
     all.filter(({ machine, task }) => machine === id || task?.to === id).length +
     catalog.registry.assignedTo(id).size;
+  const siblings = usersOfAll(volumes, catalog).flatMap((state) => siblingsOf(state, catalog));
+  const taken = siblingHosts(siblings, catalog).reverse();
   const others = [...table.machines.keys()].filter((id) => id !== volumes[0]?.machine);
   const candidates =
     to === undefined
-      ? others.sort((a, b) => load(a) - load(b) || (a < b ? -1 : 1))
+      ? others.sort((a, b) => taken.indexOf(a) - taken.indexOf(b) || load(a) - load(b) || (a < b ? -1 : 1))
       : [machineNamed(to, cluster)];
   const obstacles: string[] = [];
   for (const id of candidates) {

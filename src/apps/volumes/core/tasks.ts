@@ -75,11 +75,20 @@ export function begin(
   volumes: readonly Volume[],
   kind: TaskKind,
   to: string,
+  inTurn = false,
 ): Volume[] {
   assertNoTask(volumes, kind);
   const { wallMs } = cluster;
   const id = records.newGeneration([...new Set(volumes.map(({ owner }) => owner))], wallMs);
-  const task: Task = { id, kind, phase: "copying", to, startedAt: wallMs, problem: null };
+  const task: Task = {
+    id,
+    kind,
+    phase: "copying",
+    to,
+    startedAt: wallMs,
+    problem: null,
+    ...(inTurn && { inTurn }),
+  };
   write.event(volumes[0]!.owner, `${kind} of ${idsOf(volumes)} started`);
   return volumes.map((volume) => records.put({ ...volume, task }));
 }

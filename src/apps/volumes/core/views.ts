@@ -62,6 +62,8 @@ export interface MoveRequest {
   readonly to?: string | undefined;
   /** The user has copied the host paths among the volumes. */
   readonly alreadyCopied?: boolean | undefined;
+  /** Stops a healthy member of a replica set although another is down. */
+  readonly force?: boolean | undefined;
   readonly dryRun?: boolean | undefined;
 }
 

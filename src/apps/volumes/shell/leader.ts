@@ -21,6 +21,7 @@ import {
   volumeId,
   volumesDirectory,
 } from "../../spec/volumes.ts";
+import type { Choice } from "../core/commands.ts";
 import {
   activeUsersOf,
   assertReachable,
@@ -66,7 +67,7 @@ export interface TaskRequest {
   readonly kind: TaskKind;
   readonly dryRun?: boolean | undefined;
   /** Chooses the volumes, all of one host, and their next host. It runs again if the records change meanwhile. */
-  choose(change: Change): { readonly volumes: readonly Volume[]; readonly to: string };
+  choose(change: Change): Choice;
 }
 
 interface OwnTask {
@@ -183,12 +184,12 @@ export class VolumeLeader {
     const { kind, dryRun, choose } = request;
     const own: OwnTask = { volumes: [], bytes: 0 };
     const decide = (change: Change): string => {
-      const { volumes, to } = choose(change);
+      const { volumes, to, inTurn } = choose(change);
       assertNoTask(volumes, kind);
       if (kind !== "remove") assertNotPaused(volumes, change.cluster);
       if (replacesData(kind)) this.#assertUpgraded(to, change.cluster);
       if (dryRun) change.records.changed.clear();
-      own.volumes = dryRun ? volumes : begin(change, volumes, kind, to);
+      own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, inTurn);
       return to;
     };
     if (this.#tasks.size >= volumeLimits.runningTasks)

@@ -13,6 +13,7 @@ export interface Libc {
   bind(fd: number, address: Buffer, length: number): number;
   setsockopt(fd: number, level: number, option: number, value: Buffer, length: number): number;
   send(fd: number, bytes: Buffer, length: number, flags: number): number;
+  sendto(fd: number, bytes: Buffer, length: number, flags: number, address: Buffer, size: number): number;
   recv(fd: number, bytes: Buffer, length: number, flags: number): number;
   close(fd: number): number;
   ioctl(fd: number, request: number, argument: Buffer): number;
@@ -33,6 +34,7 @@ export async function openLibc(): Promise<Libc> {
       bind: libc.func("int bind(int, const void *, uint32_t)"),
       setsockopt: libc.func("int setsockopt(int, int, int, const void *, uint32_t)"),
       send: libc.func("long send(int, const void *, size_t, int)"),
+      sendto: libc.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)"),
       recv: libc.func("long recv(int, void *, size_t, int)"),
       close: libc.func("int close(int)"),
       ioctl: libc.func("int ioctl(int, unsigned long, void *)"),

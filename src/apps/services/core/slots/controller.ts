@@ -6,11 +6,13 @@ import { avoidedHosts } from "../moves.ts";
 import type { Replica } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import type { Version } from "../records.ts";
+import { siblingHosts, siblingsOf } from "../replica-set.ts";
 import { type Position, trialUnit } from "../template.ts";
 import { recordsSlots } from "./migration.ts";
 import { slotsUpTo } from "./placement.ts";
 
 const roomCheckMs = 3000;
+const placementPollMs = 50;
 
 /** Where a new unit of the slot goes. Null if it has to wait for a task, or for room on a suitable host. */
 export function positionOf(
@@ -23,13 +25,28 @@ export function positionOf(
   const avoid = avoidedHosts(plan.state);
   if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
   if (!keepsData(spec)) return { slot, avoid: awayFromFailedVolume(plan, slot) ?? avoid };
+  const taken = hostsOfSiblings(plan);
+  if (!taken) return null;
   const unsuitable = plan.placement.unsuitableHosts(spec, slot);
-  if (unsuitable.length === 0) return { slot, avoid };
-  const position = { slot, avoid: unsuitable };
+  if (unsuitable.length === 0) return { slot, avoid: [...new Set([...avoid, ...taken])] };
+  const position = { slot, avoid: [...new Set([...unsuitable, ...taken])] };
   const [trial] = plan.cluster.engine.tryPlacing({ units: [trialUnit(version, 0, position)] });
   if (!unsuitable.includes(trial!.machine ?? "")) return position;
   plan.wakeIn(roomCheckMs);
   return null;
+}
+
+/** Siblings choose their hosts one after the other. Null while the engine is placing one. */
+function hostsOfSiblings(plan: Plan): string[] | null {
+  const { catalog } = plan.cluster;
+  const siblings = siblingsOf(plan.state, catalog);
+  const pending = siblings.flatMap(({ name }) => catalog.replicasOf(name)).filter(({ target }) => !target);
+  if (pending.filter(({ name }) => !plan.hasLasted(name, "pending", roomCheckMs)).length > 0) {
+    plan.wakeIn(placementPollMs);
+    return null;
+  }
+  plan.dependOn(siblings);
+  return siblingHosts(siblings, catalog);
 }
 
 /** A failed deploy may have seeded a volume from the VOLUME of an image. The old version finds that data only on the same host. */
@@ -109,4 +126,13 @@ export function heldHosts(plan: Plan, spec: ServiceSpec | undefined): string[] {
 
 export function isOnHeldHost(plan: Plan, { version, pin, machine, isCompleted }: Replica): boolean {
   return !isCompleted && heldHosts(plan, plan.version(version)?.spec).includes(pin ?? machine ?? "");
+}
+
+/** Whether a move needs this running replica stopped, and has to wait for the other members of its replica set. */
+export function movesInTurn(plan: Plan, { version, machine, health, report }: Replica): boolean {
+  if (health === "unhealthy" || report?.active !== "active") return false;
+  return (plan.version(version)?.spec.volumes ?? []).some((mount) => {
+    const task = plan.volumes.on(machine, nameOfMount(plan.state.name, mount))?.task;
+    return task?.kind === "move" && task.phase === "stopping" && task.inTurn === true;
+  });
 }

@@ -1,0 +1,70 @@
+/** Where the replicas of a deploy would go. */
+import type { Unit } from "../../../units/core/registry.ts";
+import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.ts";
+import { autoReplacements } from "./rebalance.ts";
+import { type Target, type Version, withReplicas } from "./records.ts";
+import { areSiblings, byFrequency } from "./replica-set.ts";
+import type { Placement } from "./slots/placement.ts";
+import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
+import type { ServiceChange } from "./views.ts";
+
+interface Draft {
+  readonly version: Version;
+  readonly action: ServiceChange["action"];
+  readonly replicas: Target["replicas"];
+}
+
+export function placementsOf(
+  drafts: readonly Draft[],
+  placement: Placement,
+): Map<Draft, ServiceChange["placement"]> {
+  const { cluster } = placement;
+  const replaced = drafts.flatMap(({ version }) => cluster.catalog.replicasOf(version.spec.name));
+  const without = [...new Set([...replaced.map(({ name }) => name), ...autoReplacements(cluster)])];
+  const units: Unit[][] = [];
+  const siblingHosts = ({ spec }: Version): string[] => {
+    const isSibling = units.flatMap((each, index) =>
+      each.map(() => areSiblings(spec, drafts[index]!.version.spec)),
+    );
+    const places = isSibling.includes(true)
+      ? cluster.engine.tryPlacing({ units: units.flat(), without })
+      : [];
+    return byFrequency(places.flatMap(({ machine }, index) => (isSibling[index] && machine) || []));
+  };
+  for (const { version, replicas } of drafts) {
+    const hosts = replicas === "all" ? eligibleHosts(version, cluster) : [];
+    const length = replicas === "all" ? hosts.length : replicas;
+    const avoid = siblingHosts(version);
+    const machineOf = (index: number): string | undefined =>
+      hosts[index] ?? placement.hostOf(withReplicas(version, replicas).spec, index + 1);
+    units.push(
+      Array.from({ length }, (_, index) => trialUnit(version, index, { machine: machineOf(index), avoid })),
+    );
+  }
+  const places = cluster.engine.tryPlacing({ units: units.flat(), without }).map(({ machine, verdicts }) => ({
+    host: machine && hostName(machine, cluster),
+    problem: machine ? null : obstaclesText(verdicts, cluster),
+  }));
+  return new Map(
+    drafts.map((draft, index) => [
+      draft,
+      [...places.splice(0, units[index]!.length), ...surgeProblem(draft, cluster)],
+    ]),
+  );
+}
+
+/** A start-first rollout needs room for one replica beside the old ones. */
+function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): ServiceChange["placement"] {
+  const { catalog, engine } = cluster;
+  const isReplacing =
+    action === "update" &&
+    !version.unitsOf &&
+    replicas !== 0 &&
+    catalog.replicasOf(version.spec.name).length > 0;
+  if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
+  const { machine, verdicts } = engine.tryPlacing({
+    units: [trialUnit(version, 0)],
+    without: autoReplacements(cluster),
+  })[0]!;
+  return machine ? [] : [{ host: null, problem: `${obstaclesText(verdicts, cluster)}; ${stopFirstAdvice}` }];
+}

@@ -1,0 +1,97 @@
+/** The controller's steps that stop members of a replica set (replica-set.ts) in turn. */
+import { drainingKey } from "../../../units/core/report.ts";
+import { keepsData } from "../../spec/mounts.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import type { Catalog } from "./catalog.ts";
+import type { Cluster, Replica } from "./observe.ts";
+import type { Plan } from "./plan.ts";
+import { primariesOf } from "./primary.ts";
+import { isInProgress, type ServiceState, type Version } from "./records.ts";
+import { awaitedMember, replicaSetOf, siblingsOf } from "./replica-set.ts";
+
+/** The reports of a sibling's replicas do not cause a plan for this service. */
+const siblingPollMs = 500;
+
+/** If true, the plan is written only if no sibling has changed meanwhile. */
+export function mayStopNow(plan: Plan, replica: Replica, skipped?: readonly string[]): boolean {
+  const { state, cluster } = plan;
+  const members = replicaSetOf(state, cluster);
+  if (members.some((each) => each.replica && plan.isLeaving(each.replica))) return false;
+  const awaited = awaitedMember(state, replica.slot, cluster, skipped);
+  if (!awaited) plan.dependOn(siblingsOf(state, cluster.catalog));
+  else if (awaited.service !== state.name) plan.wakeIn(siblingPollMs);
+  return !awaited;
+}
+
+/** The candidates without the primary, unless no other is left. */
+export function primaryLast(
+  { state, replicas, cluster }: Plan,
+  candidates: readonly Replica[],
+): readonly Replica[] {
+  const primaries = primariesOf(state.name, replicas, cluster);
+  const others = candidates.filter((replica) => !primaries.includes(replica));
+  return others.length > 0 ? others : candidates;
+}
+
+/** Scales a service with a primary down. The pause lets the database replace a synchronous standby before its primary stops. */
+export function removeInTurn(
+  plan: Plan,
+  { spec }: Version,
+  surplus: readonly Replica[],
+  reason: string,
+): void {
+  const next = primaryLast(plan, surplus).at(-1);
+  if (!next || plan.hasStopping) return;
+  const isDown = next.health === "unhealthy" || next.health === "pending" || next.condition === "gone";
+  if (isDown || (mayStopNow(plan, next) && plan.hasLasted("surplus", next.name, spec.rollout.healthyForMs)))
+    plan.remove(next, reason);
+}
+
+/** Such a member cannot leave its data, and the service does not need it, so a drain stops it. */
+export function stopsForDrain(spec: ServiceSpec | undefined): boolean {
+  return spec?.primary !== undefined && Number(spec.replicas) > 1 && keepsData(spec);
+}
+
+/** By an operator. Unlike the host's report, this lasts through a reboot. */
+export function isDrainedHost(id: string, { registry }: Catalog): boolean {
+  return registry.metadataOf({ id, metadata: {} })[drainingKey] === "true";
+}
+
+/** What keeps a drain from stopping the member in this slot now. */
+export function drainObstacle(state: ServiceState, slot: number, cluster: Cluster): string | undefined {
+  const { phase } = state.rollout;
+  if (isInProgress(phase) || phase === "paused") return `the rollout of ${state.name} has not finished`;
+  return awaitedMember(state, slot, cluster)?.text;
+}
+
+/** Stops one member on a drained host, and frees the slots whose host is undrained or whose data has moved. */
+export function planDrains(plan: Plan, { spec }: Version): void {
+  const { state, cluster } = plan;
+  const recorded = Object.entries(state.drained ?? {});
+  const staying = recorded.filter(
+    ([slot, machine]) =>
+      stopsForDrain(spec) &&
+      isDrainedHost(machine, cluster.catalog) &&
+      plan.placement.hostOf(spec, Number(slot)) === machine,
+  );
+  if (staying.length < recorded.length)
+    plan.set({ drained: staying.length > 0 ? Object.fromEntries(staying) : undefined });
+  if (!plan.isEmpty || !stopsForDrain(spec) || plan.hasStopping) return;
+  const drained = plan.replicas.filter(({ pin }) => pin !== null && isDrainedHost(pin, cluster.catalog));
+  const next = primaryLast(plan, drained).find(({ slot }) => !drainObstacle(state, slot, cluster));
+  if (next) stopForDrain(plan, next, "its host is drained");
+}
+
+/** `agent machine drain --force`. Returns the stopped units. */
+export function forceDrain(plan: Plan, machine: string): string[] {
+  const spec = plan.cluster.catalog.goalVersion(plan.state)?.spec;
+  if (!spec?.primary || Number(spec.replicas) < 2) return [];
+  const members = plan.replicas.filter((replica) => replica.machine === machine);
+  for (const replica of members) stopForDrain(plan, replica, "its host was drained with --force");
+  return members.map(({ name }) => name);
+}
+
+function stopForDrain(plan: Plan, replica: Replica, reason: string): void {
+  if (plan.remove(replica, reason) && replica.pin !== null)
+    plan.set({ drained: { ...plan.state.drained, [replica.slot]: replica.pin } });
+}

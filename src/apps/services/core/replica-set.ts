@@ -1,0 +1,147 @@
+/**
+ * The members of a clustered database, and when one of them may stop. A replica set consists of the slots of one service, and those of
+ * its siblings: the services of the same file that have the same image and a volume of their own.
+ *
+ * 1. A member that may be serving stops only while all others are stable.
+ * 2. A forced rollout records the members that are down, and does not wait for those. The others still stop in turn.
+ */
+import { conflict } from "../../spec/errors.ts";
+import { dataMountsOf, keepsData, sharesVolume, writtenVolumesOf } from "../../spec/mounts.ts";
+import { fullName, localName, projectOf } from "../../spec/names.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import { isSameName } from "../../spec/volumes.ts";
+import type { Catalog } from "./catalog.ts";
+import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
+import { goalOf, type ServiceState } from "./records.ts";
+import { slotsUpTo } from "./slots/placement.ts";
+
+export interface SetMember {
+  /** Such as `db/2`. */
+  readonly id: string;
+  readonly service: string;
+  readonly slot: number;
+  readonly replica: Replica | undefined;
+  /** `absent` cannot start, because its host is lost or drained. */
+  readonly state: "stable" | "healthy" | "unknown" | "down" | "absent";
+  /** Such as `db-2 on h2 is starting`. */
+  readonly text: string;
+}
+
+export function memberId(service: string, slot: number): string {
+  return `${service}/${slot}`;
+}
+
+/** Without Primary=, a higher Parallelism= says that the replicas do not depend on each other. */
+function hasMembers(spec: ServiceSpec): boolean {
+  if (spec.mode !== "service" || spec.replicas === "all") return false;
+  if (spec.primary) return true;
+  return keepsData(spec) && (spec.replicas <= 1 || (!sharesVolume(spec) && spec.rollout.parallelism === 1));
+}
+
+export function areSiblings(one: ServiceSpec, other: ServiceSpec): boolean {
+  const hasOwnVolume = (spec: ServiceSpec, beside: ServiceSpec): boolean =>
+    dataMountsOf(spec).some(
+      (mount) =>
+        writtenVolumesOf(spec).some((each) => isSameName(each, mount)) &&
+        !dataMountsOf(beside).some((each) => isSameName(each, mount)),
+    );
+  if (one.name === other.name || !one.container || one.container.image !== other.container?.image)
+    return false;
+  // A service with a primary is a whole database.
+  const arePlain = [one, other].every((spec) => hasMembers(spec) && !spec.primary);
+  return arePlain && hasOwnVolume(one, other) && hasOwnVolume(other, one);
+}
+
+/** Old and new versions both count, so that services stay siblings while they change their image one by one. */
+export function siblingsOf(state: ServiceState, catalog: Catalog): ServiceState[] {
+  const own = catalog.specsInUse(state).filter(hasMembers);
+  const names = own.length > 0 ? (state.provenance?.services ?? []) : [];
+  return names
+    .flatMap((name) => catalog.state(fullName(localName(name), projectOf(state.name))) ?? [])
+    .filter((other) => catalog.specsInUse(other).some((spec) => own.some((each) => areSiblings(each, spec))));
+}
+
+/** The slots that have been deployed and are still wanted. Empty if the service is in no replica set. */
+export function replicaSetOf(state: ServiceState, cluster: Cluster): SetMember[] {
+  const { catalog } = cluster;
+  const spec = catalog.goalVersion(state)?.spec;
+  if (!spec || !hasMembers(spec)) return [];
+  return [state, ...siblingsOf(state, catalog)].flatMap((each) => {
+    const replicas = new Map(replicasOf(each.name, cluster).map((replica) => [replica.slot, replica]));
+    const count = Math.min(Number(each.stable?.replicas), Number(goalOf(each)?.replicas)) || 0;
+    return slotsUpTo(count).map((slot) => memberOf(each, slot, replicas.get(slot), cluster));
+  });
+}
+
+function memberOf(
+  { name: service, stable, drained }: ServiceState,
+  slot: number,
+  replica: Replica | undefined,
+  cluster: Cluster,
+): SetMember {
+  const drainedHost = drained?.[slot];
+  const machine = replica?.machine ?? replica?.pin ?? drainedHost;
+  const name = stable?.replicas === 1 ? service : `slot ${slot} of ${service}`;
+  const member = (state: SetMember["state"], what: string): SetMember => {
+    const text = `${name}${machine ? ` on ${hostName(machine, cluster)}` : ""} ${what}`;
+    return { id: memberId(service, slot), service, slot, replica, state, text };
+  };
+  if (drainedHost) return member("absent", "is stopped until its host is undrained");
+  if (replica?.health === "stable") return member("stable", "is healthy");
+  if (replica?.health === "healthy") return member("healthy", "has only just become healthy");
+  if (replica?.health === "unhealthy") return member("down", "is unhealthy");
+  if (machine && cluster.table.conditionOf(machine, cluster.now) === "gone")
+    return member("absent", "is down with its host");
+  return member("unknown", replica?.health === "unknown" ? "is not responding" : "is not healthy yet");
+}
+
+export function isUp({ state }: SetMember): boolean {
+  return state === "stable" || state === "healthy";
+}
+
+/** The member that has to become stable before the one in `slot` may stop. */
+export function awaitedMember(
+  state: ServiceState,
+  slot: number,
+  cluster: Cluster,
+  skipped: readonly string[] = [],
+): SetMember | undefined {
+  const ignored = [memberId(state.name, slot), ...skipped];
+  return replicaSetOf(state, cluster).find((each) => each.state !== "stable" && !ignored.includes(each.id));
+}
+
+/**
+ * The members that a new rollout of the service does not wait for. Unless it is forced, it is rejected if it would wait for one that
+ * replacing the services in `changed` cannot repair.
+ */
+export function skippedMembers(
+  state: ServiceState,
+  { changed, force }: { readonly changed: readonly string[]; readonly force: boolean },
+  cluster: Cluster,
+): string[] | undefined {
+  const members = replicaSetOf(state, cluster);
+  const [up, down] = [members.filter(isUp), members.filter((each) => !isUp(each))];
+  if (force) return up.length > 0 && down.length > 0 ? down.map(({ id }) => id) : undefined;
+  const lasting = down.find(
+    (each) => each.state === "absent" || (each.state === "down" && !changed.includes(each.service)),
+  );
+  if (lasting && up.some(({ service }) => service === state.name)) throw stopRefusal(state.name, lasting);
+  return undefined;
+}
+
+export function stopRefusal(service: string, down: SetMember): Error {
+  return conflict(
+    `cannot stop a healthy replica of ${service}, because ${down.text}; bring that member back first (see agent service status ${down.service}), or add --force`,
+  );
+}
+
+/** The hosts that have a sibling's replica, those with the most first. */
+export function siblingHosts(siblings: readonly ServiceState[], catalog: Catalog): string[] {
+  const units = siblings.flatMap(({ name }) => catalog.replicasOf(name));
+  return byFrequency(units.flatMap(({ target, requirements }) => target ?? requirements.machineId ?? []));
+}
+
+export function byFrequency(machines: readonly string[]): string[] {
+  const groups = [...Map.groupBy(machines, (id) => id)];
+  return groups.sort(([, a], [, b]) => b.length - a.length).map(([id]) => id);
+}

@@ -1,0 +1,195 @@
+/** Primary= and the members of clustered databases, under the real controller. Random faults: test/simulation/members.test.ts. */
+import { test } from "tap";
+import { OutageLog } from "../../../../src/apps/alerts/core/outages.ts";
+import { RestartLog } from "../../../../src/apps/alerts/core/restarts.ts";
+import { serviceFindings } from "../../../../src/apps/alerts/core/services.ts";
+import { databaseWorld, db, host, siblings } from "../../../support/database-world.ts";
+import { spec } from "../../../support/services-world.ts";
+
+const lostMs = 15_000;
+const five = ["h1", "h2", "h3", "h4", "h5"];
+
+async function started(t, { primary = "h3", hosts = undefined, first = db() } = {}) {
+  const world = await databaseWorld(t, hosts);
+  await world.deploy(first);
+  world.on(primary).setPrimary(true);
+  await world.pass(500);
+  return world;
+}
+
+function problemsOf(world) {
+  const cluster = world.cluster();
+  const context = {
+    cluster,
+    lost: new Map(),
+    restarts: new RestartLog(),
+    outages: new OutageLog(),
+    announced: [],
+  };
+  return serviceFindings(cluster.catalog.state("db"), context).map(({ kind }) => kind);
+}
+
+const inTurn = (...roles) => roles.map((primary) => ({ primary, others: 2 }));
+const stopsOf = (world) => world.stops.map(({ primary, others }) => ({ primary, others }));
+
+test("traffic follows the primary", async (t) => {
+  const world = await started(t);
+  const after = async (changes) => {
+    for (const [name, primary] of Object.entries(changes)) world.on(name).setPrimary(primary);
+    await world.pass(500);
+    return [world.receivers(), (await world.status("db")).status, ...problemsOf(world)];
+  };
+  t.strictSame(await after({}), ["h3", "healthy"]);
+  t.equal(world.endpoints("db").slots.filter(Boolean).length, 3);
+  t.strictSame(await after({ h1: true }), ["h3", "several primaries", "service-several-primaries"]);
+  t.strictSame(await after({ h3: false }), ["h1", "healthy"]);
+  t.strictSame(await after({ h1: undefined }), ["h1", "healthy"], "while its agent restarts");
+  t.strictSame(await after({ h1: false }), ["", "no primary", "service-no-primary"]);
+  t.equal(world.endpoints("db").starting, undefined);
+});
+
+test("a silent primary keeps its traffic until another passes, and does not get it back", async (t) => {
+  const world = await started(t);
+  world.muted.add("h3");
+  await world.replaceLeader(lostMs);
+  t.equal(world.receivers(), "h3");
+  world.on("h2").setPrimary(true);
+  await world.pass(500);
+  t.strictSame([world.receivers(), world.endpoints("db").silent], ["h2", undefined]);
+  world.muted.clear();
+  await world.pass(5000);
+  t.equal(world.receivers(), "h2");
+});
+
+for (const [name, more] of Object.entries({
+  "with volumes": {},
+  "without volumes": { volumes: [] },
+  "in spite of Parallelism=": { rollout: { parallelism: 3 } },
+}))
+  test(`a rollout takes one member at a time, and the primary last, ${name}`, async (t) => {
+    const world = await started(t, { first: db("good", more) });
+    await world.call("deploy", [db("good 2", more)], false);
+    await world.run();
+    t.strictSame(stopsOf(world), inTurn(false, false, true));
+    t.match(await world.status("db"), { status: "healthy", version: 2 });
+  });
+
+test("a bad version never reaches the primary, and one that elects none is rolled back", async (t) => {
+  const world = await started(t);
+  await world.deploy(db("crash"));
+  t.strictSame(stopsOf(world), inTurn(false));
+  await world.deploy(db("good 2"));
+  await world.pass(9000);
+  t.match((await world.status("db")).rollout, {
+    phase: "rolled-back",
+    failure: { reason: /db has no primary/ },
+  });
+});
+
+test("Primary= can be added and removed", async (t) => {
+  const world = await databaseWorld(t);
+  for (const [primary, count] of [
+    [undefined, 3],
+    [db().primary, 1],
+    [undefined, 3],
+  ]) {
+    await world.call("deploy", [db("good", { primary })], false);
+    await world.run();
+    t.strictSame(
+      [(await world.status("db")).status, world.endpoints("db").replicas.length],
+      ["healthy", count],
+    );
+  }
+});
+
+test("while a member's host is lost, only a forced rollout runs, and still in turn", async (t) => {
+  const world = await started(t);
+  world.powerOff("h2");
+  await world.pass(lostMs);
+  await t.rejects(world.call("restart", "db"), /slot 2 of db on h2 is down with its host.*--force/);
+  await world.call("restart", "db", undefined, true);
+  await world.run();
+  t.strictSame(stopsOf(world), [
+    { primary: false, others: 1 },
+    { primary: true, others: 1 },
+  ]);
+  t.match(await world.status("db"), { version: 2, rollout: { phase: "deployed" } });
+  await world.addHost("h2", host);
+  await world.run();
+  t.match(await world.status("db"), { status: "healthy", updated: 3 });
+});
+
+test("drains stop one member, also through a reboot and a new leader", async (t) => {
+  const world = await started(t);
+  await world.drain("h3");
+  await world.run();
+  await world.drain("h2");
+  world.powerOff("h3");
+  await world.replaceLeader(lostMs);
+  await world.addHost("h3", host);
+  await world.run();
+  t.equal(world.hostsOf("db"), "h1 h2");
+  t.match((await world.call("replicasOn", "h2")).replicas, [
+    { tiedBy: null, drainWaitsFor: /on h3 is stopped/ },
+  ]);
+  await world.drain("h3", "");
+  await world.run();
+  t.equal(world.hostsOf("db"), "h1 h3");
+  t.strictSame(stopsOf(world), inTurn(true, false));
+  await t.rejects(world.call("stopMembersOn", "h3"), /not drained/);
+  await world.drain("h3");
+  await world.call("stopMembersOn", "h3");
+  await world.run();
+  t.equal(world.hostsOf("db"), "h1");
+});
+
+test("moves take turns, and a lost slot starts empty elsewhere", async (t) => {
+  const world = await started(t, { hosts: five });
+  await Promise.all([
+    world.volumes().move("db/data", { to: "h4" }),
+    world.volumes().move("db/data@2", { to: "h5" }),
+    world.run(8000),
+  ]);
+  t.strictSame([world.hostsOf("db"), stopsOf(world)], ["h3 h4 h5", inTurn(false, false)]);
+  world.powerOff("h5");
+  await world.pass(lostMs);
+  await t.rejects(world.volume("move", "db/data", { to: "h1" }), /--force/);
+  await world.volume("move", "db/data", { to: "h1", force: true });
+  await world.volume("reset", "db/data@2", {});
+  t.strictSame([world.hostsOf("db"), world.receivers()], ["h1 h2 h3", "h3"]);
+});
+
+test("scaling down removes the primary last", async (t) => {
+  const world = await started(t);
+  await world.call("scale", "db", 1);
+  await world.run();
+  t.strictSame(stopsOf(world), [
+    { primary: false, others: 2 },
+    { primary: true, others: 1 },
+  ]);
+});
+
+test("siblings are spread over unevenly used hosts, and updated in turn", async (t) => {
+  const world = await databaseWorld(t);
+  await world.deploy(
+    spec("web", "good", { replicas: 4, unit: [{ section: "X-Fleet", name: "MachineID", value: "h1" }] }),
+  );
+  const { changes } = await world.deployFile(siblings("1"), { dryRun: true });
+  t.strictSame(changes.map(({ placement }) => placement[0].host).sort(), ["h1", "h2", "h3"]);
+  await world.deployFile(siblings("1"));
+  await world.pass();
+  t.strictSame(["db1", "db2", "db3"].map(world.hostsOf).sort(), ["h1", "h2", "h3"]);
+  await world.deployFile(siblings("2"));
+  await world.pass(5000);
+  t.strictSame(stopsOf(world), inTurn(undefined, undefined, undefined));
+  world.powerOff(world.hostsOf("db2"));
+  await world.pass(lostMs);
+  await t.rejects(world.deployFile(siblings("3")), /db2 on h. is down with its host/);
+  await world.deployFile(siblings("3"), { force: true });
+  await world.pass(5000);
+  t.strictSame(
+    world.stops.slice(3).map(({ others }) => others),
+    [1, 1],
+  );
+  t.match(await world.status("db1"), { version: 3, status: "healthy" });
+});
