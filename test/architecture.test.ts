@@ -31,6 +31,7 @@ const levels = [
     "apps/logs",
     "apps/exec",
     "apps/secrets",
+    "apps/store-access",
   ],
   ["apps/runtime"],
   ["apps/services", "apps/replicas", "apps/formats"],

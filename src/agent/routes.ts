@@ -16,6 +16,7 @@ import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
+import { storeAccessRoutes } from "../apps/store-access/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";
 import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
@@ -44,6 +45,7 @@ export const routeGroups = [
   balancerRoutes,
   ingressRoutes,
   secretRoutes,
+  storeAccessRoutes,
   certificateRoutes,
   usageRoutes,
   alertRoutes,
@@ -72,7 +74,8 @@ export type Api = { readonly [Route in Signatures as Route["key"]]: Route };
 
 /** etcd's HTTP APIs authorize their callers themselves. The JSON gateway's requests are checked and audited as RPCs. */
 const etcdAccess: AccessOf = (_method, url) => {
-  if (/^\/v3(beta|alpha)?\//.test(url)) return { roles: users, permission: "none", audit: () => false };
+  if (/^\/v3(beta|alpha)?\//.test(url))
+    return { roles: [...users, "service"], permission: "none", audit: () => false };
   return url.startsWith("/v2/") ? { roles: nobody, permission: "none" } : undefined;
 };
 

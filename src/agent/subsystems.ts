@@ -13,6 +13,7 @@ import { openLogs } from "../apps/logs/open.ts";
 import { openRuntime } from "../apps/runtime/open.ts";
 import { openSecrets, serveSecrets } from "../apps/secrets/open.ts";
 import { openServices } from "../apps/services/open.ts";
+import { openStoreAccess } from "../apps/store-access/open.ts";
 import { openUsage } from "../apps/usage/open.ts";
 import { openVolumes } from "../apps/volumes/open.ts";
 import type { AgentContext } from "../context/context.ts";
@@ -46,6 +47,7 @@ export function openSubsystems(context: AgentContext) {
     .add(openRuntime)
     .add(openServices)
     .add(serveSecrets)
+    .add(openStoreAccess)
     .add(openIsolation)
     .add(openBalancer)
     .add(openDns)

@@ -20,7 +20,7 @@ import { hostRoutes } from "./api/host-routes.ts";
 import { callerOf } from "./api/respond.ts";
 import { credentialRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
-import { hostNameOf, userOf, workerServerName } from "./core/identity.ts";
+import { hostNameOf, serviceNameOf, userOf, workerServerName } from "./core/identity.ts";
 import { serversTooOld } from "./core/key-rotation.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
@@ -46,6 +46,8 @@ import { isRunning } from "./shell/is-running.ts";
 import { leaderCalls } from "./shell/leader-calls.ts";
 import { areUpgraded, RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
+import { ServiceAccounts } from "./shell/service-accounts.ts";
+import { limitServices } from "./shell/service-kv.ts";
 
 export interface SecuredServerModules extends SecurityModules {
   readonly server: Server;
@@ -106,7 +108,8 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     // Before a joining server has received the users, root must still be able to ask for its status.
     if (user === localUser) return "admin";
     const roles = user ? server.store.auth.table.user(user)?.roles : undefined;
-    return roles ? callerKindOf(roles) : null;
+    if (!roles) return null;
+    return serviceNameOf(user) === null ? callerKindOf(roles) : "service";
   };
   connections.attach({ records, hasUser: (user) => kindOf(user) !== null });
   const removalChecks: RemovalCheck[] = [];
@@ -122,6 +125,8 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     clusterKey,
     callLeader,
     checkIns: roster,
+    link,
+    serviceAccounts: new ServiceAccounts({ server, records, authority }),
     async machineOf(request) {
       const caller = hostNameOf(callerOf(request));
       return caller === null ? null : ((await records.get("hosts", caller, "local"))?.machineId ?? null);
@@ -141,8 +146,12 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     },
     rpcs: {
       kv: auditKeys(
-        guardedKv({ kv: server.kv, records, kindOf, clock, logger }),
-        (user) => kindOf(user) === "worker",
+        limitServices({
+          kv: guardedKv({ kv: server.kv, records, kindOf, clock, logger }),
+          leases: () => server.store.leases.table.values(),
+          clock,
+        }),
+        (user) => kindOf(user) === "worker" || kindOf(user) === "service",
         logger,
       ),
       admin: auditRpcs(server.admin, logger),

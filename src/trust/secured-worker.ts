@@ -60,6 +60,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
     clusterKey: null,
     callLeader,
     checkIns: link,
+    link,
     machineOf: async () => null,
     roleOf: () => null,
     hostAddresses: async () => [],

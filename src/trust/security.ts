@@ -14,6 +14,8 @@ import type { HostView } from "./core/messages.ts";
 import type { CredentialRecord } from "./core/records.ts";
 import type { HostFiles, HostSettings } from "./host/host-files.ts";
 import type { ClusterKey } from "./shell/cluster-key.ts";
+import type { HostLink } from "./shell/host-link.ts";
+import type { ServiceAccounts } from "./shell/service-accounts.ts";
 
 /** The user of connections to the local socket. */
 export const localUser = "root";
@@ -41,6 +43,9 @@ export interface Security {
   readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation"> | null;
   readonly callLeader: CallLeader;
   readonly checkIns: CheckIns;
+  readonly link: Pick<HostLink, "servers" | "onRenewal">;
+  /** Only on a server. */
+  readonly serviceAccounts?: ServiceAccounts;
   /** The machine ID that the calling host joined with. Null for other clients, and on a worker. */
   readonly machineOf: (request: FastifyRequest) => Promise<string | null>;
   /** Null on a worker. */

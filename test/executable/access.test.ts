@@ -97,7 +97,7 @@ const routes = [
   ["AOV", "", "", /^\/argosy\/v1\/(usage(\/history)?|problems)$/],
   ["AO", "A", "", /^\/argosy\/v1\/alerts(\/:name(\/test)?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/alerts$/],
-  ["", "AW", "", /^\/argosy\/v1\/self\/proxy-secrets$/],
+  ["", "AW", "", /^\/argosy\/v1\/self\/(proxy-secrets|store-access\/:unit)$/],
   ["AO", "", "", /^\/argosy\/v1\/services\/:name\/session$/],
   ["A", "", "server", /^\/argosy\/v1\/host-sessions\/:unit$/],
   ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],

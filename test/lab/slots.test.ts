@@ -2,6 +2,7 @@
 import tap, { type Test, test } from "tap";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
+import { recipes } from "./image-recipes.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { createTable, databaseFile, Rows } from "./rows.ts";
 import { call, run } from "./secured-hosts.ts";
@@ -60,6 +61,34 @@ ExecStart=/bin/sh -c 'printenv ARGOSY_SLOT && exec sleep infinity'
 Health=exec printenv ARGOSY_SLOT
 HealthyFor=200ms
 `;
+
+/** The image has a C library for the host's etcdctl. */
+const storeClient = `
+networks: {default: {internal: true}}
+volumes: {data: {}}
+services:
+  client:
+    image: ${recipes.postgres.tag}
+    entrypoint: [sleep, "1000"]
+    user: "1234"
+    stop_grace_period: 0s
+    volumes: ["data:/data", "/usr/bin/etcdctl:/usr/bin/etcdctl:ro"]
+    deploy: {placement: {constraints: [node.hostname == h2]}}
+    x-argosy: {${quick}, StoreAccess: yes}
+`;
+
+const storeProgram = `[Service]
+DynamicUser=yes
+ExecStart=/bin/sh -c 'printenv ARGOSY_STORE_HOSTS && exec sleep infinity'
+[X-Deploy]
+StoreAccess=yes
+Health=exec test -r /run/argosy-store/client.key
+HealthyFor=200ms
+DrainFor=0
+`;
+
+const etcdctl =
+  "cd $ARGOSY_STORE_DIRECTORY; etcdctl --endpoints $ARGOSY_STORE_ENDPOINTS --cacert ca.crt --cert client.crt --key client.key";
 
 /** https://codex.wordpress.org/XML-RPC_WordPress_API/Media */
 function uploadRequest(name: string): string {
@@ -149,6 +178,28 @@ test("slots", { skip }, async (t) => {
     t.match(await agent("volume status peer.peers/data@2"), /Sharing: +per-replica\nSlot: +2/);
     await agent("service remove --detach peer plain");
   });
+
+  steps.add(
+    "StoreAccess= works in an internal network and in a program, also after a CA rotation",
+    async (t) => {
+      h1.write("/root/program.service", storeProgram);
+      await Promise.all([deploy("store", storeClient), agent("deploy program.service")]);
+      const inBoth = (words: string) =>
+        Promise.all(["client", "program"].map((name) => inside(name, `${etcdctl} ${words}`)));
+      const keys = () => agent("get --prefix --keys-only /_argosy/store/");
+      t.strictSame(await inBoth('put "$ARGOSY_STORE_PREFIX"key value'), ["OK", "OK"]);
+      await agent("ca rotate");
+      await until("the hosts have renewed", async () => !/host h/.test(await agent("ca status")));
+      await agent("ca retire");
+      t.strictSame(await inBoth("get --prefix --print-value-only $ARGOSY_STORE_PREFIX"), ["value", "value"]);
+
+      await agent("service remove client program");
+      await until("the keys of the program are deleted", async () => !(await keys()).includes("program"));
+      t.equal(await keys(), "/_argosy/store/client.store/key", "the keys stay with the volume");
+      await agent("volume remove client.store/data --confirm client.store/data");
+      await until("the keys are deleted with the volume", async () => (await keys()) === "");
+    },
+  );
 
   for (const [project, source] of [
     ["named", "data"],

@@ -1,7 +1,7 @@
 /** The terms in which a route declaration states its callers. */
 
 /** On a cluster created by `agent init`. A server is an admin, and a user without one of the other roles is an application. */
-export type Role = "admin" | "operator" | "viewer" | "worker" | "application";
+export type Role = "admin" | "operator" | "viewer" | "worker" | "application" | "service";
 export type Roles = readonly Role[];
 
 export const nobody: Roles = [];
@@ -10,6 +10,7 @@ export const operators: Roles = [...admins, "operator"];
 export const viewers: Roles = [...operators, "viewer"];
 export const users: Roles = [...viewers, "application"];
 export const hosts: Roles = [...admins, "worker"];
+/** Without services (StoreAccess=), which get only what names their role. */
 export const everyone: Roles = [...users, "worker"];
 
 /** On other clusters, while authentication is enabled. Handlers access the store as the agent, so this is the only check. */

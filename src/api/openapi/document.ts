@@ -33,7 +33,7 @@ const tags: Readonly<Record<Tag, Pick<Section, "description"> & Partial<Section>
   },
 };
 
-const roleOrder: readonly Role[] = ["admin", "operator", "viewer", "application", "worker"];
+const roleOrder: readonly Role[] = ["admin", "operator", "viewer", "application", "service", "worker"];
 
 const introduction = `The HTTP routes of an agent's client port.
 

@@ -4,7 +4,7 @@ import { flag, list, object, optional, text, where } from "../openapi/schema.ts"
 import { type RouteGroup, routesWith } from "../route.ts";
 
 const route = routesWith<never>();
-const open = { roles: everyone, onWorker: "local", permission: "none" } as const;
+const open = { roles: [...everyone, "service"], onWorker: "local", permission: "none" } as const;
 const exclude = optional(text("NOSPACE", "An alarm or check to ignore. May be repeated."));
 const probe = {
   ...open,

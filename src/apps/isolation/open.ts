@@ -2,9 +2,20 @@
 import type { AppsContext } from "../runtime/open.ts";
 import { IsolationOfAgent } from "./shell/open.ts";
 
-export function openIsolation({ runtime, directory, onOverlay, scope, clock, logger }: AppsContext): void {
+export function openIsolation({
+  runtime,
+  directory,
+  security,
+  onOverlay,
+  scope,
+  clock,
+  logger,
+}: AppsContext): void {
   const isolation = new IsolationOfAgent({ clock, logger: logger.child({ module: "isolation" }) });
   scope.defer(() => isolation.close());
   runtime.admission.provide(isolation);
-  onOverlay((attacher, network) => attacher && isolation.useOverlay({ attacher, directory, network }));
+  const servers = (): readonly string[] => security?.link.servers ?? [];
+  onOverlay(
+    (attacher, network) => attacher && isolation.useOverlay({ attacher, directory, network, servers }),
+  );
 }

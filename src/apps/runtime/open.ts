@@ -36,7 +36,13 @@ import {
   usesSystemd,
 } from "../replicas/host/open-driver.ts";
 import { ReplicaDriver } from "../replicas/host/replica-driver.ts";
-import type { Admission, CheckCounts, ClusterDns, PinnedImages } from "../replicas/host/replica-host.ts";
+import type {
+  Admission,
+  CheckCounts,
+  ClusterDns,
+  PinnedImages,
+  StoreAccess,
+} from "../replicas/host/replica-host.ts";
 import { Directory } from "../services/shell/directory.ts";
 import type { LeaderAccess } from "../services/shell/leader-access.ts";
 import { isSoleWriter } from "./core/sole-writer.ts";
@@ -55,6 +61,7 @@ export interface Runtime extends UnitsStatusSource {
   readonly controller: ExtensionPoint<(context: EngineContext) => EngineCompanion>;
   readonly dns: ExtensionPoint<ClusterDns>;
   readonly admission: ExtensionPoint<Admission>;
+  readonly storeAccess: ExtensionPoint<StoreAccess>;
   readonly images: ExtensionPoint<() => Promise<PinnedImages>>;
   readonly checks: Readonly<CheckCounts>;
   /** For the ports that serve only fleet's API. */
@@ -91,10 +98,11 @@ export async function openRuntime(context: Context): Promise<Opened> {
   const logger = context.logger.child({ module: "units" });
   const options = { machineId, memberId: server ? hex(server.identity.memberId) : "" };
   const checks = { passed: 0, failed: 0 };
-  const points: Pick<Runtime, "controller" | "dns" | "admission" | "images"> = {
+  const points: Pick<Runtime, "controller" | "dns" | "admission" | "storeAccess" | "images"> = {
     controller: new ExtensionPoint(),
     dns: new ExtensionPoint(),
     admission: new ExtensionPoint(),
+    storeAccess: new ExtensionPoint(),
     images: new ExtensionPoint(),
   };
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
@@ -116,6 +124,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
     overlay: overlay.promise,
     fetchSecrets,
     checks,
+    storeAccess: () => points.storeAccess.get(),
     images: () => points.images.get()(),
     admission: { admit: (replica) => points.admission.get().admit(replica) } satisfies Admission,
     dns: {

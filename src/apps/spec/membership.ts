@@ -16,6 +16,8 @@ export interface Member {
   readonly networks: readonly string[];
   /** All its networks are internal. */
   readonly isInternal: boolean;
+  /** It may connect to the servers although it is internal. */
+  readonly storeAccess?: true;
   /** Its own ports behind the published ones and the routes, such as `80/tcp`. */
   readonly ports: readonly string[];
 }
@@ -79,6 +81,7 @@ export function isMembership(value: unknown): value is Membership {
 export interface Access extends Pick<Member, "networks" | "isInternal" | "ports"> {
   readonly service: Membership;
   readonly isIsolated: boolean;
+  readonly storeAccess?: true;
 }
 
 /** The members by address. The cost of a change depends only on the size of the changed service. */
@@ -119,6 +122,7 @@ export class MemberIndex {
       networks,
       isIsolated: members.some((each) => each.networks.length > 0),
       isInternal: members.some(({ isInternal }) => isInternal),
+      ...(members.some(({ storeAccess }) => storeAccess) && { storeAccess: true }),
       ports: networks.length > 0 ? members.flatMap(({ ports }) => ports) : [],
     };
   }

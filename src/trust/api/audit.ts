@@ -109,15 +109,15 @@ export function auditRpcs(admin: AdminClient, logger: Logger): AdminClient {
   };
 }
 
-/** Logs compactions, and direct writes to the cluster's own keys. Those of workers are routine. `kv` must be a plain object. */
+/** Logs compactions, and direct writes to the cluster's own keys. Those of workers and services are routine. `kv` must be a plain object. */
 export function auditKeys(
   kv: Required<KvClient>,
-  isWorker: (user: string) => boolean,
+  isRoutine: (user: string) => boolean,
   logger: Logger,
 ): KvClient {
   const entryOf = (action: string, write: Init<RequestOp>, options?: CallOptions): AuditEntry | null => {
     const keys = clusterKeysWritten(write);
-    if (keys.length === 0 || isWorker(callerOf(options))) return null;
+    if (keys.length === 0 || isRoutine(callerOf(options))) return null;
     const names = keys.slice(0, 128).map((key) => toLatin1(key.subarray(0, 256)));
     const end = write.request_delete_range?.range_end;
     const range = end?.length ? { rangeEnd: toLatin1(end.subarray(0, 256)) } : {};

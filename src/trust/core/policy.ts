@@ -4,22 +4,24 @@
  */
 import { admins, everyone, nobody, type Roles, users } from "../../api/core/access.ts";
 
-const writers: Roles = [...admins, "application"];
+const writers: Roles = [...admins, "application", "service"];
+const readers: Roles = [...everyone, "service"];
 
 function rpcs(service: string, roles: Roles, names: string): Array<[string, Roles]> {
   return names.split(" ").map((name) => [`/${service}/${name}`, roles]);
 }
 
 export const rpcRules: ReadonlyMap<string, Roles> = new Map([
-  ...rpcs("etcdserverpb.KV", everyone, "Range RangeStream Txn"),
+  ...rpcs("etcdserverpb.KV", readers, "Range RangeStream Txn"),
   ...rpcs("etcdserverpb.KV", writers, "Put DeleteRange"),
   ...rpcs("etcdserverpb.KV", admins, "Compact"),
-  ...rpcs("etcdserverpb.Watch", everyone, "Watch"),
-  // A worker's transactions and leases are limited further by shell/guarded-kv.ts.
+  ...rpcs("etcdserverpb.Watch", readers, "Watch"),
+  // A worker's transactions and leases are limited further by shell/guarded-kv.ts, and a service's by shell/service-kv.ts.
   ...rpcs("etcdserverpb.Lease", [...writers, "worker"], "LeaseGrant LeaseRevoke"),
   ...rpcs("etcdserverpb.Lease", writers, "LeaseKeepAlive"),
-  ...rpcs("etcdserverpb.Lease", users, "LeaseTimeToLive LeaseLeases"),
-  ...rpcs("etcdserverpb.Cluster", everyone, "MemberList"),
+  ...rpcs("etcdserverpb.Lease", [...users, "service"], "LeaseTimeToLive"),
+  ...rpcs("etcdserverpb.Lease", users, "LeaseLeases"),
+  ...rpcs("etcdserverpb.Cluster", readers, "MemberList"),
   ...rpcs("etcdserverpb.Cluster", admins, "MemberAdd MemberRemove MemberUpdate MemberPromote"),
   ...rpcs("etcdserverpb.Maintenance", everyone, "Status"),
   ...rpcs("etcdserverpb.Maintenance", users, "Alarm"),
@@ -36,6 +38,6 @@ export const rpcRules: ReadonlyMap<string, Roles> = new Map([
   ...rpcs("etcdserverpb.Auth", nobody, "AuthDisable"),
   ...rpcs("v3lockpb.Lock", writers, "Lock Unlock"),
   ...rpcs("v3electionpb.Election", writers, "Campaign Proclaim Resign"),
-  ...rpcs("v3electionpb.Election", users, "Leader Observe"),
-  ...rpcs("grpc.health.v1.Health", everyone, "Check List Watch"),
+  ...rpcs("v3electionpb.Election", [...users, "service"], "Leader Observe"),
+  ...rpcs("grpc.health.v1.Health", readers, "Check List Watch"),
 ]);

@@ -11,6 +11,7 @@ export const votersMax = 5;
 
 export const hostsMax = 1000;
 export const credentialsMax = 1000;
+export const serviceRecordsMax = 1000;
 export const tokensMax = 1000;
 /** The number of removed servers that a worker keeps rejecting. */
 export const revokedServersMax = 1000;
@@ -66,6 +67,17 @@ export interface CredentialRecord {
   readonly earlier?: Readonly<Record<string, number>>;
 }
 
+/** A service that has, or has had, StoreAccess=. The record exists for as long as its keys are kept. */
+export interface ServiceRecord {
+  readonly name: string;
+  /** Part of its certificates. Null while it has no access. */
+  readonly id: string | null;
+  /** The revision that created the service's state, which tells it from a later service of this name. */
+  readonly created: number;
+  /** The ID and the creation time of each of its volumes. */
+  readonly volumes: readonly string[];
+}
+
 export interface TokenRecord {
   readonly id: string;
   readonly role: HostRole;
@@ -86,6 +98,7 @@ export interface RevokedRecord {
 export interface RecordKinds {
   hosts: HostRecord;
   credentials: CredentialRecord;
+  services: ServiceRecord;
   tokens: TokenRecord;
   revoked: RevokedRecord;
 }

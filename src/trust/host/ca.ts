@@ -108,11 +108,16 @@ export interface Order {
 export function issue(authority: AuthorityRecord, clusterKey: string, order: Order, now: number): string {
   const { identity, address = "", lifetimeMs = certificateLifetimeMs } = order;
   const issuer = unsealIssuer(authority, clusterKey);
-  const hosts = { server: [address, identity.name], worker: [workerServerName(identity.id)], credential: [] };
+  const hosts = {
+    server: [address, identity.name],
+    worker: [workerServerName(identity.id)],
+    credential: [],
+    service: [],
+  };
   const options = {
     ...subjectOf(identity),
     hosts: hosts[identity.kind],
-    isClientOnly: identity.kind === "credential",
+    isClientOnly: hosts[identity.kind].length === 0,
     notBefore: new Date(now - backdateMs),
     notAfter: new Date(now + lifetimeMs),
     issuer,

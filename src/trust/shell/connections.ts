@@ -60,9 +60,10 @@ export class Connections {
       throw error;
     }
     this.#revoked = new Set([...this.#revoked, ...state.revoked.map(({ id }) => id)]);
-    const current = new Set([...state.hosts, ...state.credentials].map(({ id }) => id));
+    const current = new Set([...state.hosts, ...state.credentials, ...state.services].map(({ id }) => id));
+    const isCurrent = ({ id, host = id }: Identity): boolean => current.has(id) && current.has(host);
     for (const [socket, { identity, port }] of earlier)
-      if (port === "client" && !current.has(identity.id)) socket.destroy();
+      if (port === "client" && !isCurrent(identity)) socket.destroy();
     for (const [socket, { identity }] of this.#open) if (this.#revoked.has(identity.id)) socket.destroy();
   }
 
@@ -72,10 +73,13 @@ export class Connections {
     return isKnown || this.#isCurrent(identity, "linearizable");
   }
 
-  async #isCurrent({ kind, name, id }: Identity, consistency: Consistency): Promise<boolean> {
-    return (
-      (await this.#store!.records.get(kind === "credential" ? "credentials" : "hosts", name, consistency))
-        ?.id === id
-    );
+  async #isCurrent({ kind, name, id, host }: Identity, consistency: Consistency): Promise<boolean> {
+    const { records } = this.#store!;
+    if (kind === "service")
+      return (
+        (await records.get("services", name, consistency))?.id === id &&
+        (await records.list("hosts", consistency)).some((each) => each.id === host)
+      );
+    return (await records.get(kind === "credential" ? "credentials" : "hosts", name, consistency))?.id === id;
   }
 }

@@ -37,6 +37,12 @@ export interface HostLinkModules {
   readonly logger: Logger;
 }
 
+/**
+ * Starts to renew the certificates of this host's replicas if `state` is new, and returns true once all are renewed. The state changes with
+ * the host's certificate, the CAs and the servers.
+ */
+export type RenewReplicas = (state: string) => boolean;
+
 /** The CA that signed this host's certificate, and its pin. `key` identifies the files that this was computed from. */
 interface Signer {
   readonly key: string;
@@ -63,6 +69,7 @@ export class HostLink {
   #renewed = { at: Number.NEGATIVE_INFINITY, serial: "" };
   #signer: Signer | null = null;
   #joined = false;
+  #renewReplicas: RenewReplicas | null = null;
   /** While the state stays the same, the leader expects no check-in before `until`. */
   #quiet: { readonly state: string; readonly until: number } | null = null;
   #problem: string | null = null;
@@ -94,6 +101,10 @@ export class HostLink {
 
   get #isOutOfContact(): boolean {
     return this.#modules.clock.now() - this.#contactAt > hostDownMs * this.#stretch;
+  }
+
+  onRenewal(renewReplicas: RenewReplicas): void {
+    this.#renewReplicas = renewReplicas;
   }
 
   start(): void {
@@ -186,7 +197,11 @@ export class HostLink {
     const certificate = files.certificate();
     const known = files.authorities();
     const { signer, issuer } = this.#signerOf(certificate, known);
-    const response = await checkIn({ version: agentVersion, issuer });
+    const renewReplicas = (authorities: readonly string[]): boolean =>
+      this.#renewReplicas?.([certificate.serialNumber, ...authorities, ...this.servers].join()) ?? true;
+    // The leader retires the previous CA once no host reports it.
+    const previous = renewReplicas(known) ? undefined : known[1];
+    const response = await checkIn({ version: agentVersion, issuer: previous ? pinOf(previous) : issuer });
     if (this.#closed) return false;
     this.#contactAt = clock.now();
     this.#joined = response.joined;
@@ -197,6 +212,8 @@ export class HostLink {
       return true;
     }
     if (known.join() !== response.authorities.join()) await files.writeAuthorities(response.authorities);
+    renewReplicas(response.authorities);
+    if (previous) return false;
     if (state !== undefined && response.joined && typeof response.intervalMs === "number")
       this.#quiet = { state, until: sentAt + Math.min(response.intervalMs, serverCheckInMs) };
     if (typeof response.tag === "string" && response.joined)

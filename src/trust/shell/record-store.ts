@@ -116,7 +116,9 @@ export class RecordStore {
       return (await this.#kv.txn(request)).succeeded;
     } catch (error) {
       // Any application can fill the store, and that must not prevent a revocation or a rotation.
-      const isRevoking = changes.some(([kind, , record]) => record === null || kind === "ca");
+      const isRevoking = changes.some(
+        ([kind, , record]) => record === null || kind === "ca" || record.id === null,
+      );
       if (!(isRevoking && error instanceof KvError && error.code === "kv.no-space")) throw error;
     }
     const response = await this.#kv.txnOverQuota(request, areUpgraded(hosts));
@@ -145,6 +147,7 @@ export class RecordStore {
       authority: list<AuthorityRecord>("ca")[0] ?? notLoaded(),
       hosts: list("hosts"),
       credentials: list("credentials"),
+      services: list("services"),
       tokens: list("tokens"),
       revoked: list("revoked"),
     };

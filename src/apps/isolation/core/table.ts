@@ -1,6 +1,7 @@
 /** The packet filter of isolated replicas: its fixed rules, and the commands for a change. See ../DESIGN.md. */
 import { addressText, familyOf, prefixParts } from "../../../network/core/address.ts";
 import { filteredMark, isolatedGroup, isolationTable } from "../../../network/core/firewall/service-table.ts";
+import { clientPort } from "../../../trust/core/records.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
 import type { Access } from "../../spec/membership.ts";
 import { networksMax } from "../../spec/spec.ts";
@@ -13,6 +14,8 @@ export interface FilterHost {
   readonly subnets: readonly string[];
   /** The UDP port of an overlay that does not authenticate its packets. */
   readonly tunnelPort: number | null;
+  /** The addresses of the servers, for replicas with StoreAccess=. */
+  readonly servers?: readonly string[];
 }
 
 const table = `${isolationTable.family} ${isolationTable.name}`;
@@ -22,7 +25,7 @@ const ipOf = (address: string): string => (familyOf(address) === "ipv4" ? "ip" :
 const priority = (value: number): string => `${(value >>> 16).toString(16)}:${(value & 0xffff).toString(16)}`;
 
 /** Replaces the table with one that has no members. */
-export function emptyTable({ network, gateway, subnets, tunnelPort }: FilterHost): string {
+export function emptyTable({ network, gateway, subnets, tunnelPort, servers = [] }: FilterHost): string {
   const both = (rule: (ip: string, type: string) => string): string =>
     `${rule("ip", "ipv4_addr")}\n${rule("ip6", "ipv6_addr")}`;
   const own = (rule: (ip: string, subnet: string) => string): string =>
@@ -53,6 +56,7 @@ delete table ${table}
 table ${table} {
 ${both((ip, type) => `set ${ip}_isolated { type ${type}; }\nset ${ip}_outbound { type ${type}; }`)}
 ${both((ip, type) => `map ${ip}_networks { type ${type} . classid : classid; }\nset ${ip}_members { type ${type} . classid; }`)}
+set store_clients { type ipv4_addr; }
 set published { type ipv4_addr . inet_proto . inet_service; }
 
 chain published_port {
@@ -69,6 +73,7 @@ chain inbound {
 chain outbound {
   ${both((ip) => `${ip} saddr @${ip}_outbound return`)}
   ${isDns} return
+  ${servers.map((server) => `ip saddr @store_clients ip daddr ${server} tcp dport ${clientPort} return`).join("\n")}
   counter drop comment "internal network"
 }
 chain from_container {
@@ -142,6 +147,7 @@ export class FilterUpdates {
     const ip = ipOf(address);
     yield `${ip}_isolated ${address}`;
     if (!access.isInternal) yield `${ip}_outbound ${address}`;
+    if (access.storeAccess && ip === "ip") yield `store_clients ${address}`;
     for (const [slot, name] of access.networks.entries()) {
       if (!this.#networkNumbers.has(name)) this.#networkNumbers.set(name, this.#networkNumbers.size + 1);
       const number = priority(this.#networkNumbers.get(name)!);

@@ -1,4 +1,5 @@
 /** Starts this host's packet filter once the cluster has an isolated service, and holds back replicas until it knows them. */
+import { isIPv4 } from "node:net";
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
@@ -19,6 +20,8 @@ interface Sources {
   readonly attacher: OverlayAttacher;
   readonly network: Pick<NetworkModule, "status">;
   readonly directory: Directory;
+  /** The client URLs of the servers of a secured cluster. */
+  readonly servers: () => readonly string[];
 }
 
 const admissionWaitMs = 5000;
@@ -99,7 +102,7 @@ export class IsolationOfAgent implements Admission {
   }
 }
 
-function hostOf({ attacher, network }: Sources): FilterHost | null {
+function hostOf({ attacher, network, servers }: Sources): FilterHost | null {
   const overlay = attacher.addresses();
   const backend = network.status().config?.backend ?? { type: "vxlan", port: null };
   const tunnelPort = backend.type === "vxlan" || backend.type === "udp" ? (backend.port ?? 8472) : null;
@@ -109,6 +112,9 @@ function hostOf({ attacher, network }: Sources): FilterHost | null {
       gateway: overlay.gateways[0]!,
       subnets: overlay.subnets.map(networkText),
       tunnelPort,
+      servers: servers()
+        .map((url) => new URL(url).hostname)
+        .filter(isIPv4),
     }
   );
 }

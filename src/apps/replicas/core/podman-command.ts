@@ -13,6 +13,7 @@ import {
   type ReplicaUnit,
   type RunFiles,
   serviceOption,
+  storePathOf,
   volumePathOf,
 } from "./unit.ts";
 
@@ -196,6 +197,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     ),
     settings.secrets.some(({ variable }) => variable) && `--env-file=${files.secretVariables}`,
     ...mountArguments(unit, container, host),
+    ...(settings.storeAccess ? storeArguments(unit, host) : []),
     settings.oneOff === true && `--volume=${host.initPath}:${waiting.entrypoint[0]}:ro`,
     ...(init ? ["--init", host.initPath !== null && `--init-path=${host.initPath}`] : []),
     settings.slot !== undefined && `--env=ARGOSY_SLOT=${settings.slot}`,
@@ -209,6 +211,15 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     ...(command ?? []),
   ];
   return words.filter((word) => word !== false);
+}
+
+function storeArguments(unit: ReplicaUnit, { driver }: RenderHost): string[] {
+  const path = storePathOf(unit, driver);
+  return [
+    `--volume=${unit.files.store}:${path}:ro,z`,
+    `--env-file=${unit.files.storeVariables}`,
+    `--env=ARGOSY_STORE_DIRECTORY=${path}`,
+  ];
 }
 
 function mapsUsers({ userNamespace, uidMaps, gidMaps }: ContainerSpec): boolean {

@@ -12,6 +12,7 @@ import {
   type ReplicaUnit,
   type RunFiles,
   serviceOption,
+  storePathOf,
   volumePathOf,
 } from "./unit.ts";
 
@@ -84,6 +85,14 @@ function programLines({ settings, files }: ReplicaUnit, host: RenderHost): Line[
   if (settings.network === "overlay")
     lines.push(["NetworkNamespacePath", withoutSpecifiers(files.namespace)]);
   if (settings.network === "overlay" || host.hasDns) lines.push(...resolverLines(files, host));
+  if (settings.storeAccess) {
+    const path = storePathOf({ settings, files }, host.driver);
+    if (path !== files.store) lines.push(["BindReadOnlyPaths", `${quotedPath(files.store)}:${path}`]);
+    lines.push(
+      ["EnvironmentFile", withoutSpecifiers(files.storeVariables)],
+      ["Environment", quoted(`ARGOSY_STORE_DIRECTORY=${path}`)],
+    );
+  }
   if (host.driver === "systemd") {
     for (const { target } of settings.secrets)
       lines.push(["LoadCredential", withoutSpecifiers(`${target}:${files.secrets}/${target}`)]);

@@ -19,6 +19,9 @@ export interface RunFiles {
   readonly secrets: string;
   /** The secrets that are environment variables. */
   readonly secretVariables: string;
+  /** With StoreAccess=: the directory of the certificates, and the environment file. */
+  readonly store: string;
+  readonly storeVariables: string;
   /** Holds each of `settings.files` under its index. */
   readonly stored: string;
   /** Holds the two files that a container can write: its hosts file and its copy of `resolver`. */
@@ -103,6 +106,8 @@ export function runFilesOf(runDirectory: string, unit: string, pod?: string): Ru
     resolver: `${directory}/resolver/resolv.conf`,
     secrets: `${directory}/secrets`,
     secretVariables: `${directory}/secrets.env`,
+    store: `${directory}/store`,
+    storeVariables: `${directory}/store.env`,
     stored: `${directory}/stored/files`,
     containerPid: `${directory}/container.pid`,
     endedPid: `${directory}/ended.pid`,
@@ -111,6 +116,14 @@ export function runFilesOf(runDirectory: string, unit: string, pod?: string): Ru
     containerResolver: `${directory}/etc/resolv.conf`,
     memoryEvents: `${directory}/memory.events`,
   };
+}
+
+/** Where the replica's processes find `files.store`. The embedded driver cannot mount it for a program. */
+export function storePathOf(
+  { settings, files }: Pick<ReplicaUnit, "settings" | "files">,
+  driver: RenderHost["driver"],
+): string {
+  return settings.container || driver === "systemd" ? "/run/argosy-store" : files.store;
 }
 
 /** `web@3.service` runs the container `argosy-web-3`. */

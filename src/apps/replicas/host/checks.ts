@@ -200,8 +200,8 @@ async function runLikeUnit(
   { mark, timeoutMs }: { mark: string; timeoutMs: number },
   { commands, driver }: ReplicaHost,
 ): Promise<CommandResult> {
-  const { volumes, secrets } = unit.settings;
-  const hasMounts = driver === "systemd" && volumes.length + secrets.length > 0;
+  const { volumes, secrets, storeAccess } = unit.settings;
+  const hasMounts = driver === "systemd" && (volumes.length + secrets.length > 0 || storeAccess);
   const mainPid = hasMounts ? await mainPidOf(unit, commands) : null;
   const { words, environment } = await likeUnit(unit, driver, { mainPid });
   const [program, ...args] = [...words, ...command];

@@ -1,7 +1,7 @@
 /** Runs a command like a program's own processes: with its user, environment, network and volumes. */
 import { stat } from "node:fs/promises";
 import type { Commands } from "../../../host/command/commands.ts";
-import type { ReplicaUnit } from "../core/unit.ts";
+import { type ReplicaUnit, storePathOf } from "../core/unit.ts";
 import { type Owner, processSettingsOf } from "./process-settings.ts";
 import { mustRun } from "./programs.ts";
 
@@ -44,6 +44,7 @@ export async function likeUnit(
     ],
     environment: {
       ...environment,
+      ...(settings.storeAccess && { ARGOSY_STORE_DIRECTORY: storePathOf(unit, driver) }),
       ...(settings.secrets.length > 0 && { CREDENTIALS_DIRECTORY: credentials }),
     },
   };

@@ -34,7 +34,10 @@ export async function processSettingsOf(unit: ReplicaUnit): Promise<ProcessSetti
   if (loaded.load !== "loaded" || loaded.body.type !== "service")
     return { owner: null, environment: Object.fromEntries(given), workingDirectory: "/" };
   const { exec } = loaded.body.service;
-  const texts = exec.environmentFiles.map(({ path }) => readFile(path, "utf8").catch(() => ""));
+  const store = unit.settings.storeAccess ? [{ path: unit.files.storeVariables }] : [];
+  const texts = [...exec.environmentFiles, ...store].map(({ path }) =>
+    readFile(path, "utf8").catch(() => ""),
+  );
   const files = (await Promise.all(texts)).map((text) => parseEnvironmentFile(text, () => {}));
   const isDynamic = /^(?:1|y|yes|t|true|on)$/i.test(serviceOption(unit, "DynamicUser") ?? "");
   const { path, optional } = exec.workingDirectory;

@@ -9,6 +9,7 @@ import type { SystemdState } from "../../../units/core/state.ts";
 import type { ImagePin } from "../../spec/image.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
+import type { Owner } from "./process-settings.ts";
 import type { JobRecord, Records, ReplicaRecord } from "./records.ts";
 
 export interface ReplicaHostOptions {
@@ -29,6 +30,11 @@ export interface ClusterDns {
 export interface Admission {
   /** Resolves when the cluster knows the replica's address, and this host filters its packets. Rejects with ServiceError. */
   admit(replica: { service: string; unit: string; address: string; isIsolated: boolean }): Promise<void>;
+}
+
+export interface StoreAccess {
+  /** Writes the replica's `store` and `storeVariables`. With a `reader`, no other user can read the key. Rejects with ServiceError. */
+  prepare(unit: string, reader: Owner | null): Promise<void>;
 }
 
 /** Why a launch or a health check failed. */
@@ -68,6 +74,7 @@ export interface ReplicaHostModules {
   /** Without it, the cluster counts as empty. Call `local.changed` when it changes. */
   readonly cluster?: ClusterView;
   readonly admission?: Admission;
+  readonly storeAccess?: () => StoreAccess;
   readonly dns?: ClusterDns;
   readonly images?: () => Promise<PinnedImages>;
   readonly clock: Clock;

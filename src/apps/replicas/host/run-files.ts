@@ -51,10 +51,11 @@ export async function prepareFiles(
   const { container, volumes } = settings;
   if (settings.secrets.length > secrets.size && !existsSync(files.secrets))
     throw unavailable("fetching the secrets again");
-  if (!container && settings.network === "host" && secrets.size + volumes.length === 0) return null;
+  const hasPrivateFiles = secrets.size > 0 || settings.storeAccess;
+  if (!container && settings.network === "host" && !hasPrivateFiles && volumes.length === 0) return null;
   if (container?.userNamespace && !(await hasSubordinateIds()))
     return 'an automatic user namespace needs a range of IDs; add "containers:2147483647:2147483648" to /etc/subuid and /etc/subgid';
-  const owner = container || secrets.size === 0 ? null : (await processSettingsOf(unit)).owner;
+  const owner = container || !hasPrivateFiles ? null : (await processSettingsOf(unit)).owner;
   // systemd and podman read the secrets as root. With the embedded driver, the program reads them in place.
   const reader = driver === "embedded" ? owner : null;
   makeReachable(runDirectory);
@@ -83,6 +84,7 @@ export async function prepareFiles(
     );
     await rename(partial, files.secrets);
   }
+  if (settings.storeAccess) await host.storeAccess?.().prepare(unit.name, reader);
   if (settings.files) await (await import("./stored-files.ts")).unpackFiles(unit, values, host);
   return null;
 }

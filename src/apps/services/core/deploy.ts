@@ -279,6 +279,12 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
       "network",
       `${name} needs an overlay network, and this cluster has none; set Network=host`,
     );
+  if (spec.storeAccess && facts.lacksClusterKey)
+    throw invalid(
+      spec,
+      "storeAccess",
+      `${name} has StoreAccess=, which needs a cluster created by agent init; remove it, and give the service the endpoints and a user of your own`,
+    );
   if (spec.routes && facts.lacksClusterKey)
     throw invalid(
       spec,

@@ -57,6 +57,7 @@ function memberOf(
     addresses,
     networks: spec.networks?.map((network) => network.name) ?? [],
     isInternal,
+    ...(isInternal && spec.storeAccess && { storeAccess: true }),
     ports: spec.networks ? openPortsOf(isInternal ? { ...spec, publish: [] } : spec) : [],
   };
 }

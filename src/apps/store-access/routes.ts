@@ -1,0 +1,27 @@
+/** The route by which a host gets a store certificate for one of its replicas. */
+import { hosts } from "../../api/core/access.ts";
+import { object, text, undescribed } from "../../api/openapi/schema.ts";
+import { type RouteGroup, routesWith } from "../../api/route.ts";
+import type { Logger } from "../../base/ports.ts";
+import { bodyLimit, trustErrors } from "../../trust/api/respond.ts";
+import type { Security } from "../../trust/security.ts";
+import type { StoreAccessLeader, StoreCredentials } from "./shell/leader.ts";
+
+type Modules = Pick<StoreAccessLeader, "issue"> & Pick<Security, "machineOf"> & { readonly logger: Logger };
+
+export const storeAccessRoutes = {
+  tag: "Services",
+  ...trustErrors,
+  routes: [
+    routesWith<Modules>()("POST /argosy/v1/self/store-access/:unit", {
+      summary: "Get a store certificate for a replica on the calling host",
+      internal: true,
+      roles: hosts,
+      bodyLimit,
+      body: object({ publicKey: text("-----BEGIN PUBLIC KEY-----") }),
+      response: undescribed<StoreCredentials>(),
+      handle: async (request, { issue, machineOf }) =>
+        issue(request.params.unit, await machineOf(request), request.body.publicKey),
+    }),
+  ],
+} satisfies RouteGroup<Modules>;
