@@ -92,7 +92,12 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const turn = new SharedTurn({ now: () => clock.now(), turn: loopTurn });
   const metrics = new MetricsOfAgent({ scope, clock });
   const memory = openMemory(config, { registry: metrics.registry, clock, logger });
-  const base = { ...given, scope, turn, metrics, memory };
+  let isRemoved = false;
+  const removed = (): void => {
+    isRemoved = true;
+    given.removed?.();
+  };
+  const base = { ...given, removed, scope, turn, metrics, memory };
 
   // The store and the cluster's security.
   const { dataDir, adminSocket } = config;
@@ -134,6 +139,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     network: network.operator,
     metrics: metrics.registry,
     alarms: () => alarmsOf(server),
+    isRemoved: () => isRemoved,
     serve: (...plugins) => routes.push(...plugins),
     onOverlay: (listener) => overlayListeners.push(listener),
     beforeDrain: (end) => longRequests.defer(end),

@@ -37,6 +37,8 @@ export interface AgentContext {
   readonly clock: Clock;
   readonly logger: Logger;
   alarms(): AlarmName[];
+  /** True once this server has learned that it was removed from the cluster. The agent then closes. */
+  isRemoved(): boolean;
   /** Adds routes to the client port. */
   serve(...routes: readonly FastifyPluginAsync[]): void;
   /** Calls `listener` once, when the network has started. `attacher` is null if containers cannot be attached on this host. */

@@ -3,6 +3,9 @@ import { isIPv4 } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import { readOrEmpty } from "./read-file.ts";
 
+/** Marks the address that moves between hosts. Node lists it as an interface of this name. */
+export const ingressLabel = "argosy:ingress";
+
 /** By what others reach this host, whose clients are told `advertised`: a name, or loopback where only this host's clients are served, will not do. */
 export function addressForOthers(advertised: string): string {
   return isIPv4(advertised) && !advertised.startsWith("127.") ? advertised : primaryAddress();
@@ -35,8 +38,18 @@ function defaultInterface(table: string): string | undefined {
   return rows.find((columns) => columns[1] === "00000000" && columns[7] === "00000000")?.[0];
 }
 
-/** Empty where netlink sockets are forbidden, for example by systemd's RestrictAddressFamilies=. */
+/** The host's own addresses. */
 export function readInterfaces(): ReturnType<typeof networkInterfaces> {
+  const { [ingressLabel]: _moving, ...own } = allInterfaces();
+  return own;
+}
+
+export function hasIngressAddress(): boolean {
+  return ingressLabel in allInterfaces();
+}
+
+/** Empty where netlink sockets are forbidden, for example by systemd's RestrictAddressFamilies=. */
+function allInterfaces(): ReturnType<typeof networkInterfaces> {
   try {
     return networkInterfaces();
   } catch {

@@ -9,6 +9,7 @@ import { silent } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
 import { read } from "../config/flags.ts";
 import { systemClock as clock } from "../host/clock.ts";
+import { hasIngressAddress } from "../host/primary-address.ts";
 import { removeOverlay } from "../network/shell/remove.ts";
 import type { AgentStatus } from "../status/document.ts";
 import { memberDirectory } from "../storage/data-dir/data-directory.ts";
@@ -212,6 +213,13 @@ async function cleanHost({ dataDir, socket, isForced, progress, report }: Reset)
     throw error;
   };
   const modules = { clock, logger: silent };
+  if (hasIngressAddress()) {
+    const { KernelAddress } = await import("../apps/ingress/address/host/device.ts");
+    await KernelAddress.use((device) => device.release()).then(
+      () => report("Removed the ingress address"),
+      (error: unknown) => failed("remove the ingress address", asProblem(error).problem),
+    );
+  }
   const units = await removeUnits(dataDir, modules).catch(asProblem);
   if ("problem" in units) failed("unload the cluster's units", units.problem);
   else if (units.units.length > 0) report(`Stopped and unloaded ${units.units.join(", ")}`);

@@ -1,4 +1,5 @@
 /** Every format that this release can read. A release that lacks one of them cannot replace it. */
+import { addressFormat } from "../apps/spec/ingress.ts";
 import { settingFeatures } from "../apps/spec/settings.ts";
 import { features } from "../server/features.ts";
 
@@ -6,6 +7,7 @@ import { features } from "../server/features.ts";
 const storedFormats = [
   "database:1",
   "database:2",
+  addressFormat,
   "member-file:1",
   "snapshot:1",
   "upgrade:1",

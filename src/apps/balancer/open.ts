@@ -1,7 +1,10 @@
 /** Opens this host's service balancer. */
 
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { networkText } from "../../network/core/cni/delegate.ts";
 import type { AppsContext } from "../runtime/open.ts";
+import { addressRecordIn } from "../spec/ingress.ts";
+import type { OverlayHosts } from "./core/table.ts";
 import { balancerRoutes } from "./routes.ts";
 import { BalancerOfAgent } from "./shell/open.ts";
 
@@ -13,7 +16,19 @@ export function openBalancer(context: AppsContext): { balancer: BalancerOfAgent 
     { directory, units, clock, logger: logger.child({ module: "balancer" }) },
   );
   context.scope.defer(() => balancer.close());
-  context.onOverlay((attacher, network) => balancer.useOverlay(attacher, () => network.status()));
+  context.onOverlay((attacher, network) =>
+    balancer.useOverlay(attacher, () => {
+      const hosts: OverlayHosts | undefined = network.status();
+      const record = addressRecordIn(units.view.registry.records);
+      const publicIp = record?.settings.address;
+      const own = publicIp && attacher?.addresses()?.subnets[0];
+      if (!hosts || !publicIp || !own) return hosts;
+      // The ingress address leads to a proxy too, so containers must not reach it masqueraded as this host.
+      const subnet =
+        hosts.peers.find((peer) => peer.publicIp === record.holder?.primaryIp)?.subnet ?? networkText(own);
+      return { ...hosts, peers: [...hosts.peers, { publicIp, subnet }] };
+    }),
+  );
   context.serve(serveRoutes(balancerRoutes, { balancer, network: context.network }));
   return { balancer };
 }

@@ -12,9 +12,11 @@ import { ingressDirectory } from "../replicas/host/open-driver.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
 import { ServiceError } from "../spec/errors.ts";
-import { defaultProxyImage, ingressSettingsIn } from "../spec/ingress.ts";
+import { defaultProxyImage, ingressSettingsIn, unicastAddress } from "../spec/ingress.ts";
+import { openAddress } from "./address/open.ts";
 import { ingressRoutes } from "./api/routes.ts";
 import type { SecretRef } from "./core/state.ts";
+import type { HostStatus } from "./core/views.ts";
 import { IngressUnit } from "./host/ingress-unit.ts";
 import { routeMetrics } from "./metrics.ts";
 import type { HostIngress } from "./shell/host-ingress.ts";
@@ -48,24 +50,35 @@ export function openIngress(context: Context): OpenIngress {
     (name) => name === (ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage),
   );
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
-  const host = lazy(async () =>
-    openHost({ runDirectory, fetchImage, attacher: await overlay.promise }, context),
-  );
+  let opened: HostIngress | undefined;
+  const host = lazy(async () => {
+    opened = await openHost({ runDirectory, fetchImage, attacher: await overlay.promise }, context);
+    return opened;
+  });
+  openAddress({
+    ...context,
+    logger: context.logger.child({ module: "ingress" }),
+    proxyStatus: () => opened?.proxyStatus,
+  });
   directory.onChange((changes) => {
     if (changes.some(({ after }) => after?.routes)) void host();
   });
-  const hostStatus = async () =>
-    (await host.opened)?.status() ?? { program: null, problem: null, routeProblems: [], counts: [] };
+  const hostStatus = async (proposed = ""): Promise<HostStatus> => {
+    const none = { program: null, problem: null, routeProblems: [], counts: [] };
+    if (!unicastAddress.test(proposed)) return (await host.opened)?.status() ?? none;
+    const { checkAddress } = await import("./address/shell/open.ts");
+    return { ...none, addressCheck: await checkAddress(proposed, await overlay.promise, context.clock) };
+  };
   routeMetrics(context.metrics, async () => (await host.opened)?.status());
 
-  const statusOf = async (machine: string): Promise<unknown> => {
-    if (machine === context.machineId) return hostStatus();
+  const statusOf = async (machine: string, proposed?: string): Promise<unknown> => {
+    if (machine === context.machineId) return hostStatus(proposed);
     const address = (await security?.hostAddresses())?.find(({ machineId }) => machineId === machine);
     if (!address) throw new ServiceError("services.not-found", "it is not in the cluster");
     const { callHost } = await import("../../trust/host/call.ts");
     return callHost(address.url, {
       method: "GET",
-      path: "/host-proxy",
+      path: proposed ? `/host-proxy?address=${proposed}` : "/host-proxy",
       tls: address.tls,
       timeoutMs: statusTimeoutMs,
     });
@@ -75,7 +88,12 @@ export function openIngress(context: Context): OpenIngress {
     name: "routes",
     async open(controller) {
       const { IngressOperations } = await import("./shell/operations.ts");
-      return new IngressOperations(controller, { secrets, statusOf, failingRoutes: failingRoutes.get() });
+      return new IngressOperations(controller, {
+        secrets,
+        statusOf,
+        hostAddresses: context.hostAddresses,
+        failingRoutes: failingRoutes.get(),
+      });
     },
   });
   context.serve(

@@ -17,11 +17,17 @@ import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { AgentError } from "../../base/errors.ts";
 import type { KvClient } from "../../store/kv.ts";
+import type { StoredRecord } from "../../units/core/registry.ts";
 import { serviceErrors } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
 import { conflict, ServiceError } from "../spec/errors.ts";
-import { ingressSettingsIn, ingressSettingsKey } from "../spec/ingress.ts";
+import {
+  addressRecordIn,
+  ingressAddressKey,
+  ingressSettingsIn,
+  ingressSettingsKey,
+} from "../spec/ingress.ts";
 import { parseUsers } from "../spec/users.ts";
 import {
   checkedSecretName,
@@ -99,7 +105,7 @@ export const secretRoutes = {
           const problem = `the secret ${name} is used by ${services.join(", ")}`;
           throw conflict(`${problem}; remove it from these services first`);
         }
-        await assertNotForRenewals(name, kv);
+        await assertNotForIngress(name, kv);
         await secrets.remove(name);
         return {};
       },
@@ -118,17 +124,17 @@ export const secretRoutes = {
   ],
 } satisfies RouteGroup<SecretRoutesModules>;
 
-/** Its absence would show only at the next renewal of a certificate. */
-async function assertNotForRenewals(name: string, kv: KvClient): Promise<void> {
-  const { kvs } = await kv.range({ key: utf8.encode(storeKey(ingressSettingsKey)) });
-  const settings = ingressSettingsIn(
-    new Map(
-      kvs.map((each) => [
-        ingressSettingsKey,
-        { value: utf8.decode(each.value), revision: each.mod_revision },
-      ]),
-    ),
-  );
+/** Its absence would show only at the next renewal of a certificate, or the next move of the address. */
+async function assertNotForIngress(name: string, kv: KvClient): Promise<void> {
+  const records = new Map<string, StoredRecord>();
+  for (const key of [ingressSettingsKey, ingressAddressKey])
+    for (const each of (await kv.range({ key: utf8.encode(storeKey(key)) })).kvs)
+      records.set(key, { value: utf8.decode(each.value), revision: each.mod_revision });
+  if (name === addressRecordIn(records)?.settings.addressSecret)
+    throw conflict(
+      `the secret ${name} is used by the address command; change --address-secret with agent ingress set first`,
+    );
+  const settings = ingressSettingsIn(records);
   if (name !== settings?.dnsSecret && name !== settings?.eabSecret) return;
   const flag = name === settings.dnsSecret ? "--dns-secret" : "--eab-secret";
   throw conflict(

@@ -1,4 +1,6 @@
 /** The cluster's settings for the ingress and its certificates. See docs/internals/format-ingress.md. */
+
+import { isObject, jsonOrNull } from "../../base/json.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
 import { ServiceError } from "./errors.ts";
 import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
@@ -8,8 +10,15 @@ import { ipNetwork, routeLimits } from "./route.ts";
 /** The unit that runs HAProxy on a host. It is in no registry. */
 export const ingressUnit = "argosy-ingress.service";
 export const ingressSettingsKey = "ingress/settings";
+/** A separate record, because a host of release 0.3.0 stops updating its proxy if the settings have an unknown field. */
+export const ingressAddressKey = "ingress/address";
+export const addressFormat = "ingress-address:1";
 export const defaultProxyImage = "docker.io/library/haproxy:3.2";
 export const defaultAcmeDirectory = "https://acme-v02.api.letsencrypt.org/directory";
+
+/** Without 0.0.0.0/8 and the loopback, link-local, multicast and reserved ranges. */
+export const unicastAddress: RegExp =
+  /^(?!(?:0|127|169\.254|22[4-9]|2[3-5]\d)\.)(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 
 const settings = object({
   hosts: list(text(/^[\w./-]{1,128}=[^\p{Cc}]{1,256}$/u, "metadata such as edge=true", "edge=true"), 16)
@@ -43,6 +52,19 @@ const settings = object({
     .describe("Runs on the leader as `COMMAND present|cleanup FQDN VALUE` to answer DNS-01 challenges"),
   dnsSecret: secretName.optional().describe("A secret with NAME=VALUE lines, the command's environment"),
   skipNameCheck: flag.optional().describe("Orders without checking that the name leads to the cluster"),
+  address: text(
+    unicastAddress,
+    "a unicast IPv4 address without a prefix length (IPv6 is not supported)",
+    "10.0.0.100",
+  )
+    .optional()
+    .describe("One healthy host holds this address, and another takes it over"),
+  addressCommand: text(/^\/[^\p{Cc}]{1,1024}$/u, "an absolute path", "/usr/local/bin/move-address")
+    .optional()
+    .describe("Runs on the leader as `COMMAND HOLDER HEALTHY_HOST...`, each as NAME=IP"),
+  addressSecret: secretName
+    .optional()
+    .describe("A secret with NAME=VALUE lines, the address command's environment"),
 });
 
 export type IngressSettings = ValueOf<typeof settings>;
@@ -57,6 +79,7 @@ export function readIngressSettings(json: unknown): IngressSettings {
     input.fail("has the PROXY protocol but no trusted proxy; add --trusted-proxies");
   if (!read.eabKeyId !== !read.eabSecret) input.fail("needs both the key ID and the secret of the binding");
   if (read.dnsSecret && !read.dnsCommand) input.fail("has a DNS secret but no DNS command");
+  if (read.addressSecret && !read.addressCommand) input.fail("has an address secret but no address command");
   return read;
 }
 
@@ -68,4 +91,46 @@ export function ingressSettingsIn(records: ReadonlyMap<string, StoredRecord>): I
     if (error instanceof ServiceError || error instanceof SyntaxError) return null;
     throw error;
   }
+}
+
+export type AddressSettings = Pick<IngressSettings, "address" | "addressCommand" | "addressSecret">;
+
+export interface AddressHolder {
+  readonly id: string;
+  readonly name: string;
+  readonly primaryIp: string;
+  /** Lets a new leader probe a holder that never reports to it. */
+  readonly clientUrl?: string;
+}
+
+/** It exists while an address or an address command is set. */
+export interface AddressRecord {
+  readonly settings: AddressSettings;
+  readonly holder?: AddressHolder;
+  /** Why the last run of the command failed. */
+  readonly commandProblem?: string | undefined;
+}
+
+/** Undefined if it is absent, damaged, or from a later release. */
+export function readAddressRecord(stored: StoredRecord | undefined): AddressRecord | undefined {
+  const json = stored && jsonOrNull(stored.value);
+  if (!isObject(json) || (json.format ?? 1) !== 1) return undefined;
+  const { holder, commandProblem } = json;
+  const hasHolder =
+    isObject(holder) &&
+    ["id", "name", "primaryIp", "clientUrl"].every((key) => typeof holder[key] === "string");
+  try {
+    return {
+      settings: readIngressSettings(json.settings),
+      ...(hasHolder && { holder: holder as unknown as AddressHolder }),
+      ...(typeof commandProblem === "string" && { commandProblem }),
+    };
+  } catch (error) {
+    if (error instanceof ServiceError) return undefined;
+    throw error;
+  }
+}
+
+export function addressRecordIn(records: ReadonlyMap<string, StoredRecord>): AddressRecord | undefined {
+  return readAddressRecord(records.get(ingressAddressKey));
 }

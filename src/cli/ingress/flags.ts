@@ -33,4 +33,13 @@ export const settingFlags: Readonly<Record<keyof IngressSettings, readonly [stri
   dnsCommand: ["dns-command", value("Program on all servers that sets the TXT records of DNS-01 challenges")],
   dnsSecret: ["dns-secret", value("Secret with NAME=VALUE lines for the environment of --dns-command")],
   skipNameCheck: ["skip-name-check", toggle("Order certificates without checking that the name leads here")],
+  address: ["address", value("Unused IPv4 address that moves to a healthy host")],
+  addressCommand: [
+    "address-command",
+    value("Program on all servers that points a floating IP or DNS at healthy hosts"),
+  ],
+  addressSecret: [
+    "address-secret",
+    value("Secret with NAME=VALUE lines for the environment of --address-command"),
+  ],
 };

@@ -1,6 +1,6 @@
 /** `agent route list` and the `agent ingress` commands. */
 import { readFileSync, statSync } from "node:fs";
-import type { ProxyView } from "../../apps/ingress/core/views.ts";
+import type { AddressView, ProxyView } from "../../apps/ingress/core/views.ts";
 import { defaultAcmeDirectory, type IngressSettings } from "../../apps/spec/ingress.ts";
 import { errnoOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
@@ -33,11 +33,11 @@ export const handleList: Handler = async (given, terminal) => {
 export const handleStatus: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const settings = await client.call("GET /argosy/v1/ingress");
-  const { proxies, routes } = await client.call("GET /argosy/v1/routes");
-  return show(given, terminal, { settings, proxies }, () => {
+  const { proxies, routes, address } = await client.call("GET /argosy/v1/routes");
+  return show(given, terminal, { settings, proxies, ...(address && { address }) }, () => {
     const none =
       routes.length === 0 ? "No proxy runs until a service has a route.\n" : "No host matches --hosts.\n";
-    return `${settingsText(settings)}\n${proxies.length > 0 ? proxiesText(proxies) : none}`;
+    return `${settingsText(settings)}\n${address ? `${addressText(address)}\n` : ""}${proxies.length > 0 ? proxiesText(proxies) : none}`;
   });
 };
 
@@ -96,6 +96,16 @@ function settingsText(settings: IngressSettings): string {
     .filter(([setting]) => setting in shown)
     .map(([setting, [flag]]) => escaping`${flag}: ${`${shown[setting as keyof IngressSettings]}`}\n`)
     .join("");
+}
+
+function addressText(view: AddressView): string {
+  const table = columns([view], {
+    ADDRESS: ({ address }) => address ?? "(command)",
+    HOLDER: ({ holder }) => holder ?? "",
+    STATE: ({ state }) => state,
+    "HEALTHY HOSTS": ({ healthyHosts }) => healthyHosts.length,
+  });
+  return table + (view.problem ? escaping`problem: ${view.problem}\n` : "");
 }
 
 function proxiesText(proxies: readonly ProxyView[]): string {

@@ -46,6 +46,7 @@ export const ingress: Group = {
       },
       examples: [
         ["ingress set --trusted-proxies 10.0.0.0/24", "Trust the headers of a load balancer"],
+        ["ingress set --address 10.0.0.100", "Keep one address working when a host fails"],
         ["ingress set --hosts= --proxy-protocol=false", "Restore two defaults"],
       ],
       load: async () => (await handlers()).handleSet,

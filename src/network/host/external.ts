@@ -155,7 +155,7 @@ export function* findExternal(
   const { ifaces = [], patterns = [], reach } = choice;
   const byRoute = ifaces.length === 0 && patterns.length === 0 && reach === undefined;
   const links = yield* netlink.listSteps(linkTable);
-  const addresses = yield* netlink.listSteps(addressTable(0));
+  const addresses = (yield* netlink.listSteps(addressTable(0))).filter(({ isIngress }) => !isIngress);
   const routes = byRoute ? yield* readAll(netlink, defaultRouteTables) : [];
   const verdict = chooseExternal({ links, addresses, routes, reaching }, choice);
   if (!verdict.ok) return verdict;

@@ -53,7 +53,7 @@ export function serviceState({ status }: ServiceSummary): State {
   return stateOf(status);
 }
 
-export function routeState({ state, problem }: RouteView): State {
+export function routeState({ state, problem }: Pick<RouteView, "state" | "problem">): State {
   if (state === "ready") return { label: state, tone: problem ? "warn" : "good" };
   if (state === "pending") return { label: state, tone: "busy" };
   return stateOf(problem === null ? "stopped" : state);

@@ -1,6 +1,6 @@
 /** The HTTP routes of the cluster or of one service, and the proxies that serve them. */
 import type { JSX } from "preact";
-import type { ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
+import type { AddressView, ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
 import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
@@ -22,9 +22,10 @@ export function Routes(): JSX.Element {
   return (
     <Page title="Routes">
       <Loaded live={live}>
-        {({ routes, proxies }) => (
+        {({ routes, proxies, address }) => (
           <>
             <ProxyProblems proxies={proxies} />
+            {address && <IngressAddress {...address} />}
             <div class="card">
               <RouteTable routes={routes} showsService />
             </div>
@@ -46,6 +47,36 @@ export function ServiceRoutes({ service }: { service: string }): JSX.Element | n
     <Card title="Routes">
       <RouteTable routes={data.routes} />
     </Card>
+  );
+}
+
+function IngressAddress(view: AddressView): JSX.Element {
+  return (
+    <>
+      {view.problem && (
+        <Notice tone="bad" title="The ingress address has a problem">
+          {visible(sentence(view.problem))}
+        </Notice>
+      )}
+      <Card title="Ingress address">
+        <Table
+          label="ingress address"
+          rows={[view]}
+          keyOf={() => "address"}
+          empty={null}
+          columns={[
+            { title: "Address", cell: ({ address }) => address ?? "Set by the address command" },
+            { title: "Holder", cell: ({ holder }) => holder && <Name text={holder} /> },
+            { title: "State", cell: (row) => <Badge {...routeState(row)} /> },
+            {
+              title: "Healthy hosts",
+              kind: "optional",
+              cell: ({ healthyHosts }) => count(healthyHosts.length),
+            },
+          ]}
+        />
+      </Card>
+    </>
   );
 }
 

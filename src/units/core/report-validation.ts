@@ -12,6 +12,8 @@ import type { Registry } from "./registry.ts";
 import type { HostOffer } from "./replica.ts";
 import { settingFeature } from "./replica.ts";
 import {
+  type AddressReport,
+  addressHealths,
   type BalancerReport,
   type IngressReport,
   type MachineDescription,
@@ -158,6 +160,7 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     ...(offer && { offer: validOffer(offer, host, identity) }),
     ...(balancer && { balancer: validBalancer(balancer, registry) }),
     ...(ingress && { ingress: validIngress(ingress, registry) }),
+    ...(given.ingressAddress && { ingressAddress: validIngressAddress(given.ingressAddress) }),
     ...(fullDisks && {
       fullDisks: fullDisks.slice(0, reportLimits.disks).map(({ path, percent }) => ({
         path: line(path, reportLimits.name),
@@ -229,6 +232,16 @@ function validIngress(
     }),
     ...(traffic && { traffic: validTraffic(traffic) }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
+  };
+}
+
+function validIngressAddress({ address, state, isHeld, problem, conflict }: AddressReport): AddressReport {
+  return {
+    address: word(address),
+    state: addressHealths.includes(state) ? state : "unfit",
+    isHeld: isHeld === true,
+    ...(problem && { problem: line(problem, reportLimits.problem) }),
+    ...(conflict && { conflict: word(conflict) }),
   };
 }
 

@@ -26,11 +26,26 @@ export interface MachineDescription {
   readonly balancer?: BalancerReport;
   /** Absent until the cluster has a route. */
   readonly ingress?: IngressReport;
+  /** Absent unless the cluster has an ingress address or an address command. */
+  readonly ingressAddress?: AddressReport | undefined;
   /** The file systems that are at least `reportedDiskPercent` full. Absent until the agent has looked, and in older releases. */
   readonly fullDisks?: readonly { readonly path: string; readonly percent: number }[];
 }
 
 export const reportedDiskPercent = 85;
+
+/** `failed`: its proxy or balancer has a problem. `unfit`: it cannot hold the address at all. */
+export const addressHealths = ["ready", "starting", "failed", "unfit"] as const;
+
+export interface AddressReport {
+  /** The address that the report is about. Empty if only a command is set. */
+  readonly address: string;
+  readonly state: (typeof addressHealths)[number];
+  readonly isHeld: boolean;
+  readonly problem?: string;
+  /** The MAC address of another machine that uses the address. */
+  readonly conflict?: string;
+}
 
 export interface IngressReport {
   /** The host's proxy, if it has one, uses the endpoints of this registry revision, or later ones. */
@@ -240,6 +255,7 @@ export function readReport(json: unknown): MachineReport | undefined {
   }
   if (machine.balancer !== undefined && !isBalancerReport(machine.balancer)) return undefined;
   if (machine.ingress !== undefined && !isIngressReport(machine.ingress)) return undefined;
+  if (machine.ingressAddress !== undefined && !isAddressReport(machine.ingressAddress)) return undefined;
   if (machine.fullDisks !== undefined && !isDiskList(machine.fullDisks)) return undefined;
   if (machine.offer !== undefined && !isOffer(machine.offer)) return undefined;
   const whole = { ...json, machine: { ...machine, draining }, challenged, session, sequence, since, gone };
@@ -262,6 +278,13 @@ function isIngressReport(report: unknown): boolean {
     isTexts(report.rejectedRoutes ?? []) &&
     isTexts([report.problem ?? ""]) &&
     (report.traffic === undefined || isTrafficReport(report.traffic))
+  );
+}
+
+function isAddressReport(report: unknown): boolean {
+  return (
+    isObject(report) &&
+    hasTexts({ problem: "", conflict: "", ...report }, ["address", "state", "problem", "conflict"])
   );
 }
 

@@ -297,12 +297,14 @@ export class MachineLoop {
     const session = this.#session;
     const units = this.#machine.reports();
     const periodMs = replicaReportPeriodMs * stretchFor(this.#machines);
-    const hasReplicas = reportPeriodMs(ttlMs) > periodMs && units.some(({ health }) => health !== undefined);
-    const delta = { ...this.#delta.next(units), ...(hasReplicas && { periodMs }) };
+    const hasTraffic =
+      this.#options.machine.ingressAddress?.isHeld || units.some(({ health }) => health !== undefined);
+    const reportsOften = reportPeriodMs(ttlMs) > periodMs && hasTraffic;
+    const delta = { ...this.#delta.next(units), ...(reportsOften && { periodMs }) };
     const former = formerly ? { formerly } : {};
     // The extra reports of a host with replicas only show that it is alive. Its fence needs no more confirmations than any other.
     const isFresh = this.#now() + periodMs <= this.#confirmedAt + reportPeriodMs(ttlMs);
-    const skip = hasReplicas && this.confirmed && isFresh && { skipConfirmation: true };
+    const skip = reportsOften && this.confirmed && isFresh && { skipConfirmation: true };
     return { machine, incarnation, ...former, challenged, revision, ttlMs, session, ...delta, ...skip };
   }
 

@@ -39,7 +39,7 @@ import { listUnits, viewOfUnit } from "./unit-view.ts";
 export interface UnitsOptions
   extends Pick<
     MachineDescription,
-    "version" | "memberId" | "clientUrl" | "offer" | "balancer" | "ingress" | "fullDisks"
+    "version" | "memberId" | "clientUrl" | "offer" | "balancer" | "ingress" | "ingressAddress" | "fullDisks"
   > {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
@@ -144,7 +144,10 @@ export class UnitsModule implements UnitsService {
   /** What can change while the agent runs. */
   describe(
     description: Partial<
-      Pick<UnitsOptions, "primaryIp" | "metadata" | "offer" | "balancer" | "ingress" | "fullDisks">
+      Pick<
+        UnitsOptions,
+        "primaryIp" | "metadata" | "offer" | "balancer" | "ingress" | "ingressAddress" | "fullDisks"
+      >
     >,
     isUrgent = true,
   ): void {
@@ -170,6 +173,7 @@ export class UnitsModule implements UnitsService {
       offer,
       balancer,
       ingress,
+      ingressAddress,
       fullDisks,
     } = this.#options;
     const agent = {
@@ -187,6 +191,7 @@ export class UnitsModule implements UnitsService {
       ...(offer && { offer }),
       ...(balancer && { balancer }),
       ...(ingress && { ingress }),
+      ...(ingressAddress && { ingressAddress }),
       ...(fullDisks && { fullDisks }),
     };
   }

@@ -13,7 +13,7 @@ import { volumeId } from "../../spec/volumes.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
-import { routeFindings } from "./routes.ts";
+import { addressFindings, routeFindings } from "./routes.ts";
 import { serviceFindings } from "./services.ts";
 import { unitFindings } from "./units.ts";
 import type { AlertView, ClusterProblem } from "./views.ts";
@@ -52,6 +52,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     ...upgradeFindings(facts),
     ...credentialFindings(facts),
     ...webhookFindings(facts),
+    ...addressFindings(cluster),
   ];
   const table = new RouteTable();
   const down = new Set<string>();

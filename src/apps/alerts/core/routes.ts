@@ -1,5 +1,6 @@
 /** The problems of routes, from the reports of the proxies. A string in place of a finding is the ID of an undecided problem. */
 import type { RouteTraffic } from "../../../units/core/report.ts";
+import { addressViewOf } from "../../ingress/address/core/observe.ts";
 import type { ProxyRoute } from "../../ingress/core/state.ts";
 import { runsProxy } from "../../ingress/core/table.ts";
 import { failingShare } from "../../ingress/core/traffic.ts";
@@ -13,7 +14,7 @@ import type { Finding } from "./findings.ts";
 
 const failingMsMin = 20_000;
 const failuresMin = 3;
-const holdMs = { requests: 10_000, proxy: 60_000 } as const;
+const holdMs = { requests: 10_000, proxy: 60_000, address: 30_000 } as const;
 
 /** `down` has the services whose own problem explains their failing requests. */
 export function* routeFindings(
@@ -76,6 +77,23 @@ export function* routeFindings(
       };
     else if (share >= failingShare.end) yield common.id;
   }
+}
+
+export function* addressFindings(cluster: Cluster): Generator<Finding | string> {
+  const view = addressViewOf(cluster);
+  if (view?.state === "pending") yield "address";
+  if (!view?.problem) return;
+  yield {
+    id: "address",
+    kind: "address-failed",
+    severity: "critical",
+    subject: view.address ?? "ingress",
+    project: null,
+    message: view.problem,
+    command: "agent ingress status",
+    causedBy: null,
+    holdMs: holdMs.address,
+  };
 }
 
 /** While other requests succeed, a client that repeats a broken URL counts once. */

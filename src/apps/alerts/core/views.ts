@@ -18,6 +18,7 @@ export const problemKinds = [
   "alert-failing",
   "proxy-failed",
   "route-failing",
+  "address-failed",
   "unit-failed",
   "unit-pending",
 ] as const;

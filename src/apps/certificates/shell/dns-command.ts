@@ -1,11 +1,10 @@
-/** Publishes DNS-01 records through the operator's command. Its output may hold credentials, so it goes only to the agent's log. */
+/** Publishes DNS-01 records through the operator's command. */
 import { Resolver } from "node:dns/promises";
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { Commands } from "../../../host/command/commands.ts";
-import { CommandError } from "../../../host/command/errors.ts";
 import { rejected } from "../core/errors.ts";
+import { runOperatorCommand } from "./operator-command.ts";
 import type { DnsRecords } from "./ports.ts";
 
 export interface DnsCommandOptions {
@@ -19,9 +18,7 @@ export interface DnsCommandOptions {
 }
 
 const propagation = { pollMs: 2000, totalMs: 120_000 } as const;
-const outputLengthMax = 4096;
 const serversMax = 8;
-const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 export class DnsCommand implements DnsRecords {
   readonly #options: DnsCommandOptions;
@@ -54,38 +51,13 @@ export class DnsCommand implements DnsRecords {
   }
 
   async #run(action: string, name: string, value: string): Promise<void> {
-    const { command, timeoutMs = 120_000 } = this.#options;
-    const environment = { PATH: path, ...variablesOf(await this.#options.environment()) };
-    const timeout = AbortSignal.timeout(timeoutMs);
-    const signal = AbortSignal.any([this.#options.signal, timeout]);
-    const program = await new Commands()
-      .start(command, [action, name, value], { signal, environment })
-      .catch((error: unknown) => {
-        if (!(error instanceof CommandError)) throw error;
-        throw rejected(
-          `cannot run the DNS command ${command} on the leader; install it as an executable file on every server`,
-        );
-      });
-    let output = "";
-    program.stdin.end();
-    program.stdout.setEncoding("utf8").on("data", (text: string) => {
-      output = (output + text).slice(-outputLengthMax);
-    });
-    const { status, errors } = await program.ended;
-    program.stdout.destroy();
-    this.#modules.logger[status === 0 ? "debug" : "warn"](
-      { action, name, status, output, errors },
-      "the DNS command ended",
+    const { command, signal, timeoutMs = 120_000 } = this.#options;
+    const variables = await this.#options.environment();
+    const problem = await runOperatorCommand(
+      { kind: "DNS", command, args: [action, name, value], subject: name, variables, timeoutMs, signal },
+      this.#modules.logger,
     );
-    if (status === 0) return;
-    const outcome = timeout.aborted
-      ? `timed out after ${timeoutMs / 1000} s`
-      : status === null
-        ? "was killed"
-        : `exited with status ${status}`;
-    throw rejected(
-      `the DNS command ${command} ${outcome} for ${name}; its output is in the log of the leader's agent`,
-    );
+    if (problem) throw rejected(problem);
   }
 
   /** Asks the zone's own servers where it can, because a resolver would cache the record's absence. */
@@ -118,17 +90,4 @@ async function nameServersOf(name: string, resolver: Resolver): Promise<string[]
     if (names.length > 0) return addresses.flatMap((each) => each.slice(0, 1));
   }
   return [];
-}
-
-function variablesOf(text: string): Record<string, string> {
-  const lines = text
-    .split(/\r?\n/)
-    .map((line) => line.trim())
-    .filter((line) => line && !line.startsWith("#"));
-  const pairs = lines.map((line) => /^([A-Za-z_]\w*)=([^\0]*)$/.exec(line));
-  if (pairs.includes(null))
-    throw rejected(
-      "the secret of --dns-secret has a line that is not NAME=VALUE; correct it with agent secret update NAME",
-    );
-  return Object.fromEntries(pairs.map((pair) => [pair![1], pair![2]]));
 }

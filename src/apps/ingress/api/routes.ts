@@ -22,13 +22,13 @@ import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { type IngressSettings, ingressSettingsSchema } from "../../spec/ingress.ts";
 import { type Route, route as routeField } from "../../spec/route.ts";
-import type { HostStatus, ProxyView, RouteList, RouteView } from "../core/views.ts";
-import { proxyStates, routeStates } from "../core/views.ts";
+import type { AddressView, HostStatus, ProxyView, RouteList, RouteView } from "../core/views.ts";
+import { addressStates, proxyStates, routeStates } from "../core/views.ts";
 import type { IngressOperations } from "../shell/operations.ts";
 
 export interface IngressRoutesModules {
   readonly leader: LeaderCommands<IngressOperations>;
-  readonly hostStatus: () => Promise<HostStatus>;
+  readonly hostStatus: (address?: string) => Promise<HostStatus>;
   /** In base64. */
   readonly deliver: (request: FastifyRequest) => Promise<(string | null)[]>;
 }
@@ -66,6 +66,15 @@ const routeList = view<RouteList>("RouteList", {
       state: choice(...proxyStates),
       program: nullable(text("haproxy 2.6.12")),
       problem,
+    }),
+  ),
+  address: optional(
+    view<AddressView>("IngressAddress", {
+      address: nullable(text("10.0.0.100", "Null if only an address command is set")),
+      holder: nullable(text("h1")),
+      state: choice(...addressStates),
+      healthyHosts: list(text("h1")),
+      problem: nullable(text("no host can serve 10.0.0.100")),
     }),
   ),
 });
@@ -111,8 +120,9 @@ export const ingressRoutes = {
       roles: admins,
       onWorker: "server",
       permission: "agent",
+      query: { address: optional(text("10.0.0.100", "Also check whether this address is in use")) },
       response: undescribed<HostStatus>(),
-      handle: (_request, { hostStatus }) => hostStatus(),
+      handle: ({ query }, { hostStatus }) => hostStatus(query.address),
     }),
     route("POST /argosy/v1/self/proxy-secrets", {
       summary: "Get secrets for the proxy of the calling host",

@@ -30,10 +30,30 @@ export interface ProxyView {
   readonly problem: string | null;
 }
 
+/** `pending`: it is moving, or its holder's agent is restarting. */
+export const addressStates = ["ready", "pending", "failed"] as const;
+
+export interface AddressView {
+  /** Null if only an address command is set. */
+  readonly address: string | null;
+  readonly holder: string | null;
+  readonly state: (typeof addressStates)[number];
+  readonly healthyHosts: readonly string[];
+  readonly problem: string | null;
+}
+
+/** One host's findings about a proposed ingress address. */
+export interface AddressCheck {
+  readonly isInSubnet: boolean;
+  /** Completes a sentence that starts with the address. */
+  readonly problem: string | null;
+}
+
 /** GET /routes. `proxies` has the hosts that should run one, and is empty without routes. */
 export interface RouteList {
   readonly routes: readonly RouteView[];
   readonly proxies: readonly ProxyView[];
+  readonly address?: AddressView;
 }
 
 /** A host's response to the leader. */
@@ -42,6 +62,7 @@ export interface HostStatus {
   readonly problem: string | null;
   readonly routeProblems: readonly (readonly [id: string, problem: string])[];
   readonly pendingRoutes?: readonly string[];
+  readonly addressCheck?: AddressCheck;
   /** Without the routes that have had no request. */
   readonly counts: readonly (readonly [id: string, RouteCounts])[];
 }

@@ -17,6 +17,8 @@ export interface ProxyUnit {
 
 export class IngressUnit implements ProxyUnit {
   hasExited = false;
+  /** Hands over the ingress address while the proxy still runs. */
+  beforeLeave: (() => Promise<void>) | null = null;
   #driver: UnitDriver | null = null;
   #stop: (() => Promise<void>) | null = null;
   #hasLeft = false;
@@ -69,6 +71,7 @@ export class IngressUnit implements ProxyUnit {
 
   async leave(): Promise<void> {
     this.#hasLeft = true;
+    await this.beforeLeave?.();
     await this.#stop?.();
   }
 }

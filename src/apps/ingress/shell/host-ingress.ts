@@ -80,6 +80,10 @@ export class HostIngress {
     void this.#applies.run();
   }
 
+  get proxyStatus(): ProxyPort["status"] {
+    return this.#modules.proxy.status;
+  }
+
   async status(): Promise<HostStatus> {
     const { proxy, view } = this.#modules;
     const counts = [...(await proxy.counts())].filter(([, { requests }]) => requests > 0);

@@ -9,18 +9,20 @@ import { routesFeature } from "../../services/core/routes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import {
+  addressRecordIn,
   type IngressSettings,
+  ingressAddressKey,
   ingressSettingsIn,
   ingressSettingsKey,
   readIngressSettings,
 } from "../../spec/ingress.ts";
+import { addressViewOf } from "../address/core/observe.ts";
+import { type AdmissionModules, admitAddress } from "../address/shell/admission.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import { type ProxyHost, type RouteList, readHostStatus, routeListOf } from "../core/views.ts";
 
-export interface IngressOperationModules {
+export interface IngressOperationModules extends AdmissionModules {
   readonly secrets: Pick<Secrets, "currentVersions">;
-  /** Rejects with AgentError. */
-  readonly statusOf: (machine: string) => Promise<unknown>;
   /** By route ID, the problems that `agent status` lists. */
   readonly failingRoutes: () => Promise<ReadonlyMap<string, string>>;
 }
@@ -57,13 +59,15 @@ export class IngressOperations {
     const hasFailures = [...trafficReports(this.#controller.cluster)].some(({ routes }) =>
       routes.some(({ failures }) => failures > 0),
     );
-    return routeListOf(table.routes, hosts, (host) => certificates.get(host)!, {
+    const list = routeListOf(table.routes, hosts, (host) => certificates.get(host)!, {
       failing: hasFailures ? await this.#modules.failingRoutes() : new Map(),
       isStopped(service) {
         const state = catalog.state(service);
         return Boolean(state && goalOf(state)?.replicas === 0);
       },
     });
+    const address = addressViewOf(this.#controller.cluster);
+    return { ...list, ...(address && { address }) };
   }
 
   async settings(): Promise<IngressSettings> {
@@ -74,7 +78,9 @@ export class IngressOperations {
     const { records } = this.#controller.cluster.catalog.registry;
     assertKnownFormat(recordIn(records, ingressSettingsKey));
     const settings = ingressSettingsIn(records);
-    if (settings) return settings;
+    const address = addressRecordIn(records);
+    if (settings && (address || !records.has(ingressAddressKey)))
+      return { ...settings, ...address?.settings };
     throw conflict(
       "the ingress settings are damaged or from a later release; upgrade all servers, or run agent ingress set --reset",
     );
@@ -94,7 +100,7 @@ export class IngressOperations {
         "services.invalid",
         `no host has the metadata ${settings.hosts}, so no route would be served; run agent machine metadata HOST KEY=VALUE first`,
       );
-    const names = [settings.eabSecret ?? [], settings.dnsSecret ?? []].flat();
+    const names = [settings.eabSecret ?? [], settings.dnsSecret ?? [], settings.addressSecret ?? []].flat();
     const existing = await this.#modules.secrets.currentVersions(names);
     const missing = names.find((name) => !existing.has(name));
     if (missing)
@@ -102,9 +108,21 @@ export class IngressOperations {
         "services.invalid",
         `there is no secret ${missing}; run agent secret create ${missing}`,
       );
+    if (settings.address || settings.addressCommand)
+      await admitAddress(settings, this.#controller.cluster, this.#modules);
     return this.#controller.change((_cluster, write) => {
       const next = changed();
-      write.record(ingressSettingsKey, next);
+      const { address, addressCommand, addressSecret, ...others } = next;
+      const before = addressRecordIn(catalog.registry.records);
+      write.record(ingressSettingsKey, others);
+      if (address || addressCommand)
+        write.record(ingressAddressKey, {
+          settings: { address, addressCommand, addressSecret },
+          holder: before?.holder,
+          commandProblem:
+            addressCommand === before?.settings.addressCommand ? before?.commandProblem : undefined,
+        });
+      else write.record(ingressAddressKey, null);
       return next;
     });
   }

@@ -8,6 +8,7 @@ import { formatGate } from "../../../host/format-gate.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
+import { addressFormat } from "../../spec/ingress.ts";
 import { oneOffFeature } from "../../spec/replica-unit.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
@@ -88,7 +89,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
     features: [
       ...Object.entries(features).flatMap(([name, isOffered]) => (isOffered ? [name] : [])),
       ...(canPrepare ? [volumesFeature] : []),
-      ...settingFeatures.filter(formatGate(dataDir)),
+      ...[...settingFeatures, addressFormat].filter(formatGate(dataDir)),
       imagesFeature,
       oneOffFeature,
       architectureFeature(hostArchitecture),

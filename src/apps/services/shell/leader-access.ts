@@ -29,6 +29,7 @@ interface TaskRow extends LeaderTask<object> {
 export class LeaderAccess extends LeaderCommands<Operations> {
   readonly modules: LeaderAccessModules;
   readonly #tasks: TaskRow[] = [];
+  readonly #leadListeners: ((controller: Controller) => void)[] = [];
   #informed: Controller | null = null;
 
   constructor(modules: LeaderAccessModules) {
@@ -46,7 +47,13 @@ export class LeaderAccess extends LeaderCommands<Operations> {
       for (const task of this.#tasks) this.#openWhenNeeded(task, controller);
     });
     for (const { commands, open } of this.#tasks) commands.lead(controller, () => open(controller));
+    for (const listener of this.#leadListeners) listener(controller);
     return controller;
+  }
+
+  /** For work that cannot wait until the hosts have reported. Call it before the units start. */
+  onLead(listener: (controller: Controller) => void): void {
+    this.#leadListeners.push(listener);
   }
 
   /** Call it before the units start. */

@@ -1,0 +1,122 @@
+/** Records the holder of the ingress address, for as long as this agent leads. */
+import type { Clock, Logger } from "../../../../base/ports.ts";
+import { TaskLoop } from "../../../../base/task-loop.ts";
+import type { Cluster } from "../../../services/core/observe.ts";
+import type { Controller } from "../../../services/shell/controller.ts";
+import { type AddressRecord, addressRecordIn, ingressAddressKey } from "../../../spec/ingress.ts";
+import { type Candidate, commandArguments, HolderChooser } from "../core/choice.ts";
+import { candidatesIn, standingOf } from "../core/observe.ts";
+import { AddressCommand, type RunCommand } from "./command.ts";
+
+export interface AddressLeaderModules {
+  readonly controller: Pick<Controller, "cluster" | "change" | "onRecords" | "signal">;
+  /** True if the host's kernel neither accepts nor refuses a connection. */
+  readonly isUnreachable: (url: string, timeoutMs: number) => Promise<boolean>;
+  readonly runCommand: RunCommand;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const stepMs = 500;
+/** The holder reports every second, and is probed after this much silence. */
+const overdueMs = 1750;
+/** Linux repeats a SYN after a second, so one lost packet is no failure. */
+const probeMs = 1250;
+/** Until then, healthy hosts may not have reported yet, and the command would withdraw them. */
+const gatherMs = 3000;
+
+export class AddressLeader {
+  readonly #modules: AddressLeaderModules;
+  readonly #chooser = new HolderChooser();
+  readonly #loop: TaskLoop;
+  readonly #command: AddressCommand;
+  readonly #probing = new Set<string>();
+  /** By machine, the start of a failed probe. A later report overrules it. */
+  readonly #unreachableAt = new Map<string, number>();
+  #gathering: { readonly address: string | undefined; readonly until: number } | null = null;
+
+  constructor(modules: AddressLeaderModules) {
+    const { controller } = modules;
+    const task = { ...modules, signal: controller.signal };
+    this.#modules = modules;
+    this.#command = new AddressCommand({
+      ...task,
+      report: (commandProblem) =>
+        this.#update(({ settings }) => (settings.addressCommand ? { commandProblem } : {})),
+    });
+    this.#loop = new TaskLoop(
+      { action: "move the ingress address", retryMs: { first: stepMs, max: 2000 }, step: () => this.#step() },
+      task,
+    );
+    controller.onRecords((keys) => keys.has(ingressAddressKey) && this.#loop.wake());
+  }
+
+  async #step(): Promise<number> {
+    const { cluster } = this.#modules.controller;
+    const record = addressRecordIn(cluster.catalog.registry.records);
+    if (!record) {
+      this.#gathering = null;
+      this.#command.set(null);
+      return Number.POSITIVE_INFINITY;
+    }
+    const { settings } = record;
+    const { address } = settings;
+    if (!this.#gathering || this.#gathering.address !== address)
+      this.#gathering = { address, until: cluster.now + gatherMs };
+    const choice = this.#chooser.choose(record.holder?.id, this.#candidates(cluster, record), cluster.now);
+    if (choice.holder && choice.reason) {
+      const { id, name, primaryIp } = choice.holder;
+      const clientUrl = cluster.table.descriptionOf(id)?.clientUrl ?? "";
+      await this.#update(() => ({ holder: { id, name, primaryIp, clientUrl } }));
+      this.#modules.logger.info({ address, name, reason: choice.reason }, "moved the ingress address");
+      // A failover does not wait for the remaining reports.
+      if (record.holder) this.#gathering = { address, until: cluster.now };
+    }
+    const args = settings.addressCommand && cluster.now >= this.#gathering.until && commandArguments(choice);
+    this.#command.set(args ? { settings, args } : null);
+    return stepMs;
+  }
+
+  /** While the holder serves, only a command needs the other hosts. */
+  #candidates(cluster: Cluster, record: AddressRecord): Candidate[] {
+    const { holder, settings } = record;
+    const probed = (host: Candidate): Candidate =>
+      this.#isDown(host, cluster, record) ? { ...host, standing: "unfit" } : host;
+    const current = holder && probed({ ...holder, standing: standingOf(holder.id, cluster, record) });
+    return current?.standing === "serving" && !settings.addressCommand
+      ? [current]
+      : candidatesIn(cluster, record).map(probed);
+  }
+
+  /** Starts a probe if the host is silent. The engine's own probes come seconds later, and only for hosts with replicas. */
+  #isDown({ id, standing }: Candidate, { table, now }: Cluster, { holder }: AddressRecord): boolean {
+    const known = table.machines.get(id);
+    const heardAt = known?.receivedAt ?? Number.NEGATIVE_INFINITY;
+    if (heardAt < (this.#unreachableAt.get(id) ?? heardAt)) return true;
+    this.#unreachableAt.delete(id);
+    const isSilent = id === holder?.id ? now - heardAt > overdueMs : table.conditionOf(id, now) === "suspect";
+    const url = (known?.report.machine ?? holder)?.clientUrl;
+    if (isSilent && url && standing !== "unfit" && !this.#probing.has(id)) void this.#probe(id, url, now);
+    return false;
+  }
+
+  async #probe(id: string, url: string, startedAt: number): Promise<void> {
+    this.#probing.add(id);
+    const isUnreachable = await this.#modules.isUnreachable(url, probeMs);
+    this.#probing.delete(id);
+    if (!isUnreachable) return;
+    this.#unreachableAt.set(id, startedAt);
+    this.#loop.wake();
+  }
+
+  #update(changes: (record: AddressRecord) => Partial<AddressRecord>): Promise<void> {
+    return this.#modules.controller.change(
+      ({ catalog }, write) => {
+        const record = addressRecordIn(catalog.registry.records);
+        const next = record && { ...record, ...changes(record) };
+        if (JSON.stringify(next) !== JSON.stringify(record)) write.record(ingressAddressKey, next);
+      },
+      { onFullDisk: "automatic" },
+    );
+  }
+}
