@@ -63,7 +63,7 @@ function IngressAddress(view: AddressView): JSX.Element {
           label="ingress address"
           rows={[view]}
           keyOf={() => "address"}
-          empty={null}
+          empty={<Empty title="No address is set" />}
           columns={[
             { title: "Address", cell: ({ address }) => address ?? "Set by the address command" },
             { title: "Holder", cell: ({ holder }) => holder && <Name text={holder} /> },
