@@ -1,5 +1,5 @@
 /** All declared routes of the client port. */
-import { type AccessOf, nobody, users } from "../api/core/access.ts";
+import { type AccessOf, gatewayUsers, nobody } from "../api/core/access.ts";
 import { callerRoutes, dashboardRoutes } from "../api/dashboard.ts";
 import { documentRoutes } from "../api/openapi/route.ts";
 import { monitoringRoutes } from "../api/ops/routes.ts";
@@ -75,7 +75,7 @@ export type Api = { readonly [Route in Signatures as Route["key"]]: Route };
 /** etcd's HTTP APIs authorize their callers themselves. The JSON gateway's requests are checked and audited as RPCs. */
 const etcdAccess: AccessOf = (_method, url) => {
   if (/^\/v3(beta|alpha)?\//.test(url))
-    return { roles: [...users, "service"], permission: "none", audit: () => false };
+    return { roles: gatewayUsers, permission: "none", audit: () => false };
   return url.startsWith("/v2/") ? { roles: nobody, permission: "none" } : undefined;
 };
 

@@ -20,16 +20,27 @@ import { makeCertificate } from "../../src/host/tls/certificate.ts";
 import { rpcRules } from "../../src/trust/core/policy.ts";
 import { notBuilt } from "../support/built-agent.ts";
 import { initializedCluster } from "../support/initialized.ts";
+import { assignService, serviceCertificate } from "../support/store-access.ts";
 import { until } from "../support/until.ts";
 
-/** The expected access, written apart from the policy. A = admin and server, O = operator, V = viewer, P = application, W = worker. */
-const letters = { admin: "A", server: "A", operator: "O", viewer: "V", application: "P", worker: "W" };
+/** The expected access, written apart from the policy. A = admin and server, O = operator, V = viewer, P = application, W = worker, S = service. */
+const letters = {
+  admin: "A",
+  server: "A",
+  operator: "O",
+  viewer: "V",
+  application: "P",
+  worker: "W",
+  service: "S",
+};
 
 const rpcs = [
-  ["AOVPW", /\/(Range|RangeStream|Txn|Watch|MemberList|Status|Check|List)$/],
-  ["AOVP", /\/(LeaseTimeToLive|LeaseLeases|Alarm|AuthStatus|UserGet|RoleGet|Leader|Observe)$/],
-  ["APW", /\/Lease(Grant|Revoke)$/],
-  ["AP", /\/(Put|DeleteRange|LeaseKeepAlive|Lock|Unlock|Campaign|Proclaim|Resign)$/],
+  ["AOVPW", /\/Status$/],
+  ["AOVPS", /\/(LeaseTimeToLive|Leader|Observe)$/],
+  ["AOVPWS", /\/(Range|RangeStream|Txn|Watch|MemberList|Check|List)$/],
+  ["AOVP", /\/(LeaseLeases|Alarm|AuthStatus|UserGet|RoleGet)$/],
+  ["APWS", /\/Lease(Grant|Revoke)$/],
+  ["APS", /\/(Put|DeleteRange|LeaseKeepAlive|Lock|Unlock|Campaign|Proclaim|Resign)$/],
   [
     "A",
     /\/(Compact|Member(Add|Remove|Update|Promote)|Snapshot|Defragment|Hash|HashKV|MoveLeader|Downgrade)$/,
@@ -45,8 +56,8 @@ const health = /^\/(health|(livez|readyz)(\/\w+)?)$/;
 
 /** Who may read, who may write, and who may use it on a worker. */
 const routes = [
-  ["AOVPW", "", "local", health],
-  ["AOVPW", "", "local", /^\/version$/],
+  ["AOVPWS", "", "local", health],
+  ["AOVPWS", "", "local", /^\/version$/],
   [
     "AOV",
     "",
@@ -55,7 +66,7 @@ const routes = [
   ],
   ["AOV", "", "", /^\/ui(\/:file)?$/],
   ["A", "", "local", /^\/debug\/vars$/],
-  ["AOVP", "AOVP", "", /^\/v3(beta|alpha)?\/\*$/],
+  ["AOVPS", "AOVPS", "", /^\/v3(beta|alpha)?\/\*$/],
   ["AOV", "AO", "", /^\/(fleet\/v1|v1-alpha)(\/discovery|\/machines|\/(state|units)(\/|\/:name)?)?$/],
   ["AOV", "A", "", /^\/argosy\/v1\/(network|networks\/:name)\/config$/],
   ["AOVP", "", "local", /^\/argosy\/v1\/openapi\.json$/],
@@ -195,6 +206,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   const removedServer = await cluster.enter("s2", 4, await must("token create --role server"));
   await Promise.all([
     cluster.run("w1"),
+    assignService(cluster, "db", worker),
     ...["admin", "operator", "viewer"].map((role) => must(`credentials create ${role} --role ${role}`)),
     must("credentials create shop --prefix /shop/"),
     must("machine remove w2"),
@@ -215,6 +227,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
     viewer: pem("viewer.credentials"),
     application: { cert: read("shop/cert.pem"), key: read("shop/key.pem") },
     worker: worker.tls,
+    service: await serviceCertificate(cluster, "db", worker),
   };
   const rejected = {
     "removed worker": removedWorker.tls,

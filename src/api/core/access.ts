@@ -9,6 +9,7 @@ export const admins: Roles = ["admin"];
 export const operators: Roles = [...admins, "operator"];
 export const viewers: Roles = [...operators, "viewer"];
 export const users: Roles = [...viewers, "application"];
+export const gatewayUsers: Roles = [...users, "service"];
 export const hosts: Roles = [...admins, "worker"];
 /** Without services (StoreAccess=), which get only what names their role. */
 export const everyone: Roles = [...users, "worker"];

@@ -1,8 +1,10 @@
 /** The keys, leases and limits of a service with StoreAccess=. See docs/reference/store-access.md. */
 import { toLatin1, utf8 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
-import type { KeyValue, PutRequest, TxnRequest } from "../../store/wire/messages.ts";
-import type { Init } from "../../store/wire/protobuf.ts";
+import type { KeyValue, KvClient } from "../../store/kv.ts";
+
+type Put = Parameters<KvClient["put"]>[0];
+type Txn = Parameters<KvClient["txn"]>[0];
 
 export const serviceLimits = {
   keys: 1000,
@@ -25,7 +27,7 @@ export function leaseTagOf(service: string): bigint {
 }
 
 /** Of both branches, and of nested transactions. */
-export function putsOf({ success = [], failure = [] }: Init<TxnRequest>): Init<PutRequest>[] {
+export function putsOf({ success = [], failure = [] }: Txn): Put[] {
   return [...success, ...failure].flatMap(({ request_put, request_txn }) => [
     ...(request_put ? [request_put] : []),
     ...(request_txn ? putsOf(request_txn) : []),
@@ -35,7 +37,7 @@ export function putsOf({ success = [], failure = [] }: Init<TxnRequest>): Init<P
 /** Concurrent writes can exceed a limit, so puts that add nothing always fit. */
 export function costOfPuts(
   stored: readonly Pick<KeyValue, "key" | "value">[],
-  puts: readonly Init<PutRequest>[],
+  puts: readonly Put[],
 ): { readonly fits: boolean; readonly bytes: number } {
   const before = new Map(stored.map(({ key, value }) => [toLatin1(key), key.length + value.length]));
   const after = new Map(before);

@@ -164,6 +164,10 @@ async function establishAuthority(
     await server.kv.deleteRange({ key: secrets, range_end: prefixEnd(secrets) });
   }
   const clusterKey = newClusterKey();
+  const services = await records.list("services", "linearizable");
   await records.reset(newAuthority(clusterKey, clock.wallMs()));
+  // Without its record, a service's keys would never be deleted.
+  for (const service of services)
+    await records.change(() => [["services", service.name, { ...service, id: null }]]);
   return clusterKey;
 }
