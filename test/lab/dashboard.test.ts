@@ -139,7 +139,11 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     await request("x.test");
     await row("site", "ready", "private CA, expires in", / ms/).waitFor();
     await page.getByRole("table", { name: "certificates" }).getByText("valid").first().waitFor();
+    const address = h1.ip.replace(/\d+$/, "100");
+    await agent(`ingress set --address ${address}`);
+    await row(address, "ready").waitFor();
     await check(t, "routes");
+    await agent("ingress set --address=");
     await click("link", "site");
     await page.getByRole("heading", { level: 2, name: "Routes" }).waitFor();
     t.match(await attempt(h1, "agent doctor"), {

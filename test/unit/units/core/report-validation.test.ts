@@ -199,6 +199,21 @@ test("request counts are limited and consistent, and malformed ones are rejected
     t.equal(readReport({ ...honest, machine: { ...honest.machine, ingress: bad } }), undefined);
 });
 
+test("a report on the ingress address is limited", async (t) => {
+  const long = "x".repeat(5000);
+  const ingressAddress = { address: long, state: "later", isHeld: 1, problem: long, conflict: long, more: 1 };
+  const [word, problem] = [reportLimits.word, reportLimits.problem].map((length) => long.slice(0, length));
+  t.strictSame(validate({ machine: { ingressAddress } }).report.machine.ingressAddress, {
+    address: word,
+    state: "unfit",
+    isHeld: false,
+    problem,
+    conflict: word,
+  });
+  for (const bad of [null, {}, { ...ingressAddress, conflict: 1 }])
+    t.equal(readReport({ ...honest, machine: { ...honest.machine, ingressAddress: bad } }), undefined);
+});
+
 test("sameOffer repeats the validated offer, and only in a delta", async (t) => {
   const offer = { cpuMillis: 1, memoryBytes: 1, features: ["overlay", "systemd"] };
   const host = { ...worker, subnets: [] };

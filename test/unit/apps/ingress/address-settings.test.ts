@@ -1,0 +1,65 @@
+/** How the leader checks and stores the settings of the ingress address. */
+import { test } from "tap";
+import { IngressOperations } from "../../../../src/apps/ingress/shell/operations.ts";
+import { addressFormat, ingressAddressKey, ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
+
+const address = "10.0.0.100";
+
+/** Only the worker `edge` is in the address's subnet, and the worker `old` runs release 0.3.0. */
+function world(features = [addressFormat]) {
+  const records = new Map();
+  const hosts = [
+    { id: "server", name: "server", memberId: "1", offer: { features } },
+    { id: "edge", name: "edge", memberId: "", offer: { features } },
+    { id: "old", name: "old", memberId: "", offer: { features: [] } },
+  ];
+  const cluster = {
+    catalog: { registry: { records, metadataOf: ({ name }) => ({ name }) } },
+    table: {
+      machines: new Map(hosts.map((machine) => [machine.id, { report: { machine } }])),
+      conditionOf: () => "live",
+    },
+  };
+  const record = (key, value) =>
+    value ? records.set(key, { value: JSON.stringify(value) }) : records.delete(key);
+  const operations = new IngressOperations(
+    { cluster, change: async (decide) => decide(cluster, { record }) },
+    {
+      secrets: { currentVersions: async () => new Map() },
+      statusOf: async (id) => (id === "old" ? {} : { addressCheck: { isInSubnet: id === "edge" } }),
+      hostAddresses: async () => [{ name: "down", url: "https://10.0.0.9:2379" }],
+    },
+  );
+  return { records, set: (changes: object) => operations.configure(changes, false) };
+}
+
+test("the record that older releases read has no new field", async (t) => {
+  const { records, set } = world();
+  await set({ address });
+  t.same(await set({ noAccessLog: true }), { address, noAccessLog: true });
+  t.equal(records.get(ingressSettingsKey).value, '{"noAccessLog":true}');
+  await set({ address: null });
+  t.notOk(records.has(ingressAddressKey));
+});
+
+test("settings that could not work are refused", async (t) => {
+  const { records, set } = world();
+  await t.rejects(world([]).set({ address }), /finish the upgrade/);
+  await t.rejects(set({ address: "10.0.0.9" }), /in use by the host down/);
+  await t.rejects(set({ address, hosts: ["name=server"] }), /not in the subnet/);
+  await t.rejects(set({ address, hosts: ["name=old"] }), /older release/);
+  await t.rejects(set({ addressSecret: "cloud" }), /no address command/);
+  await t.rejects(set({ addressCommand: "/bin/move", addressSecret: "cloud" }), /no secret cloud/);
+  for (const bad of [
+    "10.0.0.1/24",
+    "10.0.0",
+    "10.0.0.1.",
+    "10.0.0.01",
+    "10.0.0.256",
+    "127.0.0.1",
+    "224.0.0.1",
+    "0.0.0.0",
+  ])
+    await t.rejects(set({ address: bad }), /unicast IPv4 address/);
+  t.equal(records.size, 0);
+});
