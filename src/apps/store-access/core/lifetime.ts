@@ -8,6 +8,17 @@ export interface ServiceFacts extends Omit<ServiceRecord, "id"> {
   readonly needsAccess: boolean;
 }
 
+/** Replicas may release their locks as they stop. The limit is for a host that never confirms the stop. */
+const stopWaitMs = 120_000;
+
+export function delaysRevocation(
+  { name, needsAccess }: ServiceFacts,
+  waitedMs: number,
+  catalog: Pick<Catalog, "hasStopping">,
+): boolean {
+  return !needsAccess && waitedMs < stopWaitMs && catalog.hasStopping(name);
+}
+
 export type AccessStep =
   | { readonly type: "grant" | "revoke" | "update"; readonly record: ServiceRecord }
   /** With the keys. */

@@ -15,7 +15,7 @@ import { recordKeys, storeKey } from "../../services/core/records.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { settingsOf } from "../../spec/replica-unit.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
-import { factsOf, nextStep } from "../core/lifetime.ts";
+import { delaysRevocation, factsOf, nextStep } from "../core/lifetime.ts";
 
 export interface StoreCredentials extends Issued {
   readonly prefix: string;
@@ -29,12 +29,16 @@ interface Modules {
   readonly logger: Logger;
 }
 
+const stopCheckMs = 1000;
+
 export class StoreAccessLeader {
   readonly #controller: Controller;
   readonly #modules: Modules;
   readonly #queue = new SerialQueue();
   /** The state keys of the services that may have a record. */
   readonly #watched = new Set<string>();
+  /** By service, since when its revocation has been delayed. */
+  readonly #delayed = new Map<string, number>();
 
   constructor(controller: Controller, modules: Modules) {
     this.#controller = controller;
@@ -42,7 +46,7 @@ export class StoreAccessLeader {
     const step = async (): Promise<number> => {
       for (const { name } of await modules.accounts.list())
         await this.#queue.run(() => this.#reconcile(name), name);
-      return Number.POSITIVE_INFINITY;
+      return this.#delayed.size > 0 ? stopCheckMs : Number.POSITIVE_INFINITY;
     };
     const loop = new TaskLoop(
       { action: "update the store access of services", gapMs: 200, step },
@@ -69,7 +73,7 @@ export class StoreAccessLeader {
   }
 
   async #reconcile(service: string): Promise<void> {
-    const { accounts, kv, view, logger } = this.#modules;
+    const { accounts, kv, view, clock, logger } = this.#modules;
     const stateKey = recordKeys.state(service);
     this.#watched.add(stateKey);
     for (;;) {
@@ -78,8 +82,15 @@ export class StoreAccessLeader {
       await view.reached(state?.mod_revision ?? 0);
       // The catalog of a former leader is no longer updated.
       if (this.#controller.isClosed) throw new TrustError("trust.unavailable", "the leader has changed");
-      const facts = factsOf(service, state?.create_revision ?? 0, this.#controller.cluster.catalog);
+      const { catalog } = this.#controller.cluster;
+      const facts = factsOf(service, state?.create_revision ?? 0, catalog);
       const step = nextStep(record, facts, randomHex(8));
+      const since = this.#delayed.get(service) ?? clock.now();
+      if (step?.type === "revoke" && delaysRevocation(facts, clock.now() - since, catalog)) {
+        this.#delayed.set(service, since);
+        return;
+      }
+      this.#delayed.delete(service);
       if (step === null) {
         if (!record) this.#watched.delete(stateKey);
         return;

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
-import { nextStep } from "../../../../src/apps/store-access/core/lifetime.ts";
+import { delaysRevocation, nextStep } from "../../../../src/apps/store-access/core/lifetime.ts";
 import { CredentialFiles } from "../../../../src/apps/store-access/host/credential-files.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { TrustError } from "../../../../src/trust/core/errors.ts";
@@ -33,6 +33,13 @@ test("the lifetime of access and keys", async (t) => {
       step = nextStep(step.type === "delete" ? undefined : step.record, facts, "new");
     t.equal(steps.join(" "), expected, name);
   }
+});
+
+test("stopping replicas delay a revocation, but not a new service", async (t) => {
+  const catalog = { hasStopping: () => true };
+  t.ok(delaysRevocation({ needsAccess: false }, 0, catalog));
+  t.notOk(delaysRevocation({ needsAccess: false }, 120_000, catalog));
+  t.notOk(delaysRevocation({ needsAccess: true }, 0, catalog));
 });
 
 test("the size of a service's keys", async (t) => {
