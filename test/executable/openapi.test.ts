@@ -223,6 +223,10 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await deployed();
   await call(`POST ${v1}/rebalance`);
   await call(`POST ${v1}/machines/${machine}/stop-members`, undefined, 409);
+  const draining = `/${machine}/metadata/argosy.draining`;
+  await call("PATCH /fleet/v1/machines", [{ op: "add", path: draining, value: "true" }]);
+  await call(`POST ${v1}/machines/${machine}/stop-members`);
+  await call("PATCH /fleet/v1/machines", [{ op: "remove", path: draining }]);
   await call(`POST ${v1}/services/web/scale`, { replicas: 0 });
   await call(`GET ${v1}/services/none`, undefined, 404);
   await call(`DELETE ${v1}/machines/${machine}`, undefined, 409);
