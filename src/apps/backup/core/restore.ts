@@ -15,6 +15,7 @@ import {
 } from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
 import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
+import { policyOf } from "./status.ts";
 import type { RestoreRequest } from "./views.ts";
 
 export interface RestorePlan {
@@ -39,6 +40,11 @@ export function planRestore(
   const id = volumeId(volume);
   if (isHostPath(volume)) throw conflict(`${id} is a host path, which is not backed up; ${waysOut(volume)}`);
   const newest = backupOf(id, all, at ?? null);
+  const policy = policyOf(volume, cluster.catalog);
+  if (newest.kind === "dump" && typeof policy === "object" && policy.onPrimary)
+    throw conflict(
+      `the backup of ${id} is a dump of the primary of ${policy.service}; run agent volume restore ${id} --empty, and the other members fill it; if none has the data, start them all empty and load the output of agent backup dump ${id} --at ${isoTime(newest.time)} (see docs/guide/high-availability.md)`,
+    );
   if (newest.kind === "dump")
     throw conflict(
       `the backup of ${id} from ${isoTime(newest.time)} is the output of a backup command; start empty with agent volume restore ${id} --empty, then load the output of agent backup dump ${id} --at ${isoTime(newest.time)}`,

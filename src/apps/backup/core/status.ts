@@ -1,5 +1,6 @@
 /** Which volumes are backed up and how, and whether their backups are in order. */
 import type { Catalog } from "../../services/core/catalog.ts";
+import { conflict } from "../../spec/errors.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath, isSameName, nameOfMount, type Volume, volumeId } from "../../spec/volumes.ts";
 import { mounts, usersOf } from "../../volumes/core/groups.ts";
@@ -13,15 +14,25 @@ export interface Dump {
   readonly command: readonly string[];
 }
 
+export interface DumpPolicy extends Dump {
+  readonly isExtra: boolean;
+  readonly onPrimary?: true;
+}
+
+/** What one snapshot is taken from. `standbys` are the volumes of other slots, for which a dump of the primary `unit` counts too. */
+export interface Source {
+  readonly volumes: readonly Volume[];
+  readonly standbys?: readonly Volume[];
+  readonly unit?: string;
+}
+
 /**
  * A volume that no service mounts is still backed up. A backup command stands in for the files only while its service has a replica
  * there and is the only writer, since it knows nothing of what other services store. If the service writes to several volumes, nothing
- * says which of them the dump contains, so it is an extra to the files of each.
+ * says which of them the dump contains, so it is an extra to the files of each. With Primary=, the slots hold the same data, so the
+ * primary's dump stands for each of them, even one whose replica is stopped.
  */
-export function policyOf(
-  volume: Volume,
-  catalog: Catalog,
-): "off" | "files" | (Dump & { readonly isExtra: boolean }) {
+export function policyOf(volume: Volume, catalog: Catalog): "off" | "files" | DumpPolicy {
   if (isHostPath(volume)) return "off";
   const specs = usersOf(volume, catalog).flatMap(
     (state) => catalog.specsInUse(state).findLast((spec) => mounts(spec, volume)) ?? [],
@@ -36,7 +47,25 @@ export function policyOf(
   const isExtra = writer.volumes.some(
     (mount) => !mount.readOnly && !isSameName(nameOfMount(writer.name, mount), volume),
   );
-  return hasReplica ? { service: writer.name, command: writer.backupCommand, isExtra } : "files";
+  const dump = { service: writer.name, command: writer.backupCommand, isExtra };
+  if (!writer.primary) return hasReplica ? dump : "files";
+  const hasSlot = hasReplica || volume.slot <= Number(writer.replicas);
+  return hasSlot ? { ...dump, onPrimary: true } : "files";
+}
+
+/** Throws ServiceError if the service has no primary. */
+export function primarySource(service: string, catalog: Catalog): Source {
+  const [primary] = catalog.endpoints(service)?.replicas ?? [];
+  const covered = catalog.allVolumes().filter((volume) => {
+    const policy = policyOf(volume, catalog);
+    return typeof policy === "object" && policy.service === service;
+  });
+  const volumes = covered.filter(({ machine }) => machine === primary?.machine);
+  if (!primary || volumes.length === 0)
+    throw conflict(
+      `${service} has no primary to run its backup command; see agent service status ${service}`,
+    );
+  return { volumes, standbys: covered.filter((each) => !volumes.includes(each)), unit: primary.unit };
 }
 
 export function statusOf(catalog: Catalog, now: number): BackupStatus {

@@ -35,7 +35,12 @@ export interface HostRequests {
     })[];
     readonly freezeLimitMs: number;
   };
-  readonly dump: Dump & { readonly volume: VolumeName; readonly tags: readonly string[] };
+  /** Without `unit`, any replica of the service on that volume runs the command. */
+  readonly dump: Dump & {
+    readonly unit?: string | undefined;
+    readonly volume: VolumeName;
+    readonly tags: readonly string[];
+  };
   readonly restore: { readonly staged: Generation; readonly snapshot: string };
 }
 
@@ -121,11 +126,13 @@ export class HostBackups {
   }
 
   async #dump(
-    { service, command, volume, tags }: HostRequests["dump"],
+    { service, command, unit: name, volume, tags }: HostRequests["dump"],
     restic: Restic,
     transfer: Transfer,
   ): Promise<Captured> {
-    const replica = this.#host.replicas.usersOf(volume).find(({ unit }) => unit.settings.service === service);
+    const replica = this.#host.replicas
+      .usersOf(volume)
+      .find(({ unit }) => unit.settings.service === service && (name === undefined || unit.name === name));
     if (!replica)
       throw unavailable(
         `no replica of ${service} is running for its backup command; see agent service status ${service}`,

@@ -23,7 +23,7 @@ import {
   storeId,
   volumeTags,
 } from "../core/snapshots.ts";
-import { type Dump, lossesOf, policyOf, statusOf } from "../core/status.ts";
+import { type DumpPolicy, lossesOf, policyOf, primarySource, type Source, statusOf } from "../core/status.ts";
 import { isVerificationDue } from "../core/verification.ts";
 import type { HostRequest } from "../host/host-backups.ts";
 import type { Job } from "./jobs.ts";
@@ -45,6 +45,8 @@ export class BackupRun {
   #opened: Promise<Opened> | undefined;
   /** Once the repository has stayed locked, the remaining replicas are not paused in vain. */
   #lock: ServiceError | null = null;
+  /** By service, the outcome of the one dump of its primary. */
+  readonly #primaryDumps = new Map<string, Promise<string | null>>();
 
   constructor(leader: BackupLeader, job: Job) {
     this.#leader = leader;
@@ -137,13 +139,15 @@ export class BackupRun {
     const { catalog } = leader.cluster;
     if (policyOf(volume, catalog) === "off") return [volume];
     const group = groupOf(volume, catalog).filter((each) => policyOf(each, catalog) !== "off");
-    const save = (part: readonly Volume[], dump: Dump | null, isExtra = false): Promise<string | null> =>
-      this.#attempt(`the backup of ${idsOf(part)} failed`, () => this.#save(part, dump, isExtra));
+    const save = (volumes: readonly Volume[], dump: DumpPolicy | null): Promise<string | null> =>
+      dump?.onPrimary
+        ? this.#dumpPrimary(dump)
+        : this.#attempt(`the backup of ${idsOf(volumes)} failed`, () => this.#save({ volumes }, dump));
     const files: Volume[] = [];
     const outcomes: [Volume[], string | null][] = [];
     for (const part of Map.groupBy(group, (each) => JSON.stringify(policyOf(each, catalog))).values()) {
       const policy = policyOf(part[0]!, catalog);
-      if (typeof policy === "object") outcomes.push([part, await save(part, policy, policy.isExtra)]);
+      if (typeof policy === "object") outcomes.push([part, await save(part, policy)]);
       if (typeof policy !== "object" || policy.isExtra) files.push(...part);
     }
     if (files.length > 0) outcomes.push([files, await save(files, null)]);
@@ -153,12 +157,24 @@ export class BackupRun {
     return group;
   }
 
-  async #save(all: readonly Volume[], dump: Dump | null, isExtra: boolean): Promise<void> {
+  #dumpPrimary(dump: DumpPolicy): Promise<string | null> {
+    const { service } = dump;
+    const outcome =
+      this.#primaryDumps.get(service) ??
+      this.#attempt(`the backup of ${service} failed`, async () =>
+        this.#save(primarySource(service, this.#leader.volumes.cluster.catalog), dump),
+      );
+    this.#primaryDumps.set(service, outcome);
+    return outcome;
+  }
+
+  async #save({ volumes: all, standbys = [], unit }: Source, dump: DumpPolicy | null): Promise<void> {
     const { volumes: leader, modules } = this.#leader;
     const job = this.#job;
     const volumes = await this.#withDirectories(all);
     const [first] = volumes;
     if (!first) return;
+    const covered = [...volumes, ...standbys];
     const { repository, backups } = await this.#open();
     // restic does not read the files that the parent has, although their data may be lost.
     const parents = stateIn(this.#leader.registry).damage === null ? backups : [];
@@ -166,8 +182,9 @@ export class BackupRun {
       ? {
           type: "dump",
           ...dump,
+          unit,
           volume: first,
-          tags: [kindTag("dump"), ...(isExtra ? [extraTag] : []), ...volumes.flatMap(volumeTags)],
+          tags: [kindTag("dump"), ...(dump.isExtra ? [extraTag] : []), ...covered.flatMap(volumeTags)],
         }
       : {
           type: "files",
@@ -205,9 +222,9 @@ export class BackupRun {
       watch();
       signal.throwIfAborted();
       await this.#commit(captured);
-      if (isExtra) return;
-      await this.#record(volumes, { lastBackupAt: captured.time, backupProblem: null });
-      await this.#recordPause(volumes, captured);
+      if (dump?.isExtra) return;
+      await this.#record(covered, { lastBackupAt: captured.time, backupProblem: null });
+      await this.#recordPause(covered, captured);
     } catch (error) {
       throw changed.signal.reason ?? error;
     } finally {

@@ -39,7 +39,7 @@ async function clusterOf(t, real = realRestic(t)) {
       return world.volumeHosts.import(call.staged, Readable.from(["row"]), { signal, progress });
     }
     if (call.type === "dump") {
-      await hooks.beforeDump?.();
+      await hooks.beforeDump?.(machine, call);
       const saving = { tags: call.tags, time: Date.now(), host: machine, progress };
       const snapshots = [await real.restic.saveStream([Buffer.from("dump")], "dump", saving)];
       return { time: saving.time, snapshots, method: "dump", pauseMs: 0 };
@@ -245,4 +245,42 @@ test("the restore of a removed volume says how to create it again", async (t) =>
     ["other/a", /not found/],
   ])
     t.throws(() => planRestore(text, {}, backups, world.cluster()), { message });
+});
+
+test("a backup command runs once, on the primary", options, async (t) => {
+  const { world, lead, done, setup, hooks } = await clusterOf(t, await initializedRestic(t));
+  const dumped = { replicas: 2, volumes: [mount("data")], backupCommand: ["dump"] };
+  await world.deploy(spec("db", "good", { ...dumped, primary: { type: "tcp", port: 8008 } }));
+  await world.deploy(spec("shards", "good", dumped));
+  const backups = lead();
+  const dumps = [];
+  hooks.beforeDump = (machine, { service }) => dumps.push(`${service} on ${machine}`);
+  const promote = (name) => {
+    for (const [unit, { host, setPrimary }] of world.running)
+      if (unit.startsWith("db")) setPrimary(host === name);
+    return world.pass(15_000);
+  };
+  const states = async () => (await backups.status()).subjects.slice(0, 2).map(({ state }) => state);
+  await done(backups.setUp({ ...setup, keep: { last: 1, daily: 0, weekly: 0, monthly: 0 } }));
+  t.match((await done(backups.backUp("db/data"))).problems, [/db has no primary/]);
+
+  await promote("h2");
+  t.same((await done(backups.run())).problems, []);
+  t.same(dumps.splice(0).sort(), ["db on h2", "shards on h1", "shards on h2"]);
+  t.same(await states(), ["ok", "ok"]);
+
+  world.powerOff("h2");
+  await promote("h1");
+  t.match((await done(backups.run())).problems, { length: 1, 0: /shards.*h2 is down/ });
+  t.same(dumps, ["db on h1", "shards on h1"]);
+  t.same(await states(), ["ok", "ok"]);
+  for (const id of ["db/data", "db/data@2"])
+    t.match(
+      (await done(backups.list(id))).backups,
+      { length: 1, 0: { host: "h1" } },
+      "the older dump expired",
+    );
+  t.match((await done(backups.restore("db/data@2", {}))).problems, [
+    /--empty, and the other members fill it/,
+  ]);
 });
