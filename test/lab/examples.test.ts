@@ -14,12 +14,17 @@ tap.setTimeout(1_200_000);
 const page = fileURLToPath(new URL("../../examples/README.md", import.meta.url));
 const [preparation, ...scripts] = readFileSync(page, "utf8").match(/(?<=```sh\n).*?(?=```)/gs)!;
 const examples = ["notes", "prometheus", "wordpress"] as const;
+/** failover.test.ts and failover-redis.test.ts run these on three hosts. */
+const clustered = ["postgres-ha", "redis-ha"];
 type Example = (typeof examples)[number];
 
 const scriptOf = (name: Example): string => scripts.find((text) => text.includes(` ${name}/compose.yaml`))!;
 
 test("every example is covered", async (t) => {
-  t.same([...new Set(globSync("*/*", { cwd: dirname(page) }).map(dirname))].sort(), examples);
+  t.same(
+    [...new Set(globSync("*/*", { cwd: dirname(page) }).map(dirname))].sort(),
+    [...examples, ...clustered].sort(),
+  );
   t.same(scripts, examples.map(scriptOf));
 });
 
