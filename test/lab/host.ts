@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { inTime, until } from "../support/until.ts";
-import { attempt, type CommandOptions, killGroup, type Outcome, patientEtcdctl } from "./command.ts";
+import { attempt, type CommandOptions, killGroup, must, type Outcome, patientEtcdctl } from "./command.ts";
 import { Dialogue } from "./dialogue.ts";
 import { hostScript, type Init, type System } from "./host-script.ts";
 import { type Place, removeTree } from "./place.ts";
@@ -34,7 +34,7 @@ export interface HostOptions {
 export class Host {
   readonly name: string;
   readonly ip: string;
-  readonly machineId: string;
+  machineId: string;
   readonly init: Init;
   readonly system: System;
   readonly #number: number;
@@ -224,6 +224,14 @@ export class Host {
       /populated 0/.test(readFileSync(join(cgroup, "cgroup.events"), "utf8")),
     );
     removeTree(cgroup);
+  }
+
+  /** Boots another machine under the same name and address, with empty disks. */
+  async replace(): Promise<void> {
+    await this.powerOff();
+    await must(["rm", "-rf", "--one-file-system", this.written, this.disk, join(this.#base, "scratch")]);
+    this.machineId = createHash("md5").update(this.machineId).digest("hex");
+    await this.boot();
   }
 
   /** The number that this machine has for process `pid` of the host. Throws if there is none. */

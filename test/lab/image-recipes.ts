@@ -95,6 +95,15 @@ for name in sys.argv[2:]:
         __import__(name.removesuffix("-binary").replace("-", "_"))
 `;
 
+const patroniPackages = ["patroni", "postgresql-15", "python3-etcd"];
+
+/** Likewise, `apt-get install` fails for a package that the image was not built from. */
+const aptGet = `#!/bin/sh
+for word; do
+  case $word in update | install | -* | ${patroniPackages.join(" | ")}) ;; *) exit 100 ;; esac
+done
+`;
+
 export const recipes = {
   postgres: {
     tag: "docker.io/library/postgres:15",
@@ -119,6 +128,26 @@ export const recipes = {
       ExposedPorts: { "5432/tcp": {} },
       StopSignal: "SIGINT",
     },
+  },
+  /** The base of examples/postgres-ha, with the packages that its Dockerfile installs. */
+  debian: {
+    tag: "docker.io/library/debian:12-slim",
+    packages: [...patroniPackages, "libc-bin", "tzdata"],
+    paths: [
+      "usr/lib/postgresql/*/bin/{postgres,initdb,psql,pg_{ctl,dump,dumpall,isready,amcheck,basebackup,controldata,rewind,waldump}}",
+      "usr/lib/postgresql/*/lib/{plpgsql,dict_snowball,amcheck,libpqwalreceiver}.so",
+      "usr/share/postgresql/*/{*.*,extension,timezonesets,tsearch_data}",
+      "usr/share/zoneinfo/{UTC,Etc/UTC}",
+      "usr/bin/{python3*,patroni,patronictl}",
+      "usr/lib/locale/C.utf8",
+      "usr/lib/python3*",
+    ],
+    files: { "usr/local/bin/apt-get": aptGet, "usr/local/bin/useradd": "#!/bin/sh\n" },
+    user: ["postgres", 999],
+    // Without bytecode, each start of Patroni and of PostgreSQL compiles these modules.
+    script: `install -d -o 999 -g 999 run/postgresql var/lib/postgresql
+      env -i "$(command -v chroot)" . /usr/bin/python3 -c 'import importlib.metadata, multiprocessing.spawn, patroni.api, patroni.dcs.etcd3, patroni.ha, patroni.validator' 2>/dev/null || true`,
+    config: { Cmd: ["sh"] },
   },
   redis: {
     tag: "docker.io/library/redis:7",

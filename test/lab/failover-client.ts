@@ -1,0 +1,32 @@
+/**
+ * `node failover-client.ts NAME ADDRESS` posts numbered rows over HTTPS, each once and on a new connection. It prints the number and the
+ * time of each row that is acknowledged.
+ */
+import { writeSync } from "node:fs";
+import { request } from "node:https";
+import process from "node:process";
+import { createSecureContext } from "node:tls";
+
+const intervalMs = 200;
+const timeoutMs = 30_000;
+
+const [name, host] = process.argv.slice(2);
+const secureContext = createSecureContext();
+const options = {
+  host,
+  servername: name,
+  headers: { host: name },
+  method: "POST",
+  agent: false,
+  secureContext,
+};
+let next = 1;
+
+setInterval(() => {
+  const row = next++;
+  request({ ...options, path: `/${row}`, signal: AbortSignal.timeout(timeoutMs) }, (response) => {
+    if (response.resume().statusCode === 201) writeSync(1, `${row} ${Date.now()}\n`);
+  })
+    .on("error", () => {})
+    .end();
+}, intervalMs);

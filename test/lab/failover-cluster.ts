@@ -1,0 +1,223 @@
+/** Three servers that run the examples of docs/guide/high-availability.md, and a fourth host whose client knows only the moving address. */
+import assert from "node:assert/strict";
+import { cpSync, existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import type { ReplicaView } from "../../src/apps/services/core/views.ts";
+import { skipReason } from "./cluster.ts";
+import { type Host, type Lab, until } from "./hosts.ts";
+import type { ImageName } from "./image-recipes.ts";
+import { imagesSkipReason, installImages } from "./images.ts";
+import { createTable } from "./rows.ts";
+import { call, run } from "./secured-hosts.ts";
+
+const guide = readFileSync(new URL("../../docs/guide/high-availability.md", import.meta.url), "utf8");
+const examples = dirname(fileURLToPath(new URL("../../examples/README.md", import.meta.url)));
+
+/** It uses the database's image, which has Python and a driver. */
+const web = `services:
+  web:
+    build: ./image
+    entrypoint: python3 /web.py
+    stop_signal: SIGINT
+    volumes: ["./web.py:/web.py:ro"]
+    secrets: [db-password]
+    deploy: { replicas: 2 }
+    x-argosy: { Route: "shop.internal:8000" }
+`;
+
+const polling = { everyMs: 500 };
+
+export async function failoverSkipReason(): Promise<string | undefined> {
+  const missing = ["/usr/sbin/haproxy", "/usr/bin/restic"].find((path) => !existsSync(path));
+  return missing ? `needs ${missing}` : ((await skipReason()) ?? (await imagesSkipReason()));
+}
+
+export function commandsOf(heading: string): string {
+  return /```sh\n(.*?)```/s.exec(guide.split(`\n## ${heading}\n`)[1]!)![1]!;
+}
+
+/** The cable goes first, or the kernel would close the connections of the killed processes. */
+export async function pullPlug(host: Host): Promise<void> {
+  await host.cableOff();
+  await host.powerOff();
+}
+
+interface Pause {
+  readonly ms: number;
+  readonly endedAt: number;
+}
+
+/** The longest gap after `since` in these ascending times. */
+export function longestPause(all: readonly number[], since: number): Pause {
+  const times = [since, ...all.filter((time) => time > since)];
+  const pauses = times.slice(1).map((endedAt, index) => ({ ms: endedAt - times[index]!, endedAt }));
+  return pauses.sort((a, b) => b.ms - a.ms)[0]!;
+}
+
+export class FailoverCluster {
+  readonly servers: readonly Host[];
+  readonly client: Host;
+  readonly address: string;
+  readonly #log: string;
+
+  constructor(lab: Lab) {
+    this.servers = lab.hosts.slice(0, 3);
+    this.client = lab.host(4);
+    this.address = this.client.ip.replace(/\d+$/, "100");
+    this.#log = join(this.client.disk, "acknowledged");
+  }
+
+  /** The server that commands run on. */
+  get server(): Host {
+    return this.servers.find(({ on }) => on)!;
+  }
+
+  /** A lab host has no cgroups to give to the containers of a build. */
+  shell(script: string): Promise<string> {
+    return run(this.server, `export BUILDAH_ISOLATION=chroot\n${script}`);
+  }
+
+  sql(query: string): Promise<string> {
+    return this.shell(`agent exec -n db.shop -- psql -U app -Atc "${query}"`);
+  }
+
+  /** Configures podman, and keeps lookups inside the lab. */
+  async prepare(host: Host): Promise<void> {
+    await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.99 >/etc/resolv.conf");
+    host.write(
+      "/etc/containers/registries.conf.d/lab.conf",
+      '[[registry]]\nlocation = "docker.io"\nblocked = true\n',
+    );
+    await installImages([host], []);
+  }
+
+  async join(host: Host): Promise<void> {
+    const other = this.servers.find((each) => each !== host)!;
+    await run(host, "agent join -", await run(other, "agent token create --role server"));
+  }
+
+  async create(image: ImageName): Promise<void> {
+    for (const host of this.servers) await this.prepare(host);
+    await installImages(this.servers, [image]);
+    cpSync(examples, `${this.server.root}/root`, { recursive: true });
+    await this.shell("agent init");
+    for (const host of this.servers.slice(1)) await this.join(host);
+  }
+
+  /** Deploys PostgreSQL and the web application, and starts the client. */
+  async deploy(): Promise<void> {
+    const { server, client, address } = this;
+    const file = "/root/postgres-ha/compose.yaml";
+    server.write(file, server.read(file).replace("services:\n", web));
+    server.put(join(import.meta.dirname, "failover-web.py"), "/root/postgres-ha/web.py");
+    await this.shell(commandsOf("Set one address").replace("10.0.0.100", address));
+    await this.shell(commandsOf("Run PostgreSQL"));
+    await this.sql(createTable);
+    client.write("/root/ca.pem", await this.shell("agent certificate ca"));
+    const program = `${process.execPath} ${join(import.meta.dirname, "failover-client.ts")}`;
+    client.spawn(`NODE_EXTRA_CA_CERTS=/root/ca.pem exec ${program} shop.internal ${address}`, this.#log);
+    await this.writes();
+  }
+
+  async replicas(service: string): Promise<ReplicaView[]> {
+    return (await call(this.server, `/argosy/v1/services/${service}`)).replicas;
+  }
+
+  primary(service = "db.shop"): Promise<Host> {
+    const find = async (): Promise<Host | undefined> => {
+      const replica = (await this.replicas(service)).find(({ primary }) => primary);
+      return this.servers.find(({ name, on }) => on && name === replica?.host);
+    };
+    return until(`${service} has a primary`, find, polling);
+  }
+
+  holder(address = this.address): Promise<Host> {
+    return until(`exactly one host has ${address}`, async () => {
+      const holders: Host[] = [];
+      for (const host of this.servers)
+        if (host.on && (await host.must(`ip -o address show to ${address}`))) holders.push(host);
+      return holders.length === 1 && holders[0];
+    });
+  }
+
+  /** Makes the holder of the address the primary and the leader as well. */
+  async concentrate(): Promise<Host> {
+    const host = await this.holder();
+    const members = await this.replicas("db.shop");
+    const [from, to] = [await this.primary(), host].map(
+      ({ name }) => members.find((each) => each.host === name)!.slot,
+    );
+    if (from !== to) {
+      await this.shell(
+        `agent exec -n db.shop -- entrypoint patronictl switchover --force --leader db-${from} --candidate db-${to}`,
+      );
+      await until(`${host.name} has the primary`, async () => (await this.primary()) === host, polling);
+    }
+    const statusOf = (server: Host) => call(server, "/v3/maintenance/status", {});
+    const { header, leader } = await statusOf(host);
+    for (const other of this.servers)
+      if (other !== host && (await statusOf(other)).header.member_id === leader)
+        await call(other, "/v3/maintenance/transfer-leadership", { targetID: header.member_id });
+    await this.recovered();
+    return host;
+  }
+
+  async healthy(service: string, count: number): Promise<void> {
+    const isHealthy = async (): Promise<boolean> =>
+      (await this.replicas(service)).filter(({ health }) => health === "healthy" || health === "stable")
+        .length >= count;
+    await until(`${service} has ${count} healthy replicas`, isHealthy, polling);
+  }
+
+  /** Waits until the cluster can take the next failure. A member's reported health outlasts an election, so Patroni's record is read too. */
+  async recovered(): Promise<void> {
+    const key = btoa("/_argosy/store/db.shop/db/sync");
+    await this.healthy("db.shop", 3);
+    await this.healthy("web.shop", 2);
+    const isSynchronous = async (): Promise<boolean> => {
+      const { kvs } = await call(this.server, "/v3/kv/range", { key, serializable: true });
+      return JSON.parse(atob(kvs[0].value)).sync_standby?.split(",").length === 2;
+    };
+    await until("both standbys are synchronous", isSynchronous, polling);
+    await this.holder();
+    await this.writes();
+  }
+
+  acknowledged(): { row: number; at: number }[] {
+    const lines = readFileSync(this.#log, "utf8").matchAll(/^(\d+) (\d+)\n/gm);
+    return [...lines].map(([, row, at]) => ({ row: Number(row), at: Number(at) }));
+  }
+
+  /** Waits for ten new rows in a row, which shows that every replica of the application works. */
+  async writes(): Promise<void> {
+    const before = this.acknowledged().length;
+    const hasRun = (): boolean => {
+      const rows = this.acknowledged()
+        .slice(before)
+        .map(({ row }) => row)
+        .sort((a, b) => a - b);
+      return rows.some((row, index) => rows[index + 9] === row + 9);
+    };
+    await until("the client's writes succeed", hasRun, polling);
+  }
+
+  writePause(since: number): Pause {
+    return longestPause(
+      this.acknowledged().map(({ at }) => at),
+      since,
+    );
+  }
+
+  async checkRows(expected = this.acknowledged()): Promise<void> {
+    const script = 'pg_amcheck --install-missing --heapallindexed app >&2 && psql -Atc "TABLE rows" app';
+    const output = await this.shell(`agent exec -n db.shop -- sh -c '${script}'`);
+    const stored = new Set(output.split("\n").map(Number));
+    assert.deepEqual(
+      expected.filter(({ row }) => !stored.has(row)),
+      [],
+      "acknowledged rows are missing",
+    );
+  }
+}

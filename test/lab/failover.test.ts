@@ -1,0 +1,132 @@
+/**
+ * PostgreSQL under Patroni keeps every acknowledged row through power losses, a partition and maintenance, with Argosy's default timings and
+ * the commands of docs/guide/high-availability.md. The pauses are printed but not checked; test/bench/availability.ts measures them.
+ */
+import tap, { type Test, test } from "tap";
+import { writeNextRelease } from "../support/next-release.ts";
+import { useCheapKeys } from "../support/restic-key.ts";
+import { commandsOf, FailoverCluster, failoverSkipReason, pullPlug } from "./failover-cluster.ts";
+import { sharedPath } from "./host-script.ts";
+import { type Host, Lab } from "./hosts.ts";
+import { call } from "./secured-hosts.ts";
+import { Steps } from "./steps.ts";
+
+tap.setTimeout(2_400_000);
+
+const repository = `${sharedPath}/backups`;
+const access = `${repository} --password-file ${sharedPath}/restic.txt`;
+
+test("failover", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
+  await using lab = await Lab.up(4);
+  const cluster = new FailoverCluster(lab);
+  const { servers } = cluster;
+  const steps = new Steps();
+  const neverOff = new Set(servers);
+  let backedUp: ReturnType<FailoverCluster["acknowledged"]> = [];
+
+  const survives = async (t: Test, what: string, event: () => Promise<unknown>): Promise<void> => {
+    const since = Date.now();
+    await event();
+    await cluster.recovered();
+    await cluster.checkRows();
+    t.pass(`${what}: no row is lost, and writes paused for ${cluster.writePause(since).ms} ms`);
+  };
+  const powerOff = async (host: Host): Promise<void> => {
+    neverOff.delete(host);
+    await pullPlug(host);
+    await cluster.writes();
+  };
+  const powerCycle = (t: Test, host: Host): Promise<void> =>
+    survives(t, host.name, async () => {
+      await powerOff(host);
+      await host.boot();
+    });
+
+  steps.setup("the example runs behind one address", async () => {
+    await cluster.create("debian");
+    await cluster.deploy();
+  });
+
+  steps.add("a dump of another database loads", async (t) => {
+    await cluster.shell(`agent exec -n db -- psql -c 'CREATE USER notes' -c 'CREATE DATABASE notes OWNER notes' \
+      -c '\\c notes notes' -c 'CREATE TABLE notes AS SELECT 42'`);
+    await cluster.shell(commandsOf("Move from a single PostgreSQL").replace("db.notes", "db.shop"));
+    t.equal(await cluster.sql("TABLE notes"), "42");
+  });
+
+  steps.add("the host that is leader, holder and primary loses power", async (t) => {
+    await powerCycle(t, await cluster.concentrate());
+  });
+
+  steps.add("a standby's host loses power", async (t) => {
+    const primary = await cluster.primary();
+    await powerCycle(t, [...neverOff].find((host) => host !== primary)!);
+  });
+
+  steps.add("the primary is cut off", (t) =>
+    survives(t, "partition", async () => {
+      const number = servers.indexOf(await cluster.primary()) + 1;
+      // The client still reaches it, so a row that it acknowledged alone would be missed.
+      for (const other of [1, 2, 3]) if (other !== number) await lab.cut(number, other);
+      await cluster.writes();
+      await lab.heal();
+    }),
+  );
+
+  steps.add("every host is drained", async (t) => {
+    for (const host of servers)
+      await survives(t, host.name, async () => {
+        const [drain, undrain] = commandsOf("Maintain a host").replaceAll("h2", host.name).split("\n");
+        await cluster.shell(drain!);
+        await cluster.writes();
+        t.not((await cluster.primary()).name, host.name);
+        t.not((await cluster.holder()).name, host.name);
+        await cluster.shell(undrain!);
+      });
+  });
+
+  steps.add("the configuration changes", async (t) => {
+    await survives(t, "rollout", () => cluster.shell(commandsOf("Change the configuration")));
+    t.equal(await cluster.sql("SHOW shared_buffers"), "256MB");
+  });
+
+  const backup = steps.add("the third host is lost for good, and its slot starts empty", async (t) => {
+    const host = [...neverOff].at(-1)!;
+    const { slot } = (await cluster.replicas("db.shop")).find((replica) => replica.host === host.name)!;
+    await cluster.shell(`cd ${sharedPath}; mkdir backups; echo secret >restic.txt
+      agent recovery-key >recovery.key; agent backup setup ${access}`);
+    useCheapKeys(cluster.server.root + repository, "secret");
+    await survives(t, host.name, async () => {
+      await powerOff(host);
+      backedUp = cluster.acknowledged();
+      await cluster.shell(commandsOf("Back up"));
+      const backups = JSON.parse(await cluster.shell("agent backup list -o json"));
+      const dumps = backups.filter(({ kind }) => kind === "dump").map(({ snapshot }) => snapshot);
+      t.same(dumps, Array(3).fill(dumps[0]), "one dump stands for all slots");
+      await cluster.shell(`agent machine remove ${host.name}`);
+      await host.replace();
+      await cluster.prepare(host);
+      await cluster.join(host);
+      await cluster.shell(commandsOf("Replace a lost host").replace("@3", `@${slot}`));
+    });
+  });
+
+  steps.add("the cluster is upgraded", async (t) => {
+    const version = writeNextRelease(`${cluster.server.root}/root/next`);
+    await survives(t, "upgrade", () => cluster.shell("agent upgrade next"));
+    t.match((await call(cluster.server, "/argosy/v1/hosts")).hosts, Array(3).fill({ version }));
+  });
+
+  steps.add("the backup restores on a new cluster", { needs: [backup] }, async (t) => {
+    await Promise.all(servers.map((host) => host.replace()));
+    for (const host of servers) await cluster.prepare(host);
+    await cluster.shell(`agent init --from-backup ${access} --recovery-key-file ${sharedPath}/recovery.key`);
+    for (const host of servers.slice(1)) await cluster.join(host);
+    const output = await cluster.shell(`exec 2>&1\n${commandsOf("Restore a backup")}`);
+    t.notMatch(output, /ERROR: (?!.*already exists)/);
+    await cluster.recovered();
+    await cluster.checkRows(backedUp);
+  });
+
+  await steps.run(t);
+});
