@@ -35,6 +35,8 @@ npm run bench -- exec
     Benchmark agent exec against podman exec, and the rate of its pipes. Requires root.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
+npm run bench -- availability [--runs 3]
+    Measure the pauses of examples/postgres-ha and the moving address in power losses and maintenance. Requires root and keepalived.
 npm run bench -- images [--mb 500]
     Benchmark a deploy of a large image against podman pull, and agent deploy --build. Requires root and docker-registry.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]
@@ -45,7 +47,7 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec secured hosts balancer projects ingress volumes images".split(" "),
+  ..."dashboard exec secured hosts balancer projects ingress volumes images availability".split(" "),
 ];
 
 await runTask(usage, async () => {
