@@ -55,7 +55,8 @@ export function policyOf(volume: Volume, catalog: Catalog): "off" | "files" | Du
 
 /** Throws ServiceError if the service has no primary. */
 export function primarySource(service: string, catalog: Catalog): Source {
-  const [primary] = catalog.endpoints(service)?.replicas ?? [];
+  const endpoints = catalog.endpoints(service);
+  const [primary] = endpoints?.primaryOnly ? endpoints.replicas : [];
   const covered = catalog.allVolumes().filter((volume) => {
     const policy = policyOf(volume, catalog);
     return typeof policy === "object" && policy.service === service;

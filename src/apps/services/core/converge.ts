@@ -7,7 +7,7 @@
  */
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { creationLimit } from "./batching.ts";
-import { mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
+import { isSilentMember, mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
 import { moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -276,7 +276,9 @@ function nextToLeave(step: Step, stopFirst: boolean): readonly Replica[] {
     : [...outgoing.keys()].filter(({ slot }) => slots.has(slot));
 }
 
-function isNotServing({ name, health, condition }: Replica, plan: Plan): boolean {
+function isNotServing(replica: Replica, plan: Plan): boolean {
+  const { name, health, condition } = replica;
+  if (isSilentMember(plan, replica)) return false;
   if (condition === "gone" || worth[health] < worth.starting) return true;
   return health === "starting" && plan.hasLasted(name, health, stuckMs);
 }

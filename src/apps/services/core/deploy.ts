@@ -35,7 +35,7 @@ import {
   withReplicas,
   withTargetFailed,
 } from "./records.ts";
-import { skippedMembers } from "./replica-set.ts";
+import { assertNoEmptyPrimary, independentOf, skippedMembers } from "./replica-set.ts";
 import { assertRoutesFree } from "./routes.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
 import { compareData } from "./slots/compare.ts";
@@ -121,17 +121,25 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
       assertNotDraining(version, cluster);
       assertReplaceable(version, cluster);
     }
+    if (!facts.skipsDownMembers) assertNoEmptyPrimary(goalOfDraft(draft).spec, placement);
     if (replicas === "all") assertSomeHost(version, cluster);
   }
   for (const { before } of stopped) assertIdle(before!, cluster);
   const own = [...changed, ...stopped].map(({ version }) => version.spec.name);
   const joining = unfinishedPeers(own, cluster);
   const names = [...own, ...joining.map(({ name }) => name)];
-  const request = { changed: names, force: facts.skipsDownMembers === true };
+  const force = facts.skipsDownMembers === true;
+  const rolling = [
+    ...[...changed, ...stopped].map(({ version }) => version.spec),
+    ...joining.flatMap(({ name, target }) => cluster.catalog.version(name, target.version)?.spec ?? []),
+  ];
   const skipped = new Map(
     changed
       .filter(({ action, version }) => action === "update" && !version.unitsOf)
-      .map(({ before }) => [before!.name, skippedMembers(before!, request, cluster)]),
+      .map(({ before }) => [
+        before!.name,
+        skippedMembers(before!, { changed: independentOf(before!.name, rolling), force }, cluster),
+      ]),
   );
   const placements = facts.dryRun ? placementsOf(changed, placement) : null;
   const changes = drafts.map((draft): ServiceChange => {

@@ -1,13 +1,13 @@
 /** The controller's steps that stop members of a replica set (replica-set.ts) in turn. */
 import { drainingKey } from "../../../units/core/report.ts";
-import { keepsData } from "../../spec/mounts.ts";
+import { keepsData, sharesVolume } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { primariesOf } from "./primary.ts";
 import { isInProgress, type ServiceState, type Version } from "./records.ts";
-import { awaitedMember, replicaSetOf, siblingsOf } from "./replica-set.ts";
+import { awaitedMember, memberId, replicaSetOf, siblingsOf } from "./replica-set.ts";
 
 /** The reports of a sibling's replicas do not cause a plan for this service. */
 const siblingPollMs = 500;
@@ -21,6 +21,14 @@ export function mayStopNow(plan: Plan, replica: Replica, skipped?: readonly stri
   if (!awaited) plan.dependOn(siblingsOf(state, cluster.catalog));
   else if (awaited.service !== state.name) plan.wakeIn(siblingPollMs);
   return !awaited;
+}
+
+/** Such a member may still be serving, and no other host can replace it. Removed out of turn, it would stop when its agent returns. */
+export function isSilentMember({ state, cluster }: Plan, { condition, pin, slot }: Replica): boolean {
+  if (condition !== "gone" || pin === null) return false;
+  return (
+    !state.rollout.skipped?.includes(memberId(state.name, slot)) && replicaSetOf(state, cluster).length > 1
+  );
 }
 
 /** The candidates without the primary, unless no other is left. */
@@ -49,7 +57,7 @@ export function removeInTurn(
 
 /** Such a member cannot leave its data, and the service does not need it, so a drain stops it. */
 export function stopsForDrain(spec: ServiceSpec | undefined): boolean {
-  return spec?.primary !== undefined && Number(spec.replicas) > 1 && keepsData(spec);
+  return spec?.primary !== undefined && Number(spec.replicas) > 1 && keepsData(spec) && !sharesVolume(spec);
 }
 
 /** By an operator. Unlike the host's report, this lasts through a reboot. */

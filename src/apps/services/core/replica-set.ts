@@ -13,7 +13,7 @@ import { isSameName } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import { goalOf, type ServiceState } from "./records.ts";
-import { slotsUpTo } from "./slots/placement.ts";
+import { type Placement, slotsUpTo } from "./slots/placement.ts";
 
 export interface SetMember {
   /** Such as `db/2`. */
@@ -127,6 +127,28 @@ export function skippedMembers(
   );
   if (lasting && up.some(({ service }) => service === state.name)) throw stopRefusal(state.name, lasting);
   return undefined;
+}
+
+/** The services whose rollout does not wait for that of `service`. */
+export function independentOf(service: string, specs: readonly ServiceSpec[]): string[] {
+  const waiting = new Set([service]);
+  for (const awaited of waiting)
+    for (const { name, dependsOn } of specs) if (dependsOn.includes(awaited)) waiting.add(name);
+  return specs.map(({ name }) => name).filter((name) => name === service || !waiting.has(name));
+}
+
+/** New slots start first, and may elect a primary before the replica with the data takes part. */
+export function assertNoEmptyPrimary(spec: ServiceSpec, placement: Placement): void {
+  const { name, primary, replicas } = spec;
+  if (!primary || !keepsData(spec)) return;
+  const { catalog } = placement.cluster;
+  const state = catalog.state(name);
+  if (catalog.version(name, (state?.stable ?? state?.target)?.version)?.spec.primary) return;
+  const filled = slotsUpTo(Number(replicas)).filter((slot) => placement.hostOf(spec, slot)).length;
+  if (filled > 0 && filled < Number(replicas))
+    throw conflict(
+      `cannot add Primary= and new replicas to ${name} at once, because an empty replica could become the primary; deploy it with Replicas=${filled} first, or add --force`,
+    );
 }
 
 export function stopRefusal(service: string, down: SetMember): Error {

@@ -92,7 +92,20 @@ export function chooseReset(id: string, host: string | undefined, { cluster }: C
   const named = group.find((each) => !isHostPath(each) && each.hasData);
   if (to !== volume.machine && isHostPath(volume) && named)
     throw conflict(`${volumeId(volume)} must stay with ${volumeId(named)}; first ${waysOut(named)}`);
+  assertMemberNotNeeded(volume, cluster);
   return { volumes: to === volume.machine ? [volume] : group, to };
+}
+
+/** The IDs of a lost member's volume and of the last current copy differ only in their suffix. */
+function assertMemberNotNeeded(volume: Volume, cluster: Cluster): void {
+  for (const state of usersOfAll([volume], cluster.catalog)) {
+    const members = cluster.catalog.goalVersion(state)?.spec.primary ? replicaSetOf(state, cluster) : [];
+    const down = members.find((each) => !isUp(each));
+    if (down && members.some((each) => isUp(each) && each.replica?.machine === volume.machine))
+      throw conflict(
+        `cannot empty ${volumeId(volume)}, which a healthy member uses, because ${down.text}; find that member's volume with agent volume list, or first run agent service scale ${state.name} 0`,
+      );
+  }
 }
 
 /** The copy of `volume` that was kept by the same task as `copy`, which is one of the same replica's. */

@@ -3,6 +3,7 @@ import { test } from "tap";
 import { OutageLog } from "../../../../src/apps/alerts/core/outages.ts";
 import { RestartLog } from "../../../../src/apps/alerts/core/restarts.ts";
 import { serviceFindings } from "../../../../src/apps/alerts/core/services.ts";
+import { primarySource } from "../../../../src/apps/backup/core/status.ts";
 import { databaseWorld, db, host, siblings } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";
 
@@ -119,6 +120,59 @@ test("while a member's host is lost, only a forced rollout runs, and still in tu
   t.match(await world.status("db"), { status: "healthy", updated: 3 });
 });
 
+test("members whose agents fall silent during a rollout keep their turn", async (t) => {
+  const world = await started(t);
+  await world.call("deploy", [db("unproven", { rollout: { deadlineMs: 100_000 } })], false);
+  await world.pass(500);
+  world.muted.add("h1").add("h3");
+  await world.pass(40_000);
+  t.equal(world.receivers(), "h3");
+  world.muted.clear();
+  await world.pass(5000);
+  t.strictSame(stopsOf(world), inTurn(false));
+});
+
+test("a single database gets Primary= before it gets empty members", async (t) => {
+  const world = await databaseWorld(t);
+  await world.deploy(db("good", { replicas: 1, primary: undefined }));
+  await t.rejects(world.deploy(db()), /an empty replica could become the primary.*Replicas=1/);
+  for (const replicas of [1, 3]) {
+    await world.call("deploy", [db("good", { replicas })], false);
+    await world.run();
+  }
+  t.strictSame([world.hostsOf("db"), world.receivers()], ["h1 h2 h3", "h1"]);
+});
+
+test("while Primary= is being added, no unchecked replica is dumped for the others", async (t) => {
+  const world = await databaseWorld(t);
+  await world.deploy(db("good", { primary: undefined, backupCommand: ["dump"] }));
+  await world.deploy(db("hang", { backupCommand: ["dump"] }));
+  t.throws(() => primarySource("db", world.cluster().catalog), /has no primary/);
+});
+
+test("a drain does not wait for members that share a volume", async (t) => {
+  const volumes = [{ ...db().volumes[0], sharing: "shared" }];
+  const world = await started(t, { primary: "h1", first: db("good", { volumes }) });
+  await world.drain("h1");
+  await world.run();
+  t.strictSame(world.stops, []);
+  t.match((await world.call("replicasOn", "h1")).replicas, [{ tiedBy: /volume/ }]);
+});
+
+test("an unhealthy sibling that depends on a healthy one needs a forced deploy", async (t) => {
+  const world = await databaseWorld(t);
+  const file = (setting) =>
+    siblings(setting).map((each, index) => ({ ...each, dependsOn: index ? [`db${index}`] : [] }));
+  await world.deployFile(file("1"));
+  await world.pass(5000);
+  world.on(world.hostsOf("db3")).set({ health: "unhealthy" });
+  await world.pass(500);
+  await t.rejects(world.deployFile(file("2")), /db3 on h. is unhealthy.*--force/);
+  await world.deployFile(file("2"), { force: true });
+  await world.pass(8000);
+  t.match(await world.status("db3"), { version: 2, status: "healthy" });
+});
+
 test("drains stop one member, also through a reboot and a new leader", async (t) => {
   const world = await started(t);
   await world.drain("h3");
@@ -155,6 +209,7 @@ test("moves take turns, and a lost slot starts empty elsewhere", async (t) => {
   await world.pass(lostMs);
   await t.rejects(world.volume("move", "db/data", { to: "h1" }), /--force/);
   await world.volume("move", "db/data", { to: "h1", force: true });
+  await t.rejects(world.volume("reset", "db/data", {}), /cannot empty db\/data, .* slot 2 of db on h5/);
   await world.volume("reset", "db/data@2", {});
   t.strictSame([world.hostsOf("db"), world.receivers()], ["h1 h2 h3", "h3"]);
 });
