@@ -8,16 +8,26 @@ known_primary() {
   done
 }
 
-# An empty member waits for another to be the primary. Only the first member of a new service does not.
+# Only an empty member listens on port 6380. A silent one may have data, and would replace it with that of an empty primary.
+is_empty() {
+  timeout 2 redis-cli -h "redis-$1" -p 6380 ping 2>/dev/null | grep -q PONG
+}
+if [ ! -s sentinel.conf ]; then
+  redis-server --port 6380 --protected-mode no --save "" --loglevel warning &
+fi
+
+# An empty member waits for another to be the primary. If all are empty, the first one starts.
 while [ ! -s sentinel.conf ]; do
   if primary=$(known_primary) && [ "$primary" != "$self" ]; then
     echo "replicaof $primary 6379" >redis.conf
-  elif [ -z "$primary" ] && [ "$ARGOSY_SLOT" = 1 ]; then
+  elif [ "$ARGOSY_SLOT" = 1 ] && is_empty 2 && is_empty 3; then
     : >redis.conf
   else
     sleep 1
     continue
   fi
+  kill -KILL $!
+  wait
   cat >sentinel.conf <<END
 sentinel resolve-hostnames yes
 sentinel announce-hostnames yes
