@@ -52,11 +52,16 @@ export function parseBusyServers(output: string): ServerUse[] {
     .map((row) => ({ backend: row[column.backend]!, server: row[column.server]! }));
 }
 
-/** The servers with open requests, from `show sess`. */
-export function parseSessions(output: string): ServerUse[] {
-  return Array.from(output.matchAll(/ be=(\S+) srv=(\S+)/g), (match) => ({
-    backend: match[1]!,
-    server: match[2]!,
+export interface Session extends ServerUse {
+  readonly id: string;
+}
+
+/** The open requests to servers, from `show sess`. */
+export function parseSessions(output: string): Session[] {
+  return Array.from(output.matchAll(/^(0x[\da-f]+):.*? be=(\S+) srv=(\S+)/gm), (match) => ({
+    id: match[1]!,
+    backend: match[2]!,
+    server: match[3]!,
   })).filter(({ server }) => serverPattern.test(server));
 }
 

@@ -1,13 +1,17 @@
 /** HAProxy's master process, which replaces the worker at a reload. Calls may overlap. They reject with ProxyError. */
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { type Processes, parseSessions, type ServerUse } from "../core/output.ts";
+import { type Processes, parseSessions, type ServerUse, type Session } from "../core/output.ts";
 import { ProxyError } from "./errors.ts";
 import type { RuntimeApi } from "./runtime-api.ts";
 
 interface Lifetime {
   readonly clock: Clock;
   readonly signal: AbortSignal;
+}
+
+interface OldSession extends Session {
+  readonly pid: number;
 }
 
 /** For what takes milliseconds: a response of the master, and a signal to a worker. */
@@ -46,17 +50,23 @@ export class Master {
   }
 
   /** The open requests of earlier workers. */
-  async oldSessions(): Promise<ServerUse[]> {
+  async oldSessions(): Promise<OldSession[]> {
     const oldWorkers = async (): Promise<readonly number[]> => (await this.processes(2000)).old;
-    const uses: ServerUse[][] = [];
+    const uses: OldSession[][] = [];
     for (const pid of await oldWorkers()) {
       const sessions = await this.#api.master(`@!${pid} show sess`).catch(async (error: unknown) => {
         if ((await oldWorkers()).includes(pid)) throw error;
         return "";
       });
-      uses.push(parseSessions(sessions));
+      uses.push(parseSessions(sessions).map((session) => ({ ...session, pid })));
     }
     return uses.flat();
+  }
+
+  /** Ends them by ID, because a stopping worker may reject commands that name a server. */
+  async endOldSessions(matches: (use: ServerUse) => boolean): Promise<void> {
+    for (const { pid, id } of (await this.oldSessions()).filter(matches))
+      await this.#api.master(`@!${pid} shutdown session ${id}`);
   }
 
   /** The master has no socket while it executes itself again, which HAProxy 2.6 does twice for each reload. */

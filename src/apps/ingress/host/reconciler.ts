@@ -77,6 +77,9 @@ export class Reconciler {
   readonly #targets = new SharedRun(() => this.#applyTargets());
   readonly #routes = new SharedRun(() => this.#applyRoutes());
   readonly #counting = new SharedRun(() => this.#count());
+  readonly #ending = new SharedRun(() => this.#endOldRequests());
+  /** The backends with Primary= at the last `#endOldRequests`. Null if that failed. */
+  #primaries: WantedServers | null = new Map();
   #state!: ProxyState;
   #wanted: WantedServers = new Map();
   /** The state without its targets. */
@@ -185,6 +188,25 @@ export class Reconciler {
       messageOf,
     );
     this.#report();
+    void this.#ending.run();
+  }
+
+  /** Requests to a former primary that began before a reload are in earlier workers, which `setServers` does not reach. */
+  async #endOldRequests(): Promise<void> {
+    const primaries = new Map([...this.#wanted].filter(([, { primaryOnly }]) => primaryOnly));
+    if (this.#ended.signal.aborted || isDeepStrictEqual(primaries, this.#primaries)) return;
+    try {
+      await this.#haproxy.master.endOldSessions(
+        ({ backend, server }) => primaries.get(backend)?.names.includes(server) === false,
+      );
+      this.#primaries = primaries;
+    } catch (error) {
+      this.#primaries = null;
+      this.#modules.logger.debug(
+        { problem: messageOf(error) },
+        "failed to end requests to a former primary; retrying",
+      );
+    }
   }
 
   async #applyRoutes(): Promise<void> {
@@ -346,6 +368,7 @@ export class Reconciler {
     const hasStopped = added === null;
     if (!this.#ended.signal.aborted) this.#modules.reportRequests(added ?? new Map());
     if (this.#problems.targets && this.#version !== null && !this.#needsRestart) await this.#targets.run();
+    if (this.#primaries === null && this.#version !== null) void this.#ending.run();
     const isDue =
       this.#retryAt !== null &&
       (now >= this.#retryAt || (this.#secrets.hasArrivals && !this.#problems.routes));

@@ -534,6 +534,29 @@ test("a stuck reload is reported, blocks neither targets nor counts, and ends wi
   t.same(world.proxy.status.pendingRoutes, []);
 });
 
+test("requests to a former primary end, also those from before a reload", async (t) => {
+  const primary = (target) => ({ ...to([target], {}), primaryOnly: true as const });
+  const other = to([one], { path: "/other" });
+  const open = async (path: string): Promise<WebSocket> => {
+    const options = { headers: { host: "a.test" }, servername: "a.test", rejectUnauthorized: false };
+    const socket = new WebSocket(`wss://127.0.0.1${path}`, options);
+    await once(socket, "open");
+    return socket;
+  };
+  await world.serve([primary(one), other]);
+  const [early, unrelated] = [await open("/"), await open("/other")];
+  await world.serve([primary(one), other]);
+  const late = await open("/");
+  t.equal(early.readyState, WebSocket.OPEN);
+  await world.apply({ routes: [primary(two), ...world.state.routes.slice(1)] });
+  await until("the current worker closes its request", () => late.readyState === WebSocket.CLOSED);
+  await until("the old worker closes its request", () => early.readyState === WebSocket.CLOSED);
+  unrelated.send("still open");
+  t.equal(String((await once(unrelated, "message"))[0]), "still open");
+  unrelated.close();
+  await once(unrelated, "close");
+});
+
 test("an old worker that misses its signal is reported and ended", async (t) => {
   const { current } = await processes();
   // Only an LSM can deny the signal, so the worker's responses are simulated.
