@@ -261,6 +261,8 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
       engine = startEngine();
       await pass(waitMs);
     },
+    clock,
+    controller: () => controller,
     cluster: () => controller.cluster,
     status: (name) => operations.status(name),
     /** The hosts of the running replicas, sorted. */
