@@ -39,6 +39,8 @@ export interface Endpoints {
   readonly resolvesToReplicas?: true;
   /** `replicas` has at most the primary, and hosts close the service's connections to any other replica. */
   readonly primaryOnly?: true;
+  /** The units that passed the Primary= check while the primary did. */
+  readonly rivals?: readonly string[];
   /** `isEndpoints` does not check them, so that a bad one affects nothing else; use `routesIn`. */
   readonly routes?: readonly ServedRoute[];
   /** The replicas that may receive new connections. Some may be on silent hosts, so this is not a list of healthy ones. */
@@ -61,6 +63,7 @@ export function isEndpoints(value: unknown): value is Endpoints {
     bound = [],
     starting = [],
     slots = [],
+    rivals = [],
   } = (value ?? {}) as Partial<Endpoints>;
   const isPort = (number: unknown): boolean =>
     Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
@@ -81,6 +84,7 @@ export function isEndpoints(value: unknown): value is Endpoints {
     bound.every((each) => isPublished(each) && isAddress(each.address)) &&
     Array.isArray(starting) &&
     starting.every(isAddress) &&
+    Array.isArray(rivals) &&
     Array.isArray(slots) &&
     slots.every((each) => each === null || isEndpoint({ ...each, ports: [] })) &&
     [replicas, silent].every((list) => Array.isArray(list) && list.every(isEndpoint))

@@ -147,9 +147,11 @@ export function relocated(volume: Volume, place: Place, cause: string, wallMs: n
 /** The end of every message about data that is out of reach. */
 export function waysOut(
   volume: VolumeName & Partial<Pick<Volume, "instance" | "machine" | "copies" | "lastBackupAt">>,
+  isReplicated = false,
 ): string {
   const id = volumeId(volume);
   const empty = `start empty with agent volume restore ${id} --empty`;
+  if (isReplicated) return `${empty}, which the primary then fills`;
   const copy = volume.copies?.findLast(({ machine }) => machine !== volume.machine);
   if (isHostPath(volume))
     return `restore your own backup on another host and run agent volume move ${id} --to HOST --already-copied, or ${empty}`;

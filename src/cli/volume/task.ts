@@ -133,7 +133,7 @@ export async function awaitTask(
   }
 }
 
-/** Waits until the services, or their replicas on `host`, are healthy, for as long as a rollout would. Returns one line for each that is not. */
+/** Waits until the services, or a database's members on `host`, are healthy, for as long as a rollout would. Returns one line for each that is not. */
 export async function awaitServices(
   names: readonly string[],
   context: TaskContext,
@@ -194,7 +194,8 @@ async function awaitService(
     const here = replicas.filter((replica) => replica.host === host);
     const isUpHere =
       here.length > 0 && here.every((each) => each.health === "healthy" || each.health === "stable");
-    if (healthy >= wanted || isUpHere) {
+    const mayLackMembers = given.flag("force") || replicas.some(({ primary }) => primary);
+    if (healthy >= wanted || (isUpHere && mayLackMembers)) {
       steps.out(escaping`${health}\n`);
       return null;
     }

@@ -35,7 +35,7 @@ import {
   withReplicas,
   withTargetFailed,
 } from "./records.ts";
-import { assertNoEmptyPrimary, independentOf, skippedMembers } from "./replica-set.ts";
+import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
 import { assertRoutesFree } from "./routes.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
 import { compareData } from "./slots/compare.ts";
@@ -128,7 +128,8 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
   const own = [...changed, ...stopped].map(({ version }) => version.spec.name);
   const joining = unfinishedPeers(own, cluster);
   const names = [...own, ...joining.map(({ name }) => name)];
-  const force = facts.skipsDownMembers === true;
+  const force = facts.skipsDownMembers;
+  for (const { version } of force ? [] : stopped) assertNotRenamed(version.spec);
   const rolling = [
     ...[...changed, ...stopped].map(({ version }) => version.spec),
     ...joining.flatMap(({ name, target }) => cluster.catalog.version(name, target.version)?.spec ?? []),

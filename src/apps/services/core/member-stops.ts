@@ -50,7 +50,7 @@ export function removeInTurn(
 ): void {
   const next = primaryLast(plan, surplus).at(-1);
   if (!next || plan.hasStopping) return;
-  const isDown = next.health === "unhealthy" || next.health === "pending" || next.condition === "gone";
+  const isDown = next.health === "unhealthy" || next.health === "pending";
   if (isDown || (mayStopNow(plan, next) && plan.hasLasted("surplus", next.name, spec.rollout.healthyForMs)))
     plan.remove(next, reason);
 }

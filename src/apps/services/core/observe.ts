@@ -179,11 +179,11 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   if (replica.isCompleted) return null;
   const lost = lostVolumeOf(replica, cluster);
   if (lost && cluster.table.isRemoved(lost.machine))
-    return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost)}`;
+    return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
   if (lost && cluster.table.answering.has(lost.machine))
     return `its host ${lost.host} is down, but answered on the network after its agent fell silent, so the replica may still be serving; run systemctl restart argosy on ${lost.host}, or see agent volume list if the host is lost`;
   if (lost)
-    return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost)}`;
+    return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
   if (machine === null) {
     const verdicts = cluster.engine.explain(name)?.machines;
     if (pin?.length === 32 && cluster.table.conditionOf(pin, cluster.now) === "gone")
@@ -199,6 +199,14 @@ export function stoppingProblem(service: string, cluster: Cluster): string | nul
   const [unit = ""] = cluster.catalog.stopping(service);
   const release = cluster.catalog.registry.releases.get(unit);
   return release ? `${unit} on ${hostName(release.machine, cluster)} has not stopped yet` : null;
+}
+
+/** Whether the volume is that of a member whose database can fill an empty one. */
+export function hasPrimaryElsewhere({ services, machine }: Volume, catalog: Catalog): boolean {
+  return services.some((name) => {
+    const endpoints = catalog.endpoints(name);
+    return endpoints?.primaryOnly && endpoints.replicas.some((primary) => primary.machine !== machine);
+  });
 }
 
 function lostVolumeOf(

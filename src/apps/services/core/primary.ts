@@ -14,32 +14,35 @@ export function listedPrimary(endpoints: Endpoints | undefined): string | undefi
 }
 
 /**
- * The listed primary stays until it fails the check, or until another passes while its own result is unknown. A second replica that
- * passes gets nothing, because it is usually a former primary that has yet to learn of its successor.
+ * The listed primary stays until it fails the check, or until another begins to pass while its own result is unknown. One that passes
+ * beside it is recorded as a rival, because it is usually a former primary that has yet to learn of its successor. A rival does not
+ * take over merely because the primary's agent restarts.
  */
 export function choosePrimary(
   candidates: readonly Entry[],
   before: Endpoints | undefined,
-): Entry | undefined {
-  const passing = candidates.filter(([replica]) => passes(replica));
-  const listed = candidates.find(([{ name }]) => name === listedPrimary(before));
-  if (passing.length === 0) return listed?.[0].report?.primary === false ? undefined : listed;
-  return passing.length === 1 ? passing[0] : passing.find((entry) => entry === listed);
+  cluster: Cluster,
+): { readonly primary: Entry | undefined; readonly rivals: readonly string[] } {
+  const possible = candidates.filter(([{ report }]) => report?.primary !== false);
+  const listed = possible.find(([{ name }]) => name === listedPrimary(before));
+  const known = (listed && isReachable(listed[0], cluster) && before?.rivals) || [];
+  const passing = possible.filter(([replica]) => passes(replica) && !known.includes(replica.name));
+  const stays = listed && (passing.length === 0 || passing.includes(listed));
+  if (!stays) return { primary: passing.length === 1 ? passing[0] : undefined, rivals: [] };
+  const rivals = possible.filter((each) => each !== listed && passes(each[0])).map(([{ name }]) => name);
+  return { primary: listed, rivals };
+}
+
+function isReachable({ machine, condition }: Replica, { table }: Cluster): boolean {
+  return condition === "gone" ? table.answering.has(machine!) : !table.isUnreachable(machine!);
 }
 
 /** The replicas that pass the check. Without any, the listed one counts while only its agent is silent. */
-export function primariesOf(
-  service: string,
-  replicas: readonly Replica[],
-  { catalog, table }: Cluster,
-): Replica[] {
+export function primariesOf(service: string, replicas: readonly Replica[], cluster: Cluster): Replica[] {
   const passing = replicas.filter(passes);
   if (passing.length > 0) return passing;
-  return replicas.filter(
-    ({ name, machine, condition }) =>
-      name === listedPrimary(catalog.endpoints(service)) &&
-      (condition === "gone" ? table.answering.has(machine!) : !table.isUnreachable(machine!)),
-  );
+  const listed = listedPrimary(cluster.catalog.endpoints(service));
+  return replicas.filter((replica) => replica.name === listed && isReachable(replica, cluster));
 }
 
 export interface PrimaryFault {

@@ -112,11 +112,11 @@ export function awaitedMember(
 
 /**
  * The members that a new rollout of the service does not wait for. Unless it is forced, it is rejected if it would wait for one that
- * replacing the services in `changed` cannot repair.
+ * replacing the services in `changed` cannot repair. `force` is undefined if the command has no such flag.
  */
 export function skippedMembers(
   state: ServiceState,
-  { changed, force }: { readonly changed: readonly string[]; readonly force: boolean },
+  { changed, force }: { readonly changed: readonly string[]; readonly force: boolean | undefined },
   cluster: Cluster,
 ): string[] | undefined {
   const members = replicaSetOf(state, cluster);
@@ -125,7 +125,12 @@ export function skippedMembers(
   const lasting = down.find(
     (each) => each.state === "absent" || (each.state === "down" && !changed.includes(each.service)),
   );
-  if (lasting && up.some(({ service }) => service === state.name)) throw stopRefusal(state.name, lasting);
+  if (lasting && up.some(({ service }) => service === state.name))
+    throw stopRefusal(
+      state.name,
+      lasting,
+      force === undefined ? `run agent service restart ${state.name} --force` : undefined,
+    );
   return undefined;
 }
 
@@ -151,9 +156,17 @@ export function assertNoEmptyPrimary(spec: ServiceSpec, placement: Placement): v
     );
 }
 
-export function stopRefusal(service: string, down: SetMember): Error {
+/** Under another name, the members would stop together and lose the keys that say which of them has the latest data. */
+export function assertNotRenamed({ name, storeAccess, replicas }: ServiceSpec): void {
+  if (storeAccess && Number(replicas) > 1)
+    throw conflict(
+      `cannot give the volumes of ${name} to another service, which would lack its keys in the store; keep the name, or stop all writes and add --force`,
+    );
+}
+
+export function stopRefusal(service: string, down: SetMember, override = "add --force"): Error {
   return conflict(
-    `cannot stop a healthy replica of ${service}, because ${down.text}; bring that member back first (see agent service status ${down.service}), or add --force`,
+    `cannot stop a healthy replica of ${service}, because ${down.text}; bring that member back first (see agent service status ${down.service}), or ${override}`,
   );
 }
 

@@ -124,7 +124,7 @@ export function updateEndpoints(plan: Plan): void {
     (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
   );
   const bound = ports.filter(({ address }) => address);
-  const primary = choosePrimary(members, before);
+  const { primary, rivals } = choosePrimary(members, before, plan.cluster);
   // While a rollout adds or removes Primary=, the replicas without the check serve unless another passes it.
   const isUnchecked = ([{ version }]: [Replica, Endpoint]): boolean => !plan.version(version)?.spec.primary;
   const primaryOnly =
@@ -152,6 +152,7 @@ export function updateEndpoints(plan: Plan): void {
     published: ports.filter(({ address }) => !address),
     ...(goal?.spec.resolvesToReplicas && { resolvesToReplicas: true }),
     ...(primaryOnly && { primaryOnly }),
+    ...(rivals.length > 0 && { rivals }),
     ...(bound.length > 0 && { bound }),
     ...(starting.length > 0 && { starting }),
     slots: slotsOf(plan, before, replicas),

@@ -1,5 +1,5 @@
 /** The answers to `agent volume list` and `status`. */
-import { type Cluster, hostName } from "../../services/core/observe.ts";
+import { type Cluster, hasPrimaryElsewhere, hostName } from "../../services/core/observe.ts";
 import {
   isHostPath,
   isRunning,
@@ -36,7 +36,7 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
       ...(isUp
         ? []
         : [
-            `its host ${host} ${cluster.table.isRemoved(machine) ? "was removed;" : `is ${condition}; if it will not return,`} turn it off and ${waysOut(volume)}`,
+            `its host ${host} ${cluster.table.isRemoved(machine) ? "was removed;" : `is ${condition}; if it will not return,`} turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`,
           ]),
       ...(backupProblem ? [`its last backup failed: ${backupProblem}`] : []),
     ],

@@ -43,6 +43,7 @@ test("traffic follows the primary", async (t) => {
   t.strictSame(await after({}), ["h3", "healthy"]);
   t.equal(world.endpoints("db").slots.filter(Boolean).length, 3);
   t.strictSame(await after({ h1: true }), ["h3", "several primaries", "service-several-primaries"]);
+  t.match(await after({ h3: undefined }), ["h3"], "a rival does not take over while the agent restarts");
   t.strictSame(await after({ h3: false }), ["h1", "healthy"]);
   t.strictSame(await after({ h1: undefined }), ["h1", "healthy"], "while its agent restarts");
   t.strictSame(await after({ h1: false }), ["", "no primary", "service-no-primary"]);
@@ -107,6 +108,7 @@ test("while a member's host is lost, only a forced rollout runs, and still in tu
   const world = await started(t);
   world.powerOff("h2");
   await world.pass(lostMs);
+  t.match((await world.status("db")).replicas[1].problem, /--empty, which the primary then fills/);
   await t.rejects(world.call("restart", "db"), /slot 2 of db on h2 is down with its host.*--force/);
   await world.call("restart", "db", undefined, true);
   await world.run();
@@ -247,4 +249,13 @@ test("siblings are spread over unevenly used hosts, and updated in turn", async 
     [1, 1],
   );
   t.match(await world.status("db1"), { version: 3, status: "healthy" });
+});
+
+test("a database with keys in the store is not renamed without --force", async (t) => {
+  const world = await databaseWorld(t);
+  await world.deployFile([db("good", { storeAccess: true })]);
+  await world.run();
+  const renamed = [db("good", { storeAccess: true, name: "pg" })];
+  await t.rejects(world.deployFile(renamed), /would lack its keys/);
+  await t.resolves(world.deployFile(renamed, { force: true }));
 });
