@@ -20,8 +20,8 @@ export class SimHost {
   readonly name: string;
   readonly mac: string;
   isOn = true;
-  /** `ip` lets ARP pass. */
-  cut: "ip" | "all" | null = null;
+  /** `ip` lets ARP pass, and `hosts` leaves only the client reachable. */
+  cut: "ip" | "hosts" | "all" | null = null;
   draining = false;
   health: Health = { state: "ready" };
   expiresAt = 0;
@@ -76,7 +76,9 @@ export class AddressWorld {
         hold: (_address, lifetimeMs) => Object.assign(host, { expiresAt: clock.now() + lifetimeMs }),
         release: () => Object.assign(host, { expiresAt: 0 }),
         announce: (_address, term) => this.#announce(host, term),
-        probe() {},
+        probe: () => {
+          for (const { mac } of this.#rivalsOf(host)) host.hear({ mac, address }, host.mac);
+        },
         onRival: (hear) => Object.assign(host, { hear }),
       },
       cached: () => host.cached,
@@ -87,6 +89,7 @@ export class AddressWorld {
         return stored;
       },
       health: () => host.health,
+      reachesLeader: () => this.leader !== null && !host.cut,
       isIndispensable: () => false,
       report: (report) => Object.assign(host, { report, reportAt: 0 }),
       signal: stop.signal,
@@ -121,8 +124,12 @@ export class AddressWorld {
     if (from.cut === "all") return;
     this.target = from;
     const sender = decodeArp(encodeArp({ mac: from.mac, address, term }, address));
-    for (const host of this.holders)
-      if (host !== from && host.agent && host.cut !== "all") host.hear(sender, host.mac);
+    for (const host of this.#rivalsOf(from)) if (host.agent) host.hear(sender, host.mac);
+  }
+
+  #rivalsOf(from: SimHost): SimHost[] {
+    const passesArp = ({ cut }: SimHost): boolean => cut === null || cut === "ip";
+    return this.holders.filter((host) => host !== from && passesArp(from) && passesArp(host));
   }
 
   #exchange(host: SimHost): void {

@@ -82,6 +82,12 @@ scenario(
   },
 );
 
+scenario("a client that reaches both holders stays with the successor", async (world, holder, [next]) => {
+  holder.cut = "hosts";
+  await world.pass(6000);
+  await world.pass(20_000, () => assert.equal(world.target.name, next.name));
+});
+
 scenario("drains and failed proxies move it only to a better host", async (world, holder, [next, last]) => {
   const failed = { health: { state: "failed", problem: "port 80 is in use" } };
   for (const [host, change, expected] of [

@@ -156,6 +156,11 @@ export class UnitsModule implements UnitsService {
     else this.#machine?.updateFigures(this.#description());
   }
 
+  /** Whether the leader confirmed this machine's last report. */
+  get isConfirmed(): boolean {
+    return this.#machine?.confirmed ?? false;
+  }
+
   /** This machine's own, without those in the registry. */
   get metadata(): MachineDescription["metadata"] {
     return this.#options.metadata;

@@ -35,6 +35,7 @@ export interface HostAddressModules {
   /** A linearizable read of it. Rejects with AgentError. */
   readonly read: () => Promise<StoredRecord | undefined>;
   readonly health: () => Health;
+  readonly reachesLeader: () => boolean;
   /** True if the cluster has no quorum without this agent, and so could not move the address. */
   readonly isIndispensable: () => boolean;
   readonly report: (report: AddressReport | undefined) => void;
@@ -44,6 +45,8 @@ export interface HostAddressModules {
 }
 
 const stepMs = 1000;
+/** After a new claim or a packet of a rival, a holder announces for this long even without a leader. */
+const announceMs = 2000;
 const renewMs = 5000;
 /** A stopped agent cannot release the address, so it expires once the leader has had time to move it. */
 export const lifetimeMs: number = graceMs.unknown + 3 * renewMs;
@@ -57,6 +60,7 @@ export class HostAddress {
   readonly #loop: TaskLoop;
   #claim: Claim | null;
   #renewAt = 0;
+  #announceUntil = 0;
   #isReading = false;
   #hasLeft = false;
   #report: AddressReport | undefined;
@@ -115,8 +119,7 @@ export class HostAddress {
         device.probe(claim.address);
         this.#renewAt = now + renewMs;
       }
-      // Repeated, because a host cannot know when a partition heals.
-      if (claim && claim.endsAt === undefined) device.announce(claim.address, claim.term);
+      if (claim && claim.endsAt === undefined) this.#announce(claim, now);
       return true;
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
@@ -126,6 +129,16 @@ export class HostAddress {
       this.#failure = { problem, at: now };
       return false;
     }
+  }
+
+  /**
+   * Repeated, because a host cannot know when a partition heals. Without a leader it only probes for a rival, since announcements would take
+   * clients away from a successor that this host cannot hear.
+   */
+  #announce({ address, term }: Claim, now: number): void {
+    const { device, reachesLeader } = this.#modules;
+    if (reachesLeader() || now < this.#announceUntil) device.announce(address, term);
+    else device.probe(address);
   }
 
   async #read(): Promise<void> {
@@ -155,17 +168,18 @@ export class HostAddress {
     const at = this.#modules.clock.now();
     const since = this.#rival?.mac === mac && at - this.#rival.at < memoryMs ? this.#rival.since : at;
     this.#rival = { mac, since, at };
-    if (term === undefined) return;
-    this.#take({ type: "announced", term, winsTie: mac > ownMac });
-    // Clients have just learned the former holder's MAC address.
+    this.#announceUntil = at + announceMs;
+    if (term !== undefined) this.#take({ type: "announced", term, winsTie: mac > ownMac });
+    // Clients may have just learned the rival's MAC address.
     if (since === at) this.#loop.wake();
   }
 
   #take(event: ClaimEvent): void {
-    const { logger } = this.#modules;
+    const { clock, logger } = this.#modules;
     const [before, claim] = [this.#claim, nextClaim(this.#claim, event)];
     if (isDeepStrictEqual(before, claim)) return;
     this.#claim = claim;
+    this.#announceUntil = clock.now() + announceMs;
     this.#loop.wake();
     if (before?.address === claim?.address) return;
     this.#rival = null;

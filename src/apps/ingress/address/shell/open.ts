@@ -56,6 +56,7 @@ export async function openHostAddress(context: AddressContext): Promise<void> {
       return pair && { value: utf8.decode(pair.value), revision: pair.mod_revision };
     },
     health: () => healthOf(context),
+    reachesLeader: () => units.isConfirmed,
     isIndispensable() {
       const voters = server?.store.members.list().filter(({ isLearner }) => !isLearner) ?? [];
       return voters.length <= 2 && voters.some((voter) => voter.ID === server?.identity.memberId);
