@@ -69,6 +69,7 @@ test("failover", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
       // The client still reaches it, so a row that it acknowledged alone would be missed.
       for (const other of [1, 2, 3]) if (other !== number) await lab.cut(number, other);
       await cluster.writes();
+      // The former primary is still trying to renew its lock, which is the case that the example's leader-lock.py fixes.
       await lab.heal();
     }),
   );
