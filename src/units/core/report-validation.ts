@@ -59,6 +59,7 @@ export const reportLimits = {
   url: 2048,
   problem: 500,
   imageVolumes: 500,
+  primaryFailure: 128,
   metadataEntries: 1024,
   /** All keys and values together. */
   metadata: 32 * 1024,
@@ -282,6 +283,7 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(problem && { problem: line(problem, reportLimits.problem) }),
     ...(Number.isInteger(unit.checkStatus) && { checkStatus: Math.min(unit.checkStatus!, 999) }),
     ...(typeof unit.primary === "boolean" && { primary: unit.primary }),
+    ...(unit.primaryFailure && { primaryFailure: line(unit.primaryFailure, reportLimits.primaryFailure) }),
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),

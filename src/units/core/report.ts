@@ -247,7 +247,7 @@ export function readReport(json: unknown): MachineReport | undefined {
     if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
     if (![unit.restarts ?? 0, unit.exitStatus ?? 0, unit.pulledBytes ?? 0].every(isCount)) return undefined;
     if (
-      ![unit.health, unit.problem, unit.address, unit.address6, unit.imageVolumes].every(
+      ![unit.health, unit.problem, unit.primaryFailure, unit.address, unit.address6, unit.imageVolumes].every(
         (text) => typeof (text ?? "") === "string",
       )
     )

@@ -56,6 +56,8 @@ export interface SystemdState {
   readonly checkStatus?: number;
   /** The result of its Primary= check. Absent without one, and until a restarted agent has run it. */
   readonly primary?: boolean;
+  /** Why that check failed. On a standby, this is no problem. */
+  readonly primaryFailure?: string;
   /** Its overlay address. */
   readonly address?: string;
   /** Its IPv6 address, if it has one of each family. */
@@ -90,6 +92,7 @@ const stateFields = [
   "cannotStart",
   "checkStatus",
   "primary",
+  "primaryFailure",
   "address",
   "address6",
   "imageVolumes",

@@ -12,6 +12,8 @@ export class PrimaryCheck {
   #run: AbortController | null = null;
   /** Undefined for an adopted replica until its first result. */
   result: boolean | undefined = false;
+  /** Why the check failed. Never contains the output of a command. */
+  failure: string | undefined;
   wakeAt: number = Number.POSITIVE_INFINITY;
 
   constructor({ type }: HealthProbe) {
@@ -28,6 +30,7 @@ export class PrimaryCheck {
       this.#run?.abort();
       this.#run = null;
       this.result = false;
+      this.failure = undefined;
       this.wakeAt = Number.POSITIVE_INFINITY;
     } else if (!this.#run) {
       this.#run = new AbortController();
@@ -42,9 +45,12 @@ export class PrimaryCheck {
     return this.#run!.signal;
   }
 
-  checked(outcome: "passed" | "failed" | "timeout", now: number): void {
-    this.#timeouts = outcome === "timeout" ? this.#timeouts + 1 : 0;
-    if (outcome !== "timeout" || this.#timeouts >= timeoutsMax) this.result = outcome === "passed";
+  checked(failure: { readonly problem: string; readonly isTimeout?: boolean } | null, now: number): void {
+    this.#timeouts = failure?.isTimeout ? this.#timeouts + 1 : 0;
+    if (!failure?.isTimeout || this.#timeouts >= timeoutsMax) {
+      this.result = failure === null;
+      this.failure = failure?.problem;
+    }
     this.wakeAt = now + this.#intervalMs;
   }
 }

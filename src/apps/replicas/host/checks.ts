@@ -51,22 +51,20 @@ export async function checkHealth(
   return failure && { ...failure, problem: `${check} failed: ${failure.problem}` };
 }
 
-export async function checkPrimary(
+export function checkPrimary(
   unit: ReplicaUnit,
   address: string | null,
   host: ReplicaHost,
-): Promise<"passed" | "failed" | "timeout"> {
+): Promise<Failure | null> {
   const probe = unit.settings.primary!;
-  const failure = await (probe.type === "exec"
+  return probe.type === "exec"
     ? checkCommand(unit, probe.command, primaryTimeoutMs, host)
     : checkPort(
         address ?? "127.0.0.1",
         probe.port,
         probe.type === "http" ? probe.path : null,
         primaryTimeoutMs,
-      ));
-  if (!failure) return "passed";
-  return failure.isTimeout ? "timeout" : "failed";
+      );
 }
 
 /** On the host's network, a program may listen on any of the host's addresses. */

@@ -233,6 +233,7 @@ export class Replica implements LocalReplica {
     // The result of a job may have been saved by an older agent.
     const problem = withoutProgramOutput(oneLine(state.problem ?? "")).slice(0, problemLengthMax);
     const primary = this.#primary?.result;
+    const primaryFailure = this.#primary?.failure;
     const [address, address6] = this.#resources.addresses;
     const imageVolumes = this.#resources.record.imageVolumes
       ?.map(({ target }) => target)
@@ -242,6 +243,7 @@ export class Replica implements LocalReplica {
       ...state,
       ...(problem && { problem }),
       ...(primary !== undefined && { primary }),
+      ...(primaryFailure && { primaryFailure }),
       ...(address && { address }),
       ...(address6 && { address6 }),
       ...(imageVolumes && { imageVolumes }),
@@ -328,9 +330,10 @@ export class Replica implements LocalReplica {
   async #checkPrimary(signal: AbortSignal): Promise<void> {
     const [address = null] = this.#resources.addresses;
     // A check that could not run, or met a frozen container, says as little as one without a response.
-    const outcome = await checkPrimary(this.#unit, address, this.#host).catch(() => "timeout" as const);
+    const unknown: Failure = { problem: "the check could not run", isTimeout: true };
+    const failure = await checkPrimary(this.#unit, address, this.#host).catch(() => unknown);
     if (signal.aborted) return;
-    this.#primary!.checked(this.#suspensions.size > 0 ? "timeout" : outcome, this.#host.clock.now());
+    this.#primary!.checked(this.#suspensions.size > 0 ? unknown : failure, this.#host.clock.now());
     this.#advance();
   }
 

@@ -157,14 +157,20 @@ function pullsOf(service: string, cluster: Cluster): string[] {
   return [...new Map(lines).values()].sort().slice(0, warningsMax);
 }
 
-/** A rollout that stops the members in turn is no cause for a warning, unless it waits for one that is down. */
+/** A rollout that stops the members in turn is no cause for a warning, unless it waits for one that is down, or for a primary. */
 function memberWarnings(state: ServiceState, replicas: readonly Replica[], cluster: Cluster): string[] {
   const { name, rollout, drained } = state;
-  const fault = isInProgress(rollout.phase) ? null : primaryFault(name, replicas, cluster);
   const goal = goalOf(state);
-  const isWaiting = replicas.some(
+  const outdated = replicas.filter(
     ({ version, slot }) => version !== goal?.version || slot > Number(goal.replicas),
   );
+  const awaitsElection =
+    rollout.needsPrimary &&
+    outdated.length === 0 &&
+    replicas.length === goal?.replicas &&
+    replicas.every(({ health }) => health === "stable");
+  const fault = isInProgress(rollout.phase) && !awaitsElection ? null : primaryFault(name, replicas, cluster);
+  const isWaiting = outdated.some(({ health }) => health === "healthy" || health === "stable");
   const texts = replicaSetOf(state, cluster).flatMap((member) => {
     const isDown = member.state === "absent" || member.state === "down";
     if (isWaiting && isDown && !rollout.skipped?.includes(member.id))

@@ -58,12 +58,18 @@ export function primaryFault(
   cluster: Cluster,
 ): PrimaryFault | null {
   const endpoints = cluster.catalog.endpoints(service);
-  const isUp = replicas.some(({ health }) => health === "healthy" || health === "stable");
-  if (!endpoints?.primaryOnly || !isUp) return null;
+  const healthy = replicas.filter(({ health }) => health === "healthy" || health === "stable");
+  if (!endpoints?.primaryOnly || healthy.length === 0) return null;
   const [primaries, listed] = [primariesOf(service, replicas, cluster), listedPrimary(endpoints)];
   if (primaries.length === 1 && listed) return null;
-  if (primaries.length <= 1)
-    return { status: "no primary", text: "has no primary: no healthy replica passes the Primary= check" };
+  if (primaries.length <= 1) {
+    const failures = new Set(healthy.flatMap(({ report }) => report?.primaryFailure ?? []));
+    const cause = failures.size > 0 ? ` (${[...failures].slice(0, 3).join("; ")})` : "";
+    return {
+      status: "no primary",
+      text: `has no primary: no healthy replica passes the Primary= check${cause}`,
+    };
+  }
   const names = primaries.slice(0, 5).map(({ name, machine }) => `${name} on ${hostName(machine!, cluster)}`);
   return {
     status: "several primaries",

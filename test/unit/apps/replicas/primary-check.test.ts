@@ -7,10 +7,11 @@ test("a failure counts at once, and a timeout only the third time in a row", asy
   const results = "passed timeout timeout passed failed passed timeout timeout timeout"
     .split(" ")
     .map((outcome) => {
-      check.checked(outcome, 0);
+      check.checked(outcome === "passed" ? null : { problem: outcome, isTimeout: outcome === "timeout" }, 0);
       return Number(check.result);
     });
   t.equal(results.join(""), "111101110");
+  t.equal(check.failure, "timeout");
 });
 
 test("an adopted process is unknown, and a stopped one is no primary", async (t) => {

@@ -81,10 +81,13 @@ test("a bad version never reaches the primary, and one that elects none is rolle
   await world.deploy(db("crash"));
   t.strictSame(stopsOf(world), inTurn(false));
   await world.deploy(db("good 2"));
+  for (const member of world.stable()) member.set({ health: "stable", primaryFailure: "GET / returned 404" });
+  await world.pass(500);
+  t.match(await world.status("db"), { status: "deploying", warnings: [/db has no primary/] });
   await world.pass(9000);
   t.match((await world.status("db")).rollout, {
     phase: "rolled-back",
-    failure: { reason: /db has no primary/ },
+    failure: { reason: /db has no primary.* check \(GET \/ returned 404\)$/ },
   });
 });
 
