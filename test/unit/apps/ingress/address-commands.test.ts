@@ -59,6 +59,8 @@ test("a Hetzner floating IP follows the holder", { skip }, async (t) => {
       h2,
     ]);
   t.same([await move(h2), await move(h2)], [undefined, undefined]);
+  for (const token of ['"token"', "'token' # new", "token  # new", "old\rexport HCLOUD_TOKEN=token"])
+    t.equal(await move(h2, token), undefined, JSON.stringify(token));
   t.match(await move(h3), /exited with status 1 for h3/, "an unknown server");
   t.match(await move(h1, "expired"), /exited with status/);
   t.strictSame(assigned, [2], "only a change is written");

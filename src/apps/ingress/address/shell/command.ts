@@ -67,6 +67,16 @@ export class AddressCommand {
   }
 }
 
+/** Removes the `export`, quotes and trailing comments of a .env file. Nothing is interpolated or unescaped. */
+function plainLines(text: string): string {
+  const lines = text.split(/[\r\n]/).map((line) => {
+    const [, name, value = ""] = /^(?:export\s+)?(\w+)=(.*)$/.exec(line.trim()) ?? [];
+    const quoted = /^(["'])(.*?)\1(?:\s+#.*)?$/.exec(value)?.[2];
+    return name ? `${name}=${quoted ?? value.replace(/\s#.*/, "")}` : line;
+  });
+  return lines.join("\n");
+}
+
 export function commandRunner(
   secrets: Pick<Secrets, "currentVersions" | "read">,
   logger: Logger,
@@ -76,7 +86,7 @@ export function commandRunner(
     if (name && !version)
       return `the secret ${name} of --address-secret does not exist; create it with agent secret create ${name}`;
     const lines = name && version ? utf8.decode(await secrets.read(name, version)) : "";
-    const variables = `${lines}\nARGOSY_ADDRESS=${address}`;
+    const variables = `${plainLines(lines)}\nARGOSY_ADDRESS=${address}`;
     const subject = args[0]!.split("=")[0]!;
     return runOperatorCommand(
       { kind: "address", command: addressCommand!, args, subject, variables, timeoutMs, signal },
