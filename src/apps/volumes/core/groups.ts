@@ -138,6 +138,18 @@ export function imageDataWarnings(volumes: readonly Volume[], cluster: Cluster):
   });
 }
 
+/** Siblings may be unrelated databases, so sharing a host is allowed. */
+export function siblingWarnings(volumes: readonly Volume[], to: string, cluster: Cluster): string[] {
+  const { catalog } = cluster;
+  if (volumes[0]?.machine === to) return [];
+  return usersOfAll(volumes, catalog).flatMap((state) => {
+    const sibling = siblingsOf(state, catalog).find((each) => siblingHosts([each], catalog).includes(to));
+    return sibling
+      ? `${state.name} will share ${hostName(to, cluster)} with ${sibling.name}; if they are members of one database, run agent volume move ${volumeId(volumes[0]!)} once another host is available`
+      : [];
+  });
+}
+
 /** A removed host is out of reach at once, although its last report is still fresh. */
 export function isLive(machine: string, { table, now }: Cluster): boolean {
   return table.conditionOf(machine, now) === "live" && !table.isRemoved(machine);

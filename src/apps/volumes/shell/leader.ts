@@ -28,6 +28,7 @@ import {
   imageDataWarnings,
   isLive,
   LateHostError,
+  siblingWarnings,
   usersOfAll,
 } from "../core/groups.ts";
 import {
@@ -204,6 +205,7 @@ export class VolumeLeader {
     const { volumes } = own;
     const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
     const warnings = kind === "move" ? imageDataWarnings(volumes, cluster) : [];
+    warnings.push(...siblingWarnings(volumes, to, cluster));
     for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
       if (path.machine !== to)
         warnings.push(`its replicas wait until you have copied ${path.name} to ${hostName(to, cluster)}`);

@@ -219,6 +219,17 @@ test("moves take turns, and a lost slot starts empty elsewhere", async (t) => {
   t.strictSame([world.hostsOf("db"), world.receivers()], ["h1 h2 h3", "h3"]);
 });
 
+test("a move to a sibling's host warns, and the advised move separates them", async (t) => {
+  const world = await databaseWorld(t);
+  await world.deployFile(siblings("1"));
+  await world.pass();
+  const move = async () =>
+    (await Promise.all([world.volumes().move("db1/db1-data", {}), world.pass(8000)]))[0].warnings;
+  t.match(await move(), [/db1 will share h. with db.*agent volume move db1.db1-data/]);
+  t.equal(await move(), undefined);
+  t.strictSame(["db1", "db2", "db3"].map(world.hostsOf).sort(), ["h1", "h2", "h3"]);
+});
+
 test("scaling down removes the primary last", async (t) => {
   const world = await started(t);
   await world.call("scale", "db", 1);
