@@ -11,6 +11,7 @@ const loaders: Readonly<Record<string, Loaders>> = {
     service: async () => (await import("./service/index.ts")).service,
     logs: async () => (await import("./logs/index.ts")).logs,
     exec: async () => (await import("./exec/index.ts")).exec,
+    cp: async () => (await import("./exec/index.ts")).copy,
     "port-forward": async () => (await import("./exec/index.ts")).portForward,
     events: async () => (await import("./events/index.ts")).events,
     secret: async () => (await import("./secret/index.ts")).secret,

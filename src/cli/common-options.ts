@@ -62,3 +62,22 @@ export const explicitOutputOption: Readonly<Record<string, Option>> = {
 export function jsonOption(describe: string): Readonly<Record<string, Option>> {
   return { output: { alias: "o", type: "string", choices: ["json"], noVariable: true, describe } };
 }
+
+export const forceOption: Readonly<Record<string, Option>> = {
+  force: {
+    type: "boolean",
+    noVariable: true,
+    describe: "Stop healthy members of a clustered database although another member is down",
+  },
+};
+
+/** For commands that start a rollout. */
+export const rolloutOptions: Readonly<Record<string, Option>> = {
+  detach: {
+    type: "boolean",
+    alias: "d",
+    describe: "Return once the change is accepted, without waiting for the rollout",
+  },
+  ...outputOption,
+  ...connectionOptions,
+};

@@ -85,7 +85,12 @@ const routes = [
   ],
   ["A", "A", "", /^\/argosy\/v1\/credentials(\/:name(\/certificate)?)?$/],
   ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate)?$/],
-  ["AOV", "AO", "", /^\/argosy\/v1\/(deploys|rebalance|events|machines\/:id\/(replicas|stop-members))$/],
+  [
+    "AOV",
+    "AO",
+    "",
+    /^\/argosy\/v1\/(deploys|projects\/:name\/\w+|rebalance|events|machines\/:id\/(replicas|stop-members))$/,
+  ],
   ["AOV", "AO", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|import|backup|restore))?)?$/],

@@ -222,6 +222,15 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/services/web/rollback`, { version: 1 });
   await deployed();
   await call(`POST ${v1}/rebalance`);
+  await call(`POST ${v1}/deploys`, {
+    services: [service("tool.shop", { project: "shop", rollout: { healthyForMs: 60_000 } })],
+  });
+  await call(`POST ${v1}/projects/shop/rollback`);
+  await until(
+    "it is rolled back",
+    async () => (await get(`${v1}/services/tool.shop`)).rollout.phase === "rolled-back",
+  );
+  for (const verb of ["stop", "start"]) await call(`POST ${v1}/projects/shop/${verb}`);
   await call(`POST ${v1}/machines/${machine}/stop-members`, undefined, 409);
   const draining = `/${machine}/metadata/argosy.draining`;
   await call("PATCH /fleet/v1/machines", [{ op: "add", path: draining, value: "true" }]);

@@ -55,6 +55,14 @@ services:
     x-argosy: {${quick}}
 `;
 
+const habits = `
+volumes: {data: {}}
+services:
+  app: {image: localhost/app, volumes: ["data:/app/uploads"], x-argosy: {${quick}}}
+  other: {image: localhost/missing}
+  tool: {image: localhost/app, profiles: [tools], depends_on: [app], command: "wget -qO- app:8000/uploads/renamed"}
+`;
+
 const program = `[Service]
 ExecStart=/bin/sh -c 'printenv ARGOSY_SLOT && exec sleep infinity'
 [X-Deploy]
@@ -257,6 +265,32 @@ test("slots", { skip }, async (t) => {
       await checkUploads(t, 2);
     },
   );
+
+  steps.add("a profile's service runs, and copied files survive a stop of the project", async (t) => {
+    h1.write("/root/habits/compose.yaml", habits);
+    const shell = (line) => run(h1, `set -e; cd /root/habits; ${line}`);
+    await shell(
+      "agent deploy -p habits --only app; mkdir -p 'a b/c'; head -c 3M /dev/urandom >'a b/c/big'; echo text >note",
+    );
+    await shell("agent cp -p habits 'a b' app:/app/uploads; agent cp note app.habits:app/uploads/renamed");
+    t.equal(await shell("agent service run -p habits tool"), "text");
+    t.match(await shell("agent project stop habits; agent project list"), /habits .* stopped/);
+    t.equal(JSON.parse(await shell("agent project start habits -o json")).changes.length, 1);
+    t.equal(
+      await shell(
+        "agent cp app.habits:/app/uploads/. out; diff -r 'a b' 'out/a b'; agent cp app.habits:/app/uploads/renamed .; cat renamed",
+      ),
+      "text",
+    );
+    t.match(
+      await shell("! agent cp app.habits:/missing note 2>&1; cat note; ls -A"),
+      /No such file[^.]*\ntext\na b\n/,
+    );
+    t.match(
+      await shell("agent service list -p habits; agent service remove -p habits app tool"),
+      /^SERVICE.*\napp.*\ntool.*\napp/,
+    );
+  });
 
   await steps.run(t);
 });

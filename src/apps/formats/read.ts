@@ -20,6 +20,8 @@ export interface ServiceFiles {
   readonly application: Application;
   /** By service. */
   readonly sources: ReadonlyMap<string, ImageSource>;
+  /** The services that have a profile. */
+  readonly optional: readonly string[];
   readonly notes: readonly string[];
   readonly needsEncryption: Origin | undefined;
   /** Adds the file and line to an error about a field of a spec. */
@@ -84,11 +86,20 @@ export async function readServiceFiles(
       value,
     })),
     contents,
+    ...(options.only?.length && { only: options.only }),
     ...(labelRoutes.length > 0 && { labelRoutes }),
   };
   const { notes, needsEncryption } = problems;
   const sources = new Map(drafts.map(({ name, source }) => [name, source]));
-  return { specs, application, sources, notes, needsEncryption, locate };
+  return {
+    specs,
+    application,
+    optional: models.flatMap(({ optional }) => optional),
+    sources,
+    notes,
+    needsEncryption,
+    locate,
+  };
 }
 
 function specsOf(

@@ -3,7 +3,7 @@ import { absolutePath } from "./container.ts";
 import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { isProjectName, secretName } from "./names.ts";
 import { route, routeLimits } from "./route.ts";
-import { networkName, serviceName } from "./spec.ts";
+import { networkName, type ServiceSpec, serviceName } from "./spec.ts";
 
 export const fileLimits = {
   /** Of one mounted file or directory: compressed, uncompressed, and in files. */
@@ -43,6 +43,12 @@ const application = object({
     .describe("From Traefik and Caddy labels. They are left out, with a note, where the ingress cannot run."),
   replace: flag.optional().describe("Updates services that may belong to another application"),
   startEmpty: flag.optional().describe("Creates the volumes of `expectedData`"),
+  only: list(serviceName, listMax)
+    .optional()
+    .describe("Changes only these services, and their dependencies that are not deployed"),
+  keepsCount: flag
+    .optional()
+    .describe("The services of `only` keep their number of replicas, which is 0 for a new one"),
   prune: flag.optional().describe("The client will remove the `orphans`, so their ports count as free"),
 });
 
@@ -57,8 +63,28 @@ export function readApplication(json: unknown): Application {
 }
 
 /** False if a release without projects deploys the services correctly when it ignores `application`. */
-export function needsProjects({ explicit, prune, secrets, contents, expectedData }: Application): boolean {
-  return Boolean(explicit || prune) || secrets.length + contents.length + expectedData.length > 0;
+export function needsProjects({
+  explicit,
+  prune,
+  only,
+  secrets,
+  contents,
+  expectedData,
+}: Application): boolean {
+  return Boolean(explicit || prune || only) || secrets.length + contents.length + expectedData.length > 0;
+}
+
+/** The named services, and those that they need. The search stops at a dependency that `isRunning`. */
+export function withDependencies(
+  names: readonly string[],
+  specs: readonly ServiceSpec[],
+  isRunning: (name: string) => boolean = () => false,
+): ServiceSpec[] {
+  const wanted = new Set(names);
+  for (const name of wanted)
+    for (const next of specs.find((spec) => spec.name === name)?.dependsOn ?? [])
+      if (!isRunning(next)) wanted.add(next);
+  return specs.filter(({ name }) => wanted.has(name));
 }
 
 /** An archive is a gzipped JSON list of these, with each directory before its contents. */

@@ -2,9 +2,9 @@
 
 import { existsSync, statSync } from "node:fs";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
-import { readServiceFiles } from "../../apps/formats/read.ts";
+import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
-import { type Application, needsProjects } from "../../apps/spec/application.ts";
+import { type Application, needsProjects, withDependencies } from "../../apps/spec/application.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { fallbackNotes, withoutNewerOptions } from "../../apps/spec/proxy-labels.ts";
 import { withoutHints, withoutStartPeriodFlag } from "../../apps/spec/settings.ts";
@@ -26,73 +26,91 @@ import { showRoutes } from "./routes.ts";
 const timeoutMs = 45_000;
 
 export const handleDeploy: Handler = async (given, terminal) => {
-  const envFile = given.maybe("env-file");
-  // Node reads the argument of any --env-file before the agent starts, which leaves a pipe empty.
-  if (envFile !== undefined && statSync(envFile, { throwIfNoEntry: false })?.isFile() === false)
-    throw usageError(
-      `--env-file: ${envFile} is not a regular file; pass the variables in the environment instead`,
-    );
   try {
-    const { environment } = terminal;
-    const project = given.maybe("project");
-    if (project !== undefined) checkProjectName(project);
-    const merges = given.list("compose-file").length > 0 || given.list("file").length === 0;
-    const files = await readServiceFiles(filesOf(given, terminal), {
-      environment,
-      envFile,
-      project,
-      merges,
-      profiles: given.list("profile"),
-    });
-    for (const note of files.notes) terminal.complain(`agent: ${note}`);
-    const client = await connect(given, terminal);
-    if (files.needsEncryption) await assertEncrypted(files.needsEncryption, client);
-    const application = {
-      ...files.application,
-      prune: given.flag("prune"),
-      replace: given.flag("replace"),
-      startEmpty: given.flag("start-empty"),
-    };
-    const body = {
-      ...(await withImages(files, client, given, terminal)),
-      application,
-      ...(given.flag("force") && { force: true }),
-    };
-    const response = await submit(body, client, terminal, (spec) =>
-      withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
-    ).catch((error: unknown) => {
-      if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
-      throw new CliError(files.locate(error.message, error.detail.at), error.detail);
-    });
-    const { changes, orphans = [], notes = [] } = response;
-    for (const note of notes) terminal.complain(`agent: note: ${note}`);
-    if (orphans.length > 0 && (body.dryRun || !application.prune))
-      terminal.complain(
-        `agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`,
-      );
-    if (!body.dryRun) {
-      const code = await followChanges(changes, client, given, terminal, orphans);
-      if (code !== 0) return code;
-      const steps = forSteps(given, terminal);
-      const removed = application.prune
-        ? await removeServices(orphans.map(exactName), client, given, steps)
-        : null;
-      const hasRoutes = body.services.some(({ routes }) => routes) || application.labelRoutes?.length;
-      if (hasRoutes && !given.flag("detach"))
-        await showRoutes(
-          changes.map(({ name }) => name).filter((name) => !orphans.includes(name)),
-          client,
-          steps,
-        );
-      return removed?.code ?? 0;
-    }
-    return show(given, terminal, response, () => previewText(changes, orphans, given.flag("show-values")));
+    return (await deployFiles(await readFiles(given, terminal), given, terminal)).code;
   } catch (error) {
     if (!(error instanceof ServiceFileError)) throw error;
     terminal.complain(...error.detail.problems.map((problem) => `agent: ${problem}`));
     return 1;
   }
 };
+
+/** Throws ServiceFileError. */
+export async function readFiles(given: Arguments, terminal: Terminal): Promise<ServiceFiles> {
+  const envFile = given.maybe("env-file");
+  // Node reads the argument of any --env-file before the agent starts, which leaves a pipe empty.
+  if (envFile !== undefined && statSync(envFile, { throwIfNoEntry: false })?.isFile() === false)
+    throw usageError(
+      `--env-file: ${envFile} is not a regular file; pass the variables in the environment instead`,
+    );
+  const project = given.maybe("project");
+  if (project !== undefined) checkProjectName(project);
+  return readServiceFiles(filesOf(given, terminal), {
+    environment: terminal.environment,
+    envFile,
+    project,
+    merges: given.list("compose-file").length > 0 || given.list("file").length === 0,
+    profiles: given.list("profile"),
+    only: given.list("only").flatMap((names) => names.split(",")),
+  });
+}
+
+export async function deployFiles(
+  files: ServiceFiles,
+  given: Arguments,
+  terminal: Terminal,
+): Promise<{ code: number; changes: DeployResponse["changes"] }> {
+  const { only, services } = files.application;
+  const unknown = only?.find((name) => !services.includes(name));
+  if (unknown !== undefined)
+    throw usageError(`the files have no service "${unknown}"; choose among ${services.join(", ")}`);
+  for (const note of files.notes) terminal.complain(`agent: ${note}`);
+  const client = await connect(given, terminal);
+  if (files.needsEncryption) await assertEncrypted(files.needsEncryption, client);
+  const application = {
+    ...files.application,
+    prune: given.flag("prune"),
+    replace: given.flag("replace"),
+    startEmpty: given.flag("start-empty"),
+  };
+  const specs = only ? withDependencies(only, files.specs) : files.specs;
+  const body = {
+    ...(await withImages({ ...files, specs }, client, given, terminal)),
+    services: files.specs,
+    application,
+    ...(given.flag("force") && { force: true }),
+  };
+  const response = await submit(body, client, terminal, (spec) =>
+    withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
+  ).catch((error: unknown) => {
+    if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
+    throw new CliError(files.locate(error.message, error.detail.at), error.detail);
+  });
+  const { changes, orphans = [], notes = [] } = response;
+  for (const note of notes) terminal.complain(`agent: note: ${note}`);
+  if (orphans.length > 0 && (body.dryRun || !application.prune))
+    terminal.complain(`agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`);
+  if (!body.dryRun) {
+    const code = await followChanges(changes, client, given, terminal, orphans);
+    if (code !== 0) return { code, changes };
+    const steps = forSteps(given, terminal);
+    const removed = application.prune
+      ? await removeServices(orphans.map(exactName), client, given, steps)
+      : null;
+    const hasRoutes = specs.some(({ routes }) => routes) || application.labelRoutes?.length;
+    if (hasRoutes && !application.keepsCount && !given.flag("detach"))
+      await showRoutes(
+        changes.map(({ name }) => name).filter((name) => !orphans.includes(name)),
+        client,
+        steps,
+      );
+    return { code: removed?.code ?? 0, changes };
+  }
+  const code = show(given, terminal, response, () =>
+    previewText(changes, orphans, given.flag("show-values")),
+  );
+  return { code, changes };
+}
 
 /** Without arguments, the files that Compose would read. */
 function filesOf(given: Arguments, terminal: Terminal): string[] {
@@ -137,6 +155,8 @@ async function submit(
   } catch (error) {
     if (!(error instanceof CliError && error.detail.code === "cli.refused")) throw error;
     const { application, ...plain } = body;
+    if (error.detail.at?.field === "application.only")
+      throw failure("the server runs a release that can only deploy whole files; upgrade all servers");
     // Those releases have no error code for this.
     const lacksProjects = error.message.includes('unknown field "application"');
     if (application?.labelRoutes && (lacksProjects || error.detail.at?.field === "application.labelRoutes")) {

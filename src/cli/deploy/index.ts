@@ -1,8 +1,8 @@
 /** `agent deploy`. */
 import type { Action } from "../command.ts";
+import { forceOption, rolloutOptions } from "../common-options.ts";
 import { engineOption } from "../image/index.ts";
 import { projectOption } from "../project/index.ts";
-import { forceOption, rolloutOptions } from "../service/index.ts";
 
 export const deploy: Action = {
   name: "deploy",
@@ -23,6 +23,12 @@ export const deploy: Action = {
       isRepeatable: true,
       noVariable: true,
       describe: "Compose profile to enable; can be repeated",
+    },
+    only: {
+      type: "string",
+      isRepeatable: true,
+      noVariable: true,
+      describe: "Deploy only this service, and its dependencies that do not run yet; can be repeated",
     },
     prune: {
       type: "boolean",
@@ -67,6 +73,7 @@ export const deploy: Action = {
     ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
     ["deploy --build compose.yaml", "Build here, send the new layers to the cluster, and roll out"],
     ["deploy -p staging -f compose.yaml -f staging.yaml", "Deploy a separate copy, with overrides"],
+    ["deploy --only web", "Deploy one service of compose.yaml, and leave the others as they are"],
     ["deploy compose.yaml --dry-run", "Show what would change"],
   ],
   load: async () => (await import("./handler.ts")).handleDeploy,

@@ -20,8 +20,9 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { OutputQueue } from "../output-queue.ts";
+import { serviceOf } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
-import { lostText, openSession, serviceOf } from "./session.ts";
+import { lostText, openSession } from "./session.ts";
 
 /** As in Docker, so that a script can tell a failed session from a failed command. */
 const failedStatus = 125;

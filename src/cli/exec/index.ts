@@ -1,4 +1,4 @@
-/** `agent exec`, `agent service run` and `agent port-forward`. */
+/** `agent exec`, `agent cp`, `agent service run` and `agent port-forward`. */
 import type { Action } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
 import { projectOption } from "../project/index.ts";
@@ -64,6 +64,14 @@ export const serviceRun: Action = {
         type: "boolean",
         describe: "Leave out the service's data, which can have only one writer",
       },
+      "compose-file": {
+        alias: "f",
+        type: "string",
+        isRepeatable: true,
+        describe: "Deploy the service from this file first, without adding replicas",
+        defaultDescription: "compose.yaml, for a service of an inactive profile",
+      },
+      build: { type: "boolean", describe: "Build the image of the service in that file" },
       rm: { type: "boolean", describe: "Remove the one-off replica afterwards, which is the default" },
       detach: { alias: "d", type: "boolean", describe: "For a job: return once its run has been created" },
     }),
@@ -80,6 +88,22 @@ export const serviceRun: Action = {
     ["service run nightly-report", "Run a scheduled job now, and wait for its result"],
   ],
   load: async () => (await import("./run.ts")).handleRun,
+};
+
+export const copy: Action = {
+  name: "cp",
+  summary: "Copy a file or directory between this machine and a replica",
+  positionals: "<source> <destination>",
+  options: {
+    ...withoutVariables({ "run-as": commandOptions["run-as"]! }),
+    ...inProject,
+    ...connectionOptions,
+  },
+  examples: [
+    ["cp db:/tmp/dump.sql .", "Copy a file from a replica of db"],
+    ["cp uploads/. web@3:/app/uploads", "Copy the contents of a directory into one replica"],
+  ],
+  load: async () => (await import("./copy.ts")).handleCopy,
 };
 
 export const portForward: Action = {

@@ -9,8 +9,9 @@ import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
+import { serviceOf } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
-import { lostText, openSession, serviceOf } from "./session.ts";
+import { lostText, openSession } from "./session.ts";
 
 /** A connection pool must leave sessions for the server's other clients. */
 const connectionsMax = sessionLimits.sessions / 2;

@@ -9,9 +9,9 @@ import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { lastLogLines } from "../logs/last-lines.ts";
 import { throughOutage } from "../response-errors.ts";
+import { serviceOf } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { orFailedStatus, runRemotely, startOf } from "./command.ts";
-import { serviceOf } from "./session.ts";
 
 const pollMs = 200;
 const logLines = 1000;
@@ -21,16 +21,21 @@ export const handleRun: Handler = (given, terminal) =>
   orFailedStatus(terminal, async () => {
     const start = startOf("run", given, terminal);
     const client = await connect(given, terminal);
-    const params = { name: serviceOf(given) };
-    const isJob =
-      start.command.length === 0 &&
-      (await client.call("GET /argosy/v1/services/:name", { params })).mode === "job";
-    if (isJob) return runJob(client, params.name, given, terminal);
+    const name = serviceOf(given);
+    const found = await client.find("GET /argosy/v1/services/:name", { params: { name } });
+    const isIdle = !found?.version || found.status === "stopped";
+    const usesFile = isIdle || given.list("compose-file").length > 0;
+    if (!usesFile && given.flag("build"))
+      throw usageError("--build needs the service's file; name it with -f");
+    const service =
+      (usesFile && (await (await import("./from-file.ts")).deployForRun(name, given, terminal))) || name;
+    if (start.command.length === 0 && !isIdle && found.mode === "job")
+      return runJob(client, service, given, terminal);
     if (given.flag("detach") || given.text("output") === "json")
       throw usageError(
         "--detach and -o json apply only to a job without a command; a one-off replica prints its command's output",
       );
-    return runRemotely(client, start, given, terminal);
+    return runRemotely(client, start, given.with({ service, project: undefined }), terminal);
   });
 
 async function runJob(

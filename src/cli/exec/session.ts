@@ -2,7 +2,6 @@
 import { dial } from "../../apps/exec/shell/dial.ts";
 import type { Link } from "../../apps/exec/shell/link.ts";
 import type { ApiClient } from "../client.ts";
-import type { Arguments } from "../command.ts";
 import { ofService } from "../service/names.ts";
 
 /** Longer than a server waits for a replica's host, so that its more exact error comes first. */
@@ -13,12 +12,6 @@ export function openSession(client: ApiClient, name: string): Promise<Link> {
   return client.upgrade("GET /argosy/v1/services/:name/session", ofService(name), (destination) =>
     dial(destination, silenceMs),
   );
-}
-
-/** The service or replica of the command line, with its project. */
-export function serviceOf(given: Arguments): string {
-  const [{ name }, project] = [ofService(given.text("service")).params, given.maybe("project")];
-  return project === undefined ? name : name.replace(/^[\w-]+(?=@|$)/, (service) => `${service}.${project}`);
 }
 
 export function lostText(client: ApiClient, reason: string): string {

@@ -1,7 +1,6 @@
 /** `agent machine`: the hosts that can run units. */
 import type { Action, Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
-import { forceOption } from "../service/index.ts";
+import { connectionOptions, forceOption, outputOption } from "../common-options.ts";
 import { sshAction } from "../unit/actions.ts";
 import { ofAgent } from "../unit/index.ts";
 

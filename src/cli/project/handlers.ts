@@ -16,7 +16,7 @@ import { awaitTask } from "../volume/task.ts";
 
 interface Project {
   readonly name: string;
-  /** `healthy`, `no services` if it has only volumes, or the first service that needs attention. */
+  /** `healthy`, `stopped`, `no services` if it has only volumes, or the first service that needs attention. */
   readonly status: string;
   readonly services: readonly ServiceSummary[];
   readonly volumes: readonly VolumeView[];
@@ -36,10 +36,17 @@ async function readProjects(client: ApiClient): Promise<Project[]> {
     const status = unsettled
       ? `${unsettled.name}: ${unsettled.status}`
       : services.has(name)
-        ? "healthy"
+        ? settledStatus(services.get(name)!)
         : "no services";
     return { name, status, services: services.get(name) ?? [], volumes: volumes.get(name) ?? [] };
   });
+}
+
+function settledStatus(services: readonly ServiceSummary[]): string {
+  const active = services
+    .map(({ status }) => status)
+    .filter((status) => !/^(succeeded|completed)$/.test(status));
+  return active.length > 0 && active.every((status) => status === "stopped") ? "stopped" : "healthy";
 }
 
 async function readProject(name: string, client: ApiClient): Promise<Project> {

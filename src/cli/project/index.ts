@@ -1,6 +1,6 @@
 /** `agent project`. */
 import type { Action, Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, forceOption, outputOption, rolloutOptions } from "../common-options.ts";
 
 const options: Action["options"] = { ...outputOption, ...connectionOptions };
 
@@ -10,7 +10,7 @@ export function projectOption(describe: string): Action["options"] {
 
 export const project: Group = {
   name: "project",
-  summary: "List, inspect and remove projects",
+  summary: "List, stop, start, roll back and remove projects",
   examples: [
     ["project list", "List the projects and their health"],
     ["project remove staging", "Remove the services of staging, and keep its volumes"],
@@ -37,6 +37,39 @@ export const project: Group = {
         ["project status default", "Show the services without a project name"],
       ],
       load: async () => (await import("./handlers.ts")).handleStatus,
+    },
+    {
+      name: "stop",
+      positionals: "<project>",
+      summary: "Stop a project's services and scheduled jobs, and keep their data",
+      options: rolloutOptions,
+      examples: [
+        ["project stop shop", "Stop each service before its dependencies"],
+        ["project stop shop --detach", "Return without waiting"],
+      ],
+      load: async () => (await import("./change.ts")).handleStop,
+    },
+    {
+      name: "start",
+      positionals: "<project>",
+      summary: "Start a stopped project with its earlier numbers of replicas",
+      options: rolloutOptions,
+      examples: [
+        ["project start shop", "Start each service after its dependencies"],
+        ["project start shop --detach", "Return without waiting"],
+      ],
+      load: async () => (await import("./change.ts")).handleStart,
+    },
+    {
+      name: "rollback",
+      positionals: "<project>",
+      summary: "Abort a project's rollouts, or undo its last deploy",
+      options: { ...forceOption, ...rolloutOptions },
+      examples: [
+        ["project rollback shop", "Roll back the services that the last deploy changed"],
+        ["project rollback shop --detach", "Return without waiting"],
+      ],
+      load: async () => (await import("./change.ts")).handleRollback,
     },
     {
       name: "remove",

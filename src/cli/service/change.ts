@@ -1,5 +1,6 @@
 /** `agent service scale`, `restart`, `rollback`, `remove` and `rebalance`. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -10,7 +11,8 @@ import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
 import { followChanges } from "./follow.ts";
-import { ofService, serviceName } from "./names.ts";
+import { listServices } from "./list.ts";
+import { ofService, serviceOf } from "./names.ts";
 
 const removalsMax = 10;
 const requestMs = 60_000;
@@ -20,7 +22,7 @@ export const handleScale: Handler = async (given, terminal) => {
   const text = given.text("replicas");
   if (!/^\d+$/.test(text)) throw usageError(`"${text}" is not a number of replicas`);
   const client = await connect(given, terminal);
-  const input = { ...ofService(given.text("service")), body: { replicas: Number(text) } };
+  const input = { ...ofService(serviceOf(given)), body: { replicas: Number(text) } };
   const { changes } = await client.call("POST /argosy/v1/services/:name/scale", input);
   return followChanges(changes, client, given, terminal);
 };
@@ -28,7 +30,7 @@ export const handleScale: Handler = async (given, terminal) => {
 export const handleRestart: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const { changes } = await client.call("POST /argosy/v1/services/:name/restart", {
-    ...ofService(given.text("service")),
+    ...ofService(serviceOf(given)),
     ...(given.flag("force") && { query: { force: true } }),
   });
   return followChanges(changes, client, given, terminal);
@@ -40,7 +42,7 @@ export const handleRollback: Handler = async (given, terminal) => {
     throw usageError(`"${text}" is not a version number; see agent service history NAME`);
   const client = await connect(given, terminal);
   const input = {
-    ...ofService(given.text("service")),
+    ...ofService(serviceOf(given)),
     body: {
       ...(text !== undefined && { version: Number(text) }),
       ...(given.flag("force") && { force: true }),
@@ -52,7 +54,7 @@ export const handleRollback: Handler = async (given, terminal) => {
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const names = [...new Set(given.list("service").map(serviceName))];
+  const names = [...new Set(given.list("service").map((word) => serviceOf(given, word)))];
   const { code, removed } = await removeServices(names, client, given, terminal);
   show(given, terminal, { removed }, () => "");
   return code;
@@ -101,8 +103,12 @@ async function untilGone(name: string, client: ApiClient): Promise<void> {
 }
 
 export const handleRebalance: Handler = async (given, terminal) => {
-  const services = given.list("service").map(serviceName);
+  const services = given.list("service").map((word) => serviceOf(given, word));
   const client = await connect(given, terminal);
+  if (services.length === 0 && given.maybe("project") !== undefined) {
+    services.push(...(await listServices(client, given)).services.map(({ name }) => exactName(name)));
+    if (services.length === 0) throw failure("that project has no services; run agent project list");
+  }
   const response = await client.call("POST /argosy/v1/rebalance", {
     body: services.length > 0 ? { services } : {},
   });

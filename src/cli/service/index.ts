@@ -1,27 +1,16 @@
 /** `agent service`: inspect and change deployed services. */
 import type { Action, Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, forceOption, outputOption, rolloutOptions } from "../common-options.ts";
 import { serviceRun } from "../exec/index.ts";
+import { projectOption } from "../project/index.ts";
 
-const options: Action["options"] = { ...outputOption, ...connectionOptions };
-
-export const forceOption: Action["options"] = {
-  force: {
-    type: "boolean",
-    noVariable: true,
-    describe: "Stop healthy members of a clustered database although another member is down",
-  },
+const options: Action["options"] = {
+  ...projectOption("Project of the services"),
+  ...outputOption,
+  ...connectionOptions,
 };
 
-/** For commands that start a rollout. */
-export const rolloutOptions: Action["options"] = {
-  detach: {
-    type: "boolean",
-    alias: "d",
-    describe: "Return once the change is accepted, without waiting for the rollout",
-  },
-  ...options,
-};
+const changeOptions: Action["options"] = { ...options, ...rolloutOptions };
 
 export const service: Group = {
   name: "service",
@@ -59,7 +48,7 @@ export const service: Group = {
       name: "scale",
       positionals: "<service> <replicas>",
       summary: "Change the number of replicas",
-      options: rolloutOptions,
+      options: changeOptions,
       examples: [
         ["service scale web 5", "Run five replicas"],
         ["service scale web 0", "Stop all replicas and keep the service"],
@@ -70,7 +59,7 @@ export const service: Group = {
       name: "restart",
       positionals: "<service>",
       summary: "Replace every replica in a rollout, or run an unscheduled job again",
-      options: { ...forceOption, ...rolloutOptions },
+      options: { ...forceOption, ...changeOptions },
       examples: [
         ["service restart web", "Replace the replicas and wait"],
         ["service restart web --detach", "Start the rollout and return"],
@@ -92,7 +81,7 @@ export const service: Group = {
       name: "rollback",
       positionals: "<service> [version]",
       summary: "Abort a rollout, or return to an earlier version",
-      options: { ...forceOption, ...rolloutOptions },
+      options: { ...forceOption, ...changeOptions },
       examples: [
         ["service rollback web", "Return to the previous version"],
         ["service rollback web 3", "Deploy version 3 again"],
@@ -104,9 +93,9 @@ export const service: Group = {
       positionals: "<service..>",
       summary: "Stop and delete services; their volumes stay",
       options: {
-        ...rolloutOptions,
+        ...changeOptions,
         detach: {
-          ...rolloutOptions.detach,
+          ...changeOptions.detach,
           describe: "Return without waiting for the replicas to be removed",
         },
       },

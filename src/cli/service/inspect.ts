@@ -9,7 +9,7 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { show, timeText } from "../output.ts";
 import { columns } from "../table.ts";
-import { ofService } from "./names.ts";
+import { ofService, serviceOf } from "./names.ts";
 
 type Cell = string | number | null;
 
@@ -24,7 +24,7 @@ function reading<Body extends object>(
 }
 
 export const handleStatus: Handler = reading(
-  (client, given) => client.call("GET /argosy/v1/services/:name", ofService(given.text("service"))),
+  (client, given) => client.call("GET /argosy/v1/services/:name", ofService(serviceOf(given))),
   (service) => {
     const { name, mode, status, version, image, healthy, wanted, rollout, replicas, runs, nextRunAt } =
       service;
@@ -85,7 +85,7 @@ export const handleStatus: Handler = reading(
 );
 
 export const handleHistory: Handler = reading(
-  (client, given) => client.call("GET /argosy/v1/services/:name/history", ofService(given.text("service"))),
+  (client, given) => client.call("GET /argosy/v1/services/:name/history", ofService(serviceOf(given))),
   ({ versions }) =>
     columns(versions, {
       VERSION: ({ version }) => version,
@@ -101,7 +101,7 @@ export const handleHistory: Handler = reading(
 );
 
 export const handleExplain: Handler = reading(
-  (client, given) => client.call("GET /argosy/v1/services/:name/explain", ofService(given.text("service"))),
+  (client, given) => client.call("GET /argosy/v1/services/:name/explain", ofService(serviceOf(given))),
   ({ replicas, hosts }) =>
     [
       columns(replicas, {

@@ -1,5 +1,6 @@
 /** Service names on the command line. */
 import { isProjectName } from "../../apps/spec/names.ts";
+import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 
 /** Accepts the name of the service's file too. */
@@ -21,4 +22,12 @@ export function checkProjectName(name: string): void {
     throw usageError(
       `"${name}" cannot be a project; use up to 63 lowercase letters, digits, "-" and "_", and neither "machines" nor a unit type such as "service"`,
     );
+}
+
+/** A service or replica of the command line, with the project of -p. Throws `cli.usage`. */
+export function serviceOf(given: Arguments, word: string = given.text("service")): string {
+  const [{ name }, project] = [ofService(word).params, given.maybe("project")];
+  if (project === undefined) return name;
+  checkProjectName(project);
+  return name.replace(/^[\w-]+(?=@|$)/, (service) => `${service}.${project}`);
 }

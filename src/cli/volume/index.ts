@@ -1,8 +1,7 @@
 /** `agent volume`. */
 import { restoreOptions, volumeBackup } from "../backup/index.ts";
 import type { Group, Option } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
-import { forceOption } from "../service/index.ts";
+import { connectionOptions, forceOption, outputOption } from "../common-options.ts";
 
 const common = { ...outputOption, ...connectionOptions };
 

@@ -12,6 +12,8 @@ import { ComposeValue, type Project } from "./value.ts";
 
 export interface ComposeOptions extends LoadOptions {
   readonly profiles?: readonly string[] | undefined;
+  /** The profiles of these services are active too. */
+  readonly only?: readonly string[] | undefined;
   /** The files were given with -f. */
   readonly merges?: boolean | undefined;
 }
@@ -21,6 +23,8 @@ export interface ComposeServices {
   readonly drafts: readonly Draft[];
   /** Also those of inactive profiles. */
   readonly defined: readonly string[];
+  /** Those that have a profile. */
+  readonly optional: readonly string[];
 }
 
 /** Without -f, files that have no service in common stand alone, each with its own directory and .env. */
@@ -51,7 +55,9 @@ function readModel(
   const profiles = options.profiles?.length
     ? options.profiles
     : (variables("COMPOSE_PROFILES") ?? "").split(/\s*,\s*/);
-  const services = new Map([...all].filter(([, service]) => isActive(service, profiles)));
+  const named = [...all].filter(([key]) => options.only?.includes(serviceNameOf(key)));
+  const active = [...profiles, ...named.flatMap(([, service]) => profilesOf(service))];
+  const services = new Map([...all].filter(([, service]) => isActive(service, active)));
   for (const profile of options.profiles ?? [])
     if (![...all.values()].some((service) => isActive(service, [profile]) && !isActive(service, [])))
       problems.note(`no service has the profile ${profile}`);
@@ -95,15 +101,21 @@ function readModel(
         joinNetwork("default", [], draft.at(service.origin), project);
     });
   }
-  return { name, drafts: [...drafts.values()], defined: [...all.keys()].map(serviceNameOf) };
+  const optional = [...all].flatMap(([key, service]) => (isActive(service, []) ? [] : serviceNameOf(key)));
+  return { name, optional, drafts: [...drafts.values()], defined: [...all.keys()].map(serviceNameOf) };
 }
 
-function isActive(service: ComposeValue, active: readonly string[]): boolean {
+function profilesOf(service: ComposeValue): string[] {
   const profiles: string[] = [];
   service
     .entries()
     .get("profiles")
     ?.attempt((list) => profiles.push(...list.items().map((item) => item.text())));
+  return profiles;
+}
+
+function isActive(service: ComposeValue, active: readonly string[]): boolean {
+  const profiles = profilesOf(service);
   return profiles.length === 0 || ["*", ...profiles].some((profile) => active.includes(profile));
 }
 

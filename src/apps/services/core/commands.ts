@@ -15,6 +15,7 @@ import {
   hasFailed,
   isInProgress,
   type ServiceState,
+  type Target,
   unitVersionOf,
   type Version,
   withReplicas,
@@ -63,14 +64,20 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
       `the number of replicas must be a whole number from 0 to ${serviceLimits.replicas}`,
     );
   const spec = deployedSpec(name, cluster);
-  if (spec.mode === "job" || spec.replicas === "all") {
+  const { stoppedFrom, ...before } = stateOf(name, cluster.catalog);
+  if (spec.mode === "job" || (spec.replicas || stoppedFrom) === "all") {
     const what = spec.mode === "job" ? "is a job" : "has Replicas=all";
     throw new ServiceError(
       "services.invalid",
       `${name} ${what} and cannot be scaled; change its file and deploy it`,
     );
   }
-  const before = stateOf(name, cluster.catalog);
+  return scaleTo(before, replicas, cluster);
+}
+
+export function scaleTo(before: ServiceState, replicas: Target["replicas"], cluster: Cluster): Outcome {
+  const { name } = before;
+  const spec = deployedSpec(name, cluster);
   const stable = { version: before.stable!.version, replicas };
   const rollout = {
     ...newRollout(cluster, [], false),

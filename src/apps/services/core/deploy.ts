@@ -68,6 +68,8 @@ export interface DeployFacts extends Files {
   readonly force?: boolean;
   /** The user's --force: healthy members of a replica set may stop although others are down. */
   readonly skipsDownMembers?: boolean;
+  /** See `selectionOf`. The other specs only say which services may share a volume. */
+  readonly selection?: ReadonlyMap<string, Target["replicas"]> | undefined;
   readonly dryRun?: boolean;
   readonly provenance?: Provenance;
 }
@@ -233,14 +235,18 @@ function draftsOf(specs: readonly ServiceSpec[], facts: DeployFacts, cluster: Cl
     if (draft.action === "none" || draft.action === "scale") return draft;
     return { ...draft, version: withSharers(draft.version, specs, isBystander, catalog) };
   };
-  const drafts = specs.map((spec) => draftOf(spec, facts.force === true));
+  const selected = specs.flatMap((spec) => {
+    const replicas = facts.selection ? facts.selection.get(spec.name) : spec.replicas;
+    return replicas === undefined ? [] : { ...spec, replicas };
+  });
+  const drafts = selected.map((spec) => draftOf(spec, facts.force === true));
   // A service that returns to the file, beside the one that took its volume, needs a version that says so.
   return drafts.map((draft, index) => {
     const isExcluded = drafts.some(
       ({ version }) =>
         version.createdAt > draft.version.createdAt && contested(draft.version, version, catalog),
     );
-    return isExcluded ? draftOf(specs[index]!, true) : draft;
+    return isExcluded ? draftOf(selected[index]!, true) : draft;
   });
 }
 

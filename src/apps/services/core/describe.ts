@@ -101,8 +101,9 @@ function healthStatus(healthy: number, wanted: number): string {
   return healthy >= wanted ? "healthy" : healthy > 0 ? "degraded" : "down";
 }
 
-function jobStatus({ runs: [run] }: ServiceState, version: Version): string {
+function jobStatus({ runs: [run], stable }: ServiceState, version: Version): string {
   if (isBusy(run, version)) return "running";
+  if (stable?.replicas === 0) return "stopped";
   if (run && run.state !== "succeeded") return `last run ${run.state}`;
   return version.spec.schedule === null ? "succeeded" : "scheduled";
 }

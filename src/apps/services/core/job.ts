@@ -91,7 +91,8 @@ export function runJobNow(plan: Plan): string {
   if (isInProgress(rollout.phase) || rollout.phase === "paused") refuse("its rollout has not finished");
   if (isBusy(runs[0], version) || (runs[0]?.state === "failed" && plan.hasStopping)) refuse(stillActive);
   if (oneOffWriter(plan.oneOffs) || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
-  if (version.spec.replicas === 0) refuse("its volume was handed to another service; deploy its file");
+  if (version.spec.replicas === 0)
+    refuse("it is stopped, or its volume was handed to another service; deploy its file");
   if (unknownSettingsOf(version.spec).length > 0) refuse("the leader runs an older release; upgrade it");
   startRun(plan, version, { tick: plan.cluster.wallMs, attempt: 1 });
   return plan.state.runs[0]!.unit;

@@ -3,6 +3,7 @@ import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
+import { withDependencies } from "../../spec/application.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -137,4 +138,22 @@ export function keptSpecs(service: string, catalog: Catalog): ServiceSpec[] {
   return (catalog.state(service)?.versions ?? [])
     .flatMap((each) => catalog.version(service, each)?.spec ?? [])
     .reverse();
+}
+
+/** The services that `application.only` selects, each with its number of replicas. Undefined selects all. */
+export function selectionOf(
+  { project, specs }: ProjectDeploy,
+  { only, keepsCount }: Application,
+  catalog: Catalog,
+): ReadonlyMap<string, ServiceSpec["replicas"]> | undefined {
+  if (!only) return undefined;
+  const named = only.map((name) => fullName(name, project));
+  const countOf = (name: string): ServiceSpec["replicas"] => catalog.state(name)?.stable?.replicas ?? 0;
+  const selected = withDependencies(named, specs, (name) => countOf(name) !== 0);
+  return new Map(
+    selected.map(({ name, replicas }) => [
+      name,
+      keepsCount && named.includes(name) ? countOf(name) : replicas,
+    ]),
+  );
 }

@@ -104,6 +104,10 @@ export interface ServiceState {
   /** What the last successful rollout deployed, and the version before that. */
   readonly stable: Target | null;
   readonly previous: number | null;
+  /** The ID of the rollout that made that version the stable one. Earlier releases do not record it. */
+  readonly changedBy?: string;
+  /** The number of replicas before `agent project stop`. */
+  readonly stoppedFrom?: Target["replicas"];
   /** What the latest rollout deploys, or tried to. */
   readonly target: Target;
   readonly rollout: Rollout;

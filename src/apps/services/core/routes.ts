@@ -88,7 +88,7 @@ export function assertRoutesFree(
         throw refuse(`the cluster has reached its limit of ${routeLimits.perCluster} routes`);
       if (publisher && !isBlock(route))
         throw refuse(
-          `routes need ports 80 and 443, and ${publisher.spec.name} uses port ${ingressPortOf(publisher)}; give it a route or another port instead`,
+          `routes need ports 80 and 443, and ${publisher.spec.name} uses port ${ingressPortOf(publisher)}; ${publisher.spec.routes ? "remove that published port, because the route already leads to the service" : "give it a route or another port instead"}`,
         );
       owners.set(id, spec.name);
     }

@@ -4,7 +4,7 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
-import { readApplication } from "../../spec/application.ts";
+import { readApplication, withDependencies } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { fullName, resolveName } from "../../spec/names.ts";
@@ -31,9 +31,16 @@ import { forceDrain, isDrainedHost } from "../core/member-stops.ts";
 import type { Cluster } from "../core/observe.ts";
 import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
 import { Plan } from "../core/plan.ts";
-import { planProject } from "../core/projects.ts";
+import {
+  decideProjectCancel,
+  decideProjectRollback,
+  decideStart,
+  decideStop,
+  previousVersions,
+} from "../core/project-commands.ts";
+import { planProject, selectionOf } from "../core/projects.ts";
 import { decideRebalance } from "../core/rebalance.ts";
-import { versionsInUse } from "../core/records.ts";
+import { type Version, versionsInUse } from "../core/records.ts";
 import { Timeline } from "../core/timeline.ts";
 import type {
   DeployResponse,
@@ -157,7 +164,11 @@ export class Operations {
   ): Promise<DeployResponse> {
     const [given, application] = [checkedSpecs(services), readApplication(json)];
     const pull = new Map(Object.entries(policies ?? {}));
-    const images = await this.#lookUpImages(given, pull, dryRun);
+    const images = await this.#lookUpImages(
+      application.only ? withDependencies(application.only, given) : given,
+      pull,
+      dryRun,
+    );
     return this.#queue.run(async () => {
       const { cluster } = this.#controller;
       const unrouted = planProject(given, application, cluster);
@@ -166,7 +177,10 @@ export class Operations {
       const { project, provenance, orphans, notes } = plan;
       const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
         new Map([...map].map(([name, value]) => [fullName(name, project), value]));
+      const selection = selectionOf(plan, application, cluster.catalog);
+      const selected = plan.specs.filter(({ name }) => selection?.has(name) ?? true);
       const how = {
+        selection,
         cause: "deploy",
         user: userName(user),
         skipsDownMembers: force === true,
@@ -177,8 +191,12 @@ export class Operations {
         orphans,
       };
       const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
-        const { specs, secretVersions } = await this.#contents.store(plan, application, dryRun);
-        const checked = checkedSpecs(specs);
+        const { specs, secretVersions } = await this.#contents.store(
+          { ...plan, specs: selected },
+          application,
+          dryRun,
+        );
+        const checked = checkedSpecs(plan.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec));
         const response = await this.#deploy(() => checked, { ...how, dryRun }, secretVersions);
         return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
       };
@@ -231,18 +249,44 @@ export class Operations {
       );
       if (changes.length > 0) return { changes };
     }
-    const { secretVersions } = rollbackVersion(name, wanted, this.#controller.cluster.catalog);
-    for (const [secret, version] of Object.entries(secretVersions)) {
-      if (await this.#ports.hasSecret(secret, version)) continue;
-      const problem = `that version of ${name} uses a value of the secret ${secret} that has been deleted`;
-      throw conflict(`${problem}; deploy its file again instead`);
-    }
+    await this.#assertSecretsKept(rollbackVersion(name, wanted, this.#controller.cluster.catalog));
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
       return decideRollback(version, this.#ports.serverNames(), cluster, force === true);
     }, freesSpace);
     return { changes };
+  }
+
+  async stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    const { changes } = await this.#change((cluster) => decideStop(project, inOrder, cluster), freesSpace);
+    return { changes };
+  }
+
+  async startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    const { changes } = await this.#change((cluster) => decideStart(project, inOrder, cluster));
+    return { changes };
+  }
+
+  async rollbackProject(project: string, force: boolean): Promise<DeployResponse> {
+    const cancelled = await this.#change(({ catalog }) => decideProjectCancel(project, catalog), freesSpace);
+    if (cancelled.changes.length > 0) return { changes: cancelled.changes };
+    for (const version of previousVersions(project, this.#controller.cluster).versions)
+      await this.#assertSecretsKept(version);
+    const { changes, notes } = await this.#change((cluster) => {
+      const { versions, notes } = previousVersions(project, cluster);
+      assertPortsFree(versions, this.#ports.agentPorts, cluster.catalog);
+      return { ...decideProjectRollback(versions, this.#ports.serverNames(), cluster, force), notes };
+    }, freesSpace);
+    return { changes, notes };
+  }
+
+  async #assertSecretsKept({ spec, secretVersions }: Version): Promise<void> {
+    for (const [secret, version] of Object.entries(secretVersions)) {
+      if (await this.#ports.hasSecret(secret, version)) continue;
+      const problem = `that version of ${spec.name} uses a value of the secret ${secret} that has been deleted`;
+      throw conflict(`${problem}; deploy its file again instead`);
+    }
   }
 
   /** Unlike `rollback`, it does nothing to a rollout that has finished or been replaced in the meantime. */
@@ -380,6 +424,7 @@ export class Operations {
       | "user"
       | "force"
       | "skipsDownMembers"
+      | "selection"
       | "dryRun"
       | "images"
       | "pull"

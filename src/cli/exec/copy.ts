@@ -1,0 +1,157 @@
+/** `agent cp`: sends a tar archive through an exec session. Both sides unpack it apart first, so a broken transfer changes nothing. */
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { createReadStream, createWriteStream, lstatSync, rmSync, statSync } from "node:fs";
+import { cp, mkdir, mkdtemp, rename } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, dirname, join, posix, resolve } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { Stream } from "../../apps/exec/core/protocol.ts";
+import { receive, Sender } from "../../apps/exec/shell/streams.ts";
+import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
+import { originalEnvironment } from "../../base/runtime-variables.ts";
+import type { Arguments, Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { failure, usageError } from "../errors.ts";
+import { serviceOf } from "../service/names.ts";
+import type { Terminal } from "../terminal.ts";
+import { startOf } from "./command.ts";
+import { lostText, openSession } from "./session.ts";
+
+type Remote = (command: readonly string[], streams: { input?: Readable; output?: Writable }) => Promise<void>;
+
+const errorCharactersMax = 2000;
+const notFoundStatus = 127;
+
+/** $1 is the destination, and $2 the name in the archive. */
+const unpackScript = `set -e
+if [ -d "$1" ]; then parent=$1 target=$1/$2; else parent=$(dirname "$1") target=$1; fi
+stage=$(mktemp -d "$parent/.agent-cp.XXXXXX")
+trap 'rm -rf "$stage"' EXIT
+trap 'exit 1' HUP TERM
+tar -xof - -C "$stage"
+if [ -d "$target" ]; then cp -RPf "$stage/$2/." "$target"; else mv -f "$stage/$2" "$target"; fi`;
+
+export const handleCopy: Handler = async (given, terminal) => {
+  const [source, destination] = [given.text("source"), given.text("destination")];
+  const [from, to] = [remotePath(source), remotePath(destination)];
+  if (Boolean(from) === Boolean(to) || [source, destination].includes("-"))
+    throw usageError("agent cp needs one local path, and one of the form SERVICE:/PATH");
+  const { service, path } = (from ?? to)!;
+  const remote: Remote = (command, streams) =>
+    run(given.with({ service, command, "no-tty": true }), terminal, streams);
+  try {
+    await (from ? download(path, destination, remote) : upload(source, path, remote));
+  } catch (error) {
+    if (error instanceof AgentError || !errnoOf(error)) throw error;
+    throw failure(`cannot copy ${source} to ${destination}: ${messageOf(error)}`);
+  }
+  return 0;
+};
+
+/** As in Docker, a path in a replica is relative to its root. */
+function remotePath(word: string): { service: string; path: string } | null {
+  const [, service, path] = /^(\w[\w.@-]*):(.*)$/s.exec(word) ?? [];
+  const isDrive = process.platform === "win32" && service?.length === 1;
+  return service && !isDrive ? { service, path: `/${path!.replace(/^\/+/, "")}` } : null;
+}
+
+/** A path that ends in `/.` stands for the contents of the directory. */
+async function upload(source: string, destination: string, remote: Remote): Promise<void> {
+  const path = resolve(source);
+  lstatSync(path);
+  const [parent, name] = basename(source) === "." ? [path, "."] : [dirname(path), basename(path)];
+  await inTemporaryDirectory(tmpdir(), (stage) => {
+    tar(["-cf", "archive", "-C", parent, `./${name}`], stage);
+    const script = name === "." ? `mkdir -p "$1"\n${unpackScript}` : unpackScript;
+    return remote(["sh", "-c", script, "sh", destination, name], {
+      input: createReadStream(join(stage, "archive")),
+    });
+  });
+}
+
+/** The replica chooses what the archive holds, so only the requested name is taken from it, and no device. */
+async function download(source: string, destination: string, remote: Remote): Promise<void> {
+  const path = posix.resolve(source);
+  const isContents = path === "/" || source.endsWith("/.");
+  const [parent, name] = isContents ? [path, "."] : [posix.dirname(path), posix.basename(path)];
+  const isDirectory = statSync(destination, { throwIfNoEntry: false })?.isDirectory();
+  const target = isDirectory ? join(destination, name) : destination;
+  await inTemporaryDirectory(isDirectory ? destination : dirname(destination), async (stage) => {
+    const output = createWriteStream(join(stage, "archive"));
+    const closed = once(output, "close");
+    await Promise.all([
+      remote(["tar", "-cf", "-", "-C", parent, `./${name}`], { output }).finally(() => output.end()),
+      closed,
+    ]);
+    await mkdir(join(stage, "files"));
+    tar(["-xf", "archive", "--no-same-owner", "--no-same-permissions", "-C", "files"], stage);
+    const copy = join(stage, "files", name);
+    if (lstatSync(copy).isFile()) await rename(copy, target);
+    else
+      await cp(copy, target, {
+        recursive: true,
+        verbatimSymlinks: true,
+        preserveTimestamps: true,
+        filter: isPlain,
+      });
+  });
+}
+
+function isPlain(path: string): boolean {
+  const stats = lstatSync(path);
+  return stats.isFile() || stats.isDirectory() || stats.isSymbolicLink();
+}
+
+async function inTemporaryDirectory(parent: string, work: (path: string) => Promise<void>): Promise<void> {
+  const path = await mkdtemp(join(parent, ".agent-cp."));
+  const interrupted = once(process, "SIGINT").then(() => Promise.reject(failure("the copy was interrupted")));
+  try {
+    await Promise.race([work(path), interrupted]);
+  } finally {
+    rmSync(path, { recursive: true, force: true });
+  }
+}
+
+/** The options work with GNU tar, and with the BSD tar of macOS and Windows. */
+function tar(words: readonly string[], cwd: string): void {
+  const env = { ...originalEnvironment(), TAR_OPTIONS: undefined, COPYFILE_DISABLE: "1" };
+  const { error, status, stderr } = spawnSync("tar", words, { cwd, env, encoding: "utf8" });
+  if (error) throw failure(`cannot run tar on this machine (${errnoOf(error)}); install it`);
+  if (status !== 0) throw failure(`nothing was copied: ${stderr.split("\n")[0]}`);
+}
+
+async function run(
+  given: Arguments,
+  terminal: Terminal,
+  { input, output }: Parameters<Remote>[1],
+): Promise<void> {
+  const client = await connect(given, terminal);
+  const link = await openSession(client, serviceOf(given));
+  const result = Promise.withResolvers<number>();
+  let errors = "";
+  receive(link, (bytes, stream, done) => {
+    if (stream !== Stream.errors && output) return void output.write(bytes, done);
+    errors = (errors + Buffer.from(bytes)).slice(0, errorCharactersMax);
+    done();
+  });
+  const sendInput = async (): Promise<void> => {
+    const error = input && (await new Sender(link).send(input, Stream.input));
+    if (error) result.reject(error);
+    else link.send({ type: "end" });
+  };
+  link.listen((message) => {
+    if (message.type === "ready") void sendInput();
+    else if (message.type === "exit") result.resolve(message.status);
+    else if (message.type === "error") result.reject(failure(message.text));
+  });
+  link.onEnd((reason) => result.reject(failure(lostText(client, reason))));
+  link.send(startOf("exec", given, terminal));
+  const status = await result.promise.finally(() => link.abort());
+  if (status === notFoundStatus)
+    throw failure(
+      "agent cp needs sh and tar in the replica; for its volumes, use agent volume export ID PATH",
+    );
+  if (status !== 0)
+    throw failure(`the copy failed in ${serviceOf(given)}: ${errors.split("\n")[0] || `status ${status}`}`);
+}

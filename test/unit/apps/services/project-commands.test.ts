@@ -1,0 +1,94 @@
+/** Deploys of a part of a file, and the commands for a whole project, under the real controller. */
+import { test } from "tap";
+import { databaseWorld } from "../../../support/database-world.ts";
+import { spec } from "../../../support/services-world.ts";
+
+const data = (owner) => [{ source: "data", target: "/data", ...(owner && { owner }) }];
+const shop = (release) => [
+  spec("db", `good ${release}`, { volumes: data() }),
+  spec("migrate", `succeed ${release}`, { mode: "job", dependsOn: ["db"] }),
+  spec("web", `good ${release}`, { replicas: 2, dependsOn: ["migrate"] }),
+  spec("edge", "good", { replicas: "all" }),
+  spec("report", "succeed", { mode: "job", schedule: "*:*:0/5" }),
+];
+
+async function shopWorld(t) {
+  const world = await databaseWorld(t);
+  const change = async (...words) => {
+    const { changes } = await world.call(...words);
+    await world.pass(4000);
+    return changes
+      .map(({ name }) => name.replace(".shop", ""))
+      .sort()
+      .join(" ");
+  };
+  const deploy = (specs, more = {}) =>
+    change(
+      "deploy",
+      specs,
+      false,
+      {},
+      { project: "shop", compose: true, source: "file", services: specs.map(({ name }) => name), ...more },
+    );
+  const versions = async () => (await world.call("list")).services.map(({ version }) => version).join("");
+  return { ...world, change, deploy, versions };
+}
+
+test("a part of a file brings along only the dependencies that are missing", async (t) => {
+  const world = await shopWorld(t);
+  t.equal(await world.deploy(shop(1), { only: ["web"] }), "db migrate web");
+  t.equal(await world.deploy(shop(2), { only: ["web"] }), "web");
+  t.equal(await world.versions(), "112");
+  await world.deploy(shop(2), { only: ["report"], keepsCount: true });
+  t.match(await world.status("report"), { status: "stopped", runs: { length: 0 } });
+  await world.deploy(shop(2));
+  t.match((await world.status("report")).status, /scheduled|running/);
+});
+
+test("a part of a file shares a volume as the whole would, and never adds a second writer", async (t) => {
+  const world = await shopWorld(t);
+  const both = ["a", "b"].map((name) => spec(name, "good", { volumes: data("a") }));
+  await world.deploy(both, { only: ["b"] });
+  world.rowsOf("b.shop")[0].push("row");
+  await world.deploy(both);
+  t.strictSame(world.rowsOf("a.shop"), [["row"]]);
+  const moved = [spec("a"), spec("b"), spec("c", "good", { volumes: data() })];
+  await t.rejects(world.deploy(moved, { only: ["c"] }), /a\.shop/);
+});
+
+test("a project stops and starts in order, with its counts and its data, across leaders", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop(1));
+  world.rowsOf("db.shop")[0].push("row");
+  await world.change("scale", "web", 3);
+  for (const names of ["edge report web", "db", ""])
+    t.equal(await world.change("stopProject", "shop", true), names);
+  const { runs } = await world.status("report");
+  await world.replaceLeader();
+  t.strictSame([world.running.size, (await world.status("report")).runs], [0, runs]);
+  for (const names of ["db edge report", "web", ""])
+    t.equal(await world.change("startProject", "shop", true), names);
+  t.strictSame(["web.shop", "edge.shop"].map(world.hostsOf), ["h1 h2 h3", "h1 h2 h3"]);
+  t.strictSame([world.rowsOf("db.shop"), (await world.status("migrate")).runs.length], [[["row"]], 1]);
+});
+
+test("a project's rollback undoes only its last deploy", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop(1));
+  await t.rejects(world.change("rollbackProject", "shop"), /no earlier version/);
+  await world.deploy(shop(2));
+  await world.change("scale", "web", 3);
+  t.equal(await world.change("rollbackProject", "shop"), "db web");
+  t.equal(await world.versions(), "11211");
+  await world.deploy(shop(3), { only: ["web"] });
+  t.equal(await world.change("rollbackProject", "shop"), "web");
+});
+
+test("a route beside a published port 80 says to remove the port", async (t) => {
+  const world = await shopWorld(t);
+  const web = spec("web", "good", {
+    publish: [{ hostPort: 80, port: 80 }],
+    routes: [{ host: "shop.internal", port: 80 }],
+  });
+  await t.rejects(world.deploy([web]), /remove that published port/);
+});
