@@ -12,7 +12,7 @@ import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
 import { followChanges } from "./follow.ts";
 import { listServices } from "./list.ts";
-import { ofService, serviceOf } from "./names.ts";
+import { ofService, serviceName, serviceOf, withProject } from "./names.ts";
 
 const removalsMax = 10;
 const requestMs = 60_000;
@@ -54,7 +54,7 @@ export const handleRollback: Handler = async (given, terminal) => {
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const names = [...new Set(given.list("service").map((word) => serviceOf(given, word)))];
+  const names = [...new Set(given.list("service").map((word) => withProject(serviceName(word), given)))];
   const { code, removed } = await removeServices(names, client, given, terminal);
   show(given, terminal, { removed }, () => "");
   return code;
@@ -103,7 +103,7 @@ async function untilGone(name: string, client: ApiClient): Promise<void> {
 }
 
 export const handleRebalance: Handler = async (given, terminal) => {
-  const services = given.list("service").map((word) => serviceOf(given, word));
+  const services = given.list("service").map((word) => withProject(serviceName(word), given));
   const client = await connect(given, terminal);
   if (services.length === 0 && given.maybe("project") !== undefined) {
     services.push(...(await listServices(client, given)).services.map(({ name }) => exactName(name)));

@@ -25,8 +25,12 @@ export function checkProjectName(name: string): void {
 }
 
 /** A service or replica of the command line, with the project of -p. Throws `cli.usage`. */
-export function serviceOf(given: Arguments, word: string = given.text("service")): string {
-  const [{ name }, project] = [ofService(word).params, given.maybe("project")];
+export function serviceOf(given: Arguments): string {
+  return withProject(ofService(given.text("service")).params.name, given);
+}
+
+export function withProject(name: string, given: Arguments): string {
+  const project = given.maybe("project");
   if (project === undefined) return name;
   checkProjectName(project);
   return name.replace(/^[\w-]+(?=@|$)/, (service) => `${service}.${project}`);
