@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { licensesName } from "./licenses.ts";
 import { type Arch, root } from "./platform.ts";
 
 const run = promisify(execFile);
@@ -35,7 +36,7 @@ export async function buildDeb(options: DebOptions): Promise<string> {
     let kibibytes = 0;
     for (const [path, source, mode] of [
       ["usr/bin/agent", options.executable, 0o755],
-      ["usr/share/doc/argosy/copyright", `${root}LICENSE`, 0o644],
+      ["usr/share/doc/argosy/copyright", `${root}dist/${licensesName}`, 0o644],
     ] as const) {
       const content = await readFile(source);
       await add(path, content, mode);

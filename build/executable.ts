@@ -11,6 +11,7 @@ import { promisify } from "node:util";
 import { bundle } from "./bundle.ts";
 import { installEntryPoint } from "./entry-point.ts";
 import { installForeignModules } from "./foreign-modules.ts";
+import { bundledPackages, licensesName, licensesText } from "./licenses.ts";
 import { type Arch, type Platform, platform, root } from "./platform.ts";
 import { type Report, sourceCommit, sourceDigest, writeStamp } from "./sources.ts";
 
@@ -67,6 +68,9 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   ];
   await run(process.execPath, [seed, ...packing], { env: {} });
   assets.push(["program", program], ["program.json", `${program}.json`]);
+  // Inside the executable too, because it is copied from host to host as a single file.
+  await writeFile(`${root}dist/${licensesName}`, licensesText(bundledPackages()));
+  assets.push([licensesName, `${root}dist/${licensesName}`]);
   config.assets = Object.fromEntries(assets.map(([asset, path]) => [asset, relative(root, path)]));
 
   await writeFile(`${work}/${name}.sea.json`, JSON.stringify(config, null, 2));

@@ -1,6 +1,6 @@
 /**
- * `npm run package [-- --arch x64|arm64] [--fast] [--output DIRECTORY]`: writes a compressed executable and a .deb for
- * each architecture, and their SHA256SUMS. `--fast` trades size for time.
+ * `npm run package [-- --arch x64|arm64] [--client] [--fast] [--output DIRECTORY]`: writes a compressed executable and a .deb for
+ * each architecture, the npm client, and their SHA256SUMS. `--client` writes only the client. `--fast` trades size for time.
  */
 import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
@@ -9,6 +9,7 @@ import process from "node:process";
 import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
 import { createGzip } from "node:zlib";
+import { buildClient } from "./client.ts";
 import { buildDeb } from "./deb.ts";
 import { archOf, executablePathOf, root } from "./platform.ts";
 import { sha256 } from "./runtime/content-file.ts";
@@ -18,6 +19,7 @@ async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       arch: { type: "string", multiple: true, default: ["x64", "arm64"] },
+      client: { type: "boolean", default: false },
       fast: { type: "boolean", default: false },
       output: { type: "string", default: "dist/package" },
     },
@@ -28,7 +30,11 @@ async function main(): Promise<void> {
   const { version } = JSON.parse(await readFile(`${root}package.json`, "utf8"));
   await mkdir(directory, { recursive: true });
 
-  let sums = "";
+  const client = await buildClient(directory);
+  console.log(`${directory}/${client}`);
+  if (values.client) return;
+
+  let sums = `${sha256(await readFile(`${directory}/${client}`))}  ${client}\n`;
   for (const arch of architectures) {
     await bringUpToDate(arch);
     const executable = root + executablePathOf(arch);

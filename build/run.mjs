@@ -7,6 +7,7 @@ import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import "./linux-only.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const [task, ...args] = process.argv.slice(2);
@@ -47,7 +48,6 @@ async function install() {
 }
 
 async function main() {
-  if (process.platform !== "linux") throw new Error(`Argosy runs on Linux, this is ${process.platform}`);
   const script = ["build", "test/runner"].map((folder) => `${root}${folder}/${task}.ts`).find(existsSync);
   if (script === undefined) throw new Error(`unknown task ${task}: see the scripts in package.json`);
   if (!isInstalled()) await install();

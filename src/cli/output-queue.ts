@@ -59,6 +59,13 @@ export class OutputQueue {
 const writeBytesMax = 2 ** 30;
 
 async function writeAll(descriptor: number, bytes: Uint8Array): Promise<void> {
+  // A Windows console would decode the bytes in its own code page, and may not interpret escape sequences. Node's stream converts both.
+  if (process.platform === "win32" && process.getBuiltinModule("node:tty").isatty(descriptor)) {
+    const stream = descriptor === 2 ? process.stderr : process.stdout;
+    return new Promise((resolve, reject) =>
+      stream.write(bytes, (error) => (error ? reject(error) : resolve())),
+    );
+  }
   for (let at = 0; at < bytes.length; ) {
     try {
       at += (await writeSome(descriptor, bytes, at, Math.min(bytes.length - at, writeBytesMax))).bytesWritten;

@@ -3,7 +3,9 @@ import { closeSync, openSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { ReadStream, WriteStream } from "node:tty";
 
-const terminalPath = "/dev/tty";
+/** For input and for output. Windows changes a console's mode only through a handle that can both read and write. */
+const terminalPaths =
+  process.platform === "win32" ? ["\\\\.\\CONIN$", "\\\\.\\CONOUT$"] : ["/dev/tty", "/dev/tty"];
 /** Longer than any password that bcrypt takes. */
 const lengthMax = 1024;
 const signalMaxMs = 10_000;
@@ -38,7 +40,7 @@ export async function askSecret(prompt: string): Promise<string | null> {
 function openTerminal(): { input: ReadStream; output: WriteStream } | null {
   const opened: number[] = [];
   try {
-    for (const flags of ["r", "w"]) opened.push(openSync(terminalPath, flags));
+    for (const path of terminalPaths) opened.push(openSync(path, "r+"));
     return { input: new ReadStream(opened[0]!), output: new WriteStream(opened[1]!) };
   } catch {
     for (const descriptor of opened) closeSync(descriptor);

@@ -3,6 +3,7 @@ import { constants } from "node:fs";
 import { type FileHandle, lstat, mkdir, open, readlink, rename, rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { AgentError, errnoOf } from "../base/errors.ts";
+import { usesProc } from "./proc.ts";
 
 /** Following the path would let another user choose where root writes. */
 export class UnsafePathError extends AgentError<{
@@ -38,8 +39,11 @@ export async function replaceFile(
   content: string | Uint8Array | ((file: FileHandle) => Promise<void>),
   { mode, directoryMode, suffix = ".tmp" }: ReplaceOptions,
 ): Promise<void> {
-  await using directory = await openDirectory(dirname(resolve(path)), directoryMode);
-  const target = inside(directory, basename(resolve(path)));
+  const [parent, name] = [dirname(resolve(path)), basename(resolve(path))];
+  await using directory = usesProc() ? await openDirectory(parent, directoryMode) : null;
+  const target = directory ? inside(directory, name) : join(await resolveLinks(parent), name);
+  if (!directory && directoryMode !== undefined)
+    await mkdir(dirname(target), { recursive: true, mode: directoryMode });
   const temporary = target + suffix;
   await rm(temporary, { force: true });
   await using file = await open(temporary, "wx", mode);
@@ -51,11 +55,12 @@ export async function replaceFile(
     await rm(temporary, { force: true });
     throw error;
   }
-  await directory.sync();
+  await directory?.sync();
 }
 
 /** The path without symbolic links. Its last components need not exist. For root, throws UnsafePathError at another user's link. */
 export async function resolveLinks(path: string): Promise<string> {
+  if (process.platform === "win32") return resolve(path);
   const names = resolve(path).split("/");
   let resolved = "/";
   for (let links = 0; names.length > 0; ) {

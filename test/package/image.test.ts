@@ -31,6 +31,8 @@ test("the image's default command publishes no open store", { skip }, async (t) 
   const dockerfile = readFileSync(`${root}Dockerfile`, "utf8");
   host.write("/tmp/context/Dockerfile", dockerfile.slice(dockerfile.indexOf("FROM scratch")));
   await host.must(`sh ${root}build/image-root.sh /tmp/build/image`);
+  for (const name of ["argosy", "libc6", "libstdc++6", "nftables"])
+    t.match(host.read(`/tmp/build/image/usr/share/doc/${name}/copyright`), /licen[cs]e/i);
   await host.must(
     "podman build --layers=false --network host --build-context build=/tmp/build -t argosy /tmp/context",
   );

@@ -58,6 +58,7 @@ test("a git clone", { skip }, async (t) => {
   // A new repository, so that uncommitted changes are tested too.
   const clone = join(scratch, "clone");
   for (const path of [
+    "LICENSE",
     "build",
     "src",
     "package.json",

@@ -26,7 +26,10 @@ process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
 
 test("npm run package writes both architectures and their checksums", { skip }, async (t) => {
   await must([process.execPath, `${root}build/run.mjs`, "package", "--fast", "--output", directory]);
-  const files = ["x64", "arm64"].flatMap((arch) => [compressedOf(arch), debOf(arch)]);
+  const files = [
+    `argosy-client-${version}.tgz`,
+    ...["x64", "arm64"].flatMap((arch) => [compressedOf(arch), debOf(arch)]),
+  ];
   t.strictSame(readdirSync(directory).sort(), ["SHA256SUMS", ...files].sort());
   const checked = await must(["env", `--chdir=${directory}`, "sha256sum", "--check", "SHA256SUMS"]);
   t.equal(checked, files.map((file) => `${file}: OK\n`).join(""));
@@ -45,6 +48,10 @@ test("the .deb installs, upgrades with a unit running, and purges", { skip: noLa
 
   host.put(join(directory, debOf(process.arch)), "/tmp/old.deb");
   await dpkg("--install /tmp/old.deb");
+  const licenses = host.read("/usr/share/doc/argosy/copyright");
+  for (const title of ["Argosy", "Node.js", "classic-level .*/leveldb/", "koffi", "preact"])
+    t.match(licenses, new RegExp(`^==== ${title}`, "m"));
+  t.equal(JSON.parse(await host.must("/usr/bin/agent version --licenses -o json")).licenses, licenses);
   t.equal(await show("LoadState", "argosy"), "not-found", "installing starts nothing");
   await host.must(`/usr/bin/agent init --advertise ${host.ip}`);
   t.match(await show("ExecStart", "argosy"), "path=/usr/bin/agent ");

@@ -1,6 +1,14 @@
 /** Reads the files and directories that a service mounts by a relative path, and decides whether each is configuration or data. */
-import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
-import { basename, join, posix, relative, resolve } from "node:path";
+import {
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  type Stats,
+  statSync,
+} from "node:fs";
+import { basename, join, posix, relative, resolve, sep } from "node:path";
 import { gzipSync } from "node:zlib";
 import { errnoOf } from "../../base/errors.ts";
 import { type ArchiveEntry, fileLimits } from "../spec/application.ts";
@@ -15,9 +23,9 @@ type Use = LocalMount & { readonly draft: Draft };
 const mountsMax = 256;
 const limitText = `${fileLimits.storedBytes / 2 ** 20} MiB compressed, ${fileLimits.bytes / 2 ** 20} MiB uncompressed or ${fileLimits.entries} files`;
 const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
-const dataFile = /(^|\/)(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
+const dataFile = /(^|[\\/])(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
 const configFile =
-  /\.(conf|config|cfg|cnf|ini|ya?ml|json|toml|xml|env|sh|sql|pem|crt|key|properties|template|js|py|php|html|txt)$|\/Caddyfile$/;
+  /\.(conf|config|cfg|cnf|ini|ya?ml|json|toml|xml|env|sh|sql|pem|crt|key|properties|template|js|py|php|html|txt)$|[\\/]Caddyfile$/;
 const configTarget =
   /^\/(etc\/(?!letsencrypt|pihole|gitlab|wireguard)|docker-entrypoint)|\/(conf\.d|provisioning|dashboards)(\/|$)/;
 const dataTarget = /^\/(var\/(lib|log|opt|spool|mail)|config$|bitnami|etc\/)/;
@@ -36,17 +44,18 @@ export function resolveLocalMounts(drafts: readonly Draft[]): void {
   for (const [path, group] of Map.groupBy(uses, (use) => use.path)) {
     const [{ draft, origin }] = group as [Use];
     const base = resolve(draft.volumeScope || draft.position.file, "..");
-    const shown = relative(base, path).replace(/^(?!\.\.\/)/, "./");
+    const fromBase = (to: string): string => relative(base, to).replaceAll(sep, "/");
+    const shown = fromBase(path).replace(/^(?!\.\.\/)/, "./");
     draft.problems.attempt(origin, () => {
       const content = contentOf(path, shown, group);
       if (typeof content !== "string") return storeFiles(content, shown, group);
-      const source = volumeName(`dir-${relative(base, path).replaceAll("..", "_").replaceAll("/", ".")}`);
+      const source = volumeName(`dir-${fromBase(path).replaceAll("..", "_").replaceAll("/", ".")}`);
       for (const [other, name] of volumes)
-        if (name === source || `${path}/`.startsWith(`${other}/`) || other.startsWith(`${path}/`))
+        if (name === source || (path + sep).startsWith(other + sep) || other.startsWith(path + sep))
           draft
             .at(origin)
             .warn(
-              `${shown} and ./${relative(base, other)} overlap, but their volumes do not; to share the files, mount the same directory`,
+              `${shown} and ./${fromBase(other)} overlap, but their volumes do not; to share the files, mount the same directory`,
             );
       if ([...volumes.values()].includes(source))
         reject(`${shown} would get the name of another volume, ${source}; rename the directory`);
@@ -136,9 +145,10 @@ function readEntries(root: string): ArchiveEntry[] | null {
     // Checkouts differ in owner and umask. Those matter only if they keep a file private.
     const access =
       found.mode & 0o004
-        ? { mode: found.mode & 0o100 ? 0o755 : 0o644, uid: 0, gid: 0 }
+        ? { mode: isExecutable(file, found) ? 0o755 : 0o644, uid: 0, gid: 0 }
         : { mode: found.mode & 0o777, uid: found.uid, gid: found.gid };
-    if (found.isSymbolicLink()) entries.push({ path, type: "link", ...access, data: readlinkSync(file) });
+    if (found.isSymbolicLink())
+      entries.push({ path, type: "link", ...access, data: readlinkSync(file).replaceAll(sep, "/") });
     else if (found.isFile())
       entries.push({ path, type: "file", ...access, data: readFileSync(file, "base64") });
     else if (found.isDirectory()) {
@@ -147,6 +157,14 @@ function readEntries(root: string): ArchiveEntry[] | null {
     } else return null;
   }
   return entries;
+}
+
+/** Windows has no such bit, so there it is set for directories, scripts and Linux programs. */
+function isExecutable(file: string, found: Stats): boolean {
+  if (process.platform !== "win32") return (found.mode & 0o100) !== 0;
+  if (!found.isFile()) return true;
+  const start = readFileSync(file).toString("latin1", 0, 4);
+  return start.startsWith("#!") || start === "\x7fELF";
 }
 
 /** For `configs` and `secrets`. */

@@ -7,6 +7,7 @@ import { readTmpfs } from "./container-options.ts";
 import type { SpecWriter } from "./draft.ts";
 import { reject } from "./problems.ts";
 import { namesSlot } from "./templates.ts";
+import { withSlashes } from "./text-files.ts";
 import { agreedSharing, expected, relabeling, sharingIn, wholeNumber } from "./values.ts";
 
 export interface Mount {
@@ -31,9 +32,16 @@ const applied = ["U", "nocopy", "noexec", "nosuid", "nodev", "shared", "rshared"
 const otherFlags =
   /^(|ro|rw|z|Z|(from|sharing)=.*|cached|delegated|consistent|r?private|rbind|exec|suid|dev|copy)$/;
 
+/** True for `C:\data`, `C:/data` and `\\server\share`. */
+export function isWindowsPath(text: string): boolean {
+  return /^([a-z]:[\\/]|\\\\)/i.test(text);
+}
+
 /** `[SOURCE:]TARGET[:OPTIONS]`. */
 export function parseMount(text: string): Mount {
-  const parts = text.split(":");
+  // Without a second path, `c:/data` mounts the volume c.
+  const hasDrive = isWindowsPath(text) && text.includes(":/", 2);
+  const parts = text.split(hasDrive ? /(?<!^.):/ : ":");
   const [source = "", target = "", options = "", ...more] = parts.length === 1 ? ["", text] : parts;
   if (more.length > 0 || (parts.length > 1 && source === "")) expected("SOURCE:PATH or SOURCE:PATH:ro", text);
   return { source, target, flags: options.split(",") };
@@ -47,6 +55,10 @@ export function addMount(
   definitionOf: (name: string) => VolumeDefinition,
 ): void {
   const { source, target, flags, create } = mount;
+  if (isWindowsPath(source))
+    reject(
+      `${source} is a Windows path, which no host has; use a relative path such as ./data, or a named volume`,
+    );
   const options = applied.filter((option) => flags.includes(option));
   const unknown = flags.find((flag) => !otherFlags.test(flag) && !options.some((option) => option === flag));
   if (unknown)
@@ -74,12 +86,16 @@ export function addMount(
   else if (source.startsWith("/"))
     spec.addOnce("volumes", {
       ...volume,
-      source: source.includes("/..") ? resolve(source) : source,
+      source: source.includes("/..") ? posix.resolve(source) : source,
       // As in Swarm, the directory of a slot must exist.
       ...(create && !namesSlot(source) && { create }),
     });
   else if (source.startsWith("."))
-    spec.draft.localMounts.push({ path: resolve(directory, source), volume, origin: spec.origin });
+    spec.draft.localMounts.push({
+      path: resolve(directory, withSlashes(source)),
+      volume,
+      origin: spec.origin,
+    });
   else addNamedVolume(volume, definitionOf(source), spec, directory);
 }
 

@@ -28,9 +28,14 @@ export function readReferencedFile(file: string, problems: Problems): string | n
   return text;
 }
 
+/** A file written on Windows may have `.\conf\app.ini`, and must mean the same when CI deploys it from Linux. */
+export function withSlashes(path: string): string {
+  return /^(\.\.?|~)\\/.test(path) ? path.replaceAll("\\", "/") : path;
+}
+
 /** A path that `file` refers to. */
 export function pathFrom(file: string, path: string): string {
-  return isAbsolute(path) ? path : join(dirname(file), path);
+  return isAbsolute(path) ? path : join(dirname(file), withSlashes(path));
 }
 
 /** Reads up to the limit rather than asking for the size, which a pipe does not have. */

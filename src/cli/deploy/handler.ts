@@ -1,6 +1,7 @@
 /** `agent deploy`: translates the files here, so that errors can name their lines, and sends the specs. */
 
 import { existsSync, statSync } from "node:fs";
+import { delimiter } from "node:path";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
@@ -123,7 +124,7 @@ function filesOf(given: Arguments, terminal: Terminal): string[] {
   for (const override of named.length === 1 ? overrideOf(named[0]!) : [])
     terminal.complain(`agent: note: ${override} is not used; to merge it, name it too`);
   if (named.length > 0) return named;
-  if (terminal.environment.COMPOSE_FILE) return terminal.environment.COMPOSE_FILE.split(":");
+  if (terminal.environment.COMPOSE_FILE) return terminal.environment.COMPOSE_FILE.split(delimiter);
   const found = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"].find((file) =>
     existsSync(file),
   );

@@ -33,14 +33,26 @@ export async function withImages(
     for (const image of builds.keys())
       steps.out(escaping`Would build ${familiarName(image)}, and roll it out if it has changed\n`);
   else if (builds.size > 0) {
-    const [{ buildImage, installedEngines }, { pushedText, pushImage }, { assertCanPush }] =
-      await Promise.all([
-        import("../image/engine.ts"),
-        import("../image/push.ts"),
-        import("../image/upload.ts"),
-      ]);
+    const [
+      { buildImage, installedEngines, ownArchitecture },
+      { pushedText, pushImage },
+      { assertCanPush },
+      { platformFor },
+    ] = await Promise.all([
+      import("../image/engine.ts"),
+      import("../image/push.ts"),
+      import("../image/upload.ts"),
+      import("../image/platform.ts"),
+    ]);
     const [engine] = installedEngines(given.maybe("engine"));
-    await assertCanPush(client);
+    const architectures = await assertCanPush(client);
+    for (const [image, build] of builds) {
+      const constraints = files.specs.flatMap((spec) =>
+        spec.container?.image === image ? (spec.constraints ?? []) : [],
+      );
+      const needs = { image: familiarName(image), platform: build.platform, constraints };
+      builds.set(image, { ...build, platform: platformFor(needs, architectures, ownArchitecture) });
+    }
     // No tag moves unless every build has succeeded.
     for (const [image, build] of builds) {
       steps.out(escaping`Building ${familiarName(image)} with ${engine}\n`);

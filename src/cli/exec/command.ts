@@ -148,7 +148,7 @@ function enterRawMode(): void {
   process.stdin.setRawMode(true);
   // Node's raw mode still adds a carriage return to each line feed, which garbles full-screen programs. Leaving it restores this too.
   // Some versions of uutils' stty act on standard output, so both are the terminal.
-  spawnSync("stty", ["-opost"], { stdio: [0, 0, "ignore"] });
+  if (process.platform !== "win32") spawnSync("stty", ["-opost"], { stdio: [0, 0, "ignore"] });
 }
 
 function terminalSize(): Size {
@@ -157,5 +157,6 @@ function terminalSize(): Size {
 }
 
 function statusOf(signal: ForwardedSignal | "SIGPIPE"): number {
-  return 128 + constants.signals[signal];
+  // Windows has no SIGPIPE.
+  return 128 + (signal === "SIGPIPE" ? 13 : constants.signals[signal]);
 }

@@ -15,6 +15,7 @@ import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { serviceOf } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
+import { tarProgram } from "../volume/tar.ts";
 import { startOf } from "./command.ts";
 import { lostText, openSession } from "./session.ts";
 
@@ -116,7 +117,7 @@ async function inTemporaryDirectory(parent: string, work: (path: string) => Prom
 /** The options work with GNU tar, and with the BSD tar of macOS and Windows. */
 function tar(words: readonly string[], cwd: string): void {
   const env = { ...originalEnvironment(), TAR_OPTIONS: undefined, COPYFILE_DISABLE: "1" };
-  const { error, status, stderr } = spawnSync("tar", words, { cwd, env, encoding: "utf8" });
+  const { error, status, stderr } = spawnSync(tarProgram, words, { cwd, env, encoding: "utf8" });
   if (error) throw failure(`cannot run tar on this machine (${errnoOf(error)}); install it`);
   if (status !== 0) throw failure(`nothing was copied: ${stderr.split("\n")[0]}`);
 }

@@ -3,12 +3,13 @@ import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, realpath, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { type Descriptor, mediaTypes, parseDocument, partsOf } from "../../apps/images/core/manifest.ts";
 import { chunkBytes, digestOf, readDocument } from "../../apps/images/shell/content-store.ts";
 import { isDigest, parseImage, pushedName } from "../../apps/spec/image.ts";
 import { failure } from "../errors.ts";
+import { tarProgram } from "../volume/tar.ts";
 import { failureOf } from "./engine.ts";
 import type { Upload } from "./upload.ts";
 
@@ -46,12 +47,15 @@ export async function pushArchive(
   // tar recognizes a compressed archive only if it is a file.
   if (typeof archive !== "string") await pipeline(archive, createWriteStream(path));
   await mkdir(root);
-  const words = ["--extract", "--force-local", "--no-same-owner", `--file=${path}`, `--directory=${root}`];
+  // GNU tar takes a relative name with a colon for a remote file.
+  const words = ["--extract", "--no-same-owner", `--file=${resolve(path)}`, `--directory=${root}`];
   const env = { ...process.env, TAR_OPTIONS: undefined };
-  const tar = spawn("tar", words, { env, stdio: ["ignore", "ignore", "pipe"] });
+  const tar = spawn(tarProgram, words, { env, stdio: ["ignore", "ignore", "pipe"] });
   let errors = "";
   tar.stderr.on("data", (chunk) => (errors = `${errors}${chunk}`.slice(0, 1000)));
-  if ((await failureOf(tar)) !== null)
+  const hasFailed = (await failureOf(tar)) !== null;
+  // Windows lets few users create links. podman's links named layer.tar are unused, and a layer that is needed is verified below.
+  if (hasFailed && !(process.platform === "win32" && errors.includes("layer.tar: Can't create")))
     throw failure(
       `cannot unpack the archive (${errors.split("\n")[0]}); create it with docker save or podman save`,
     );
@@ -161,7 +165,7 @@ class Archive {
   /** Docker links repeated layers. A link that leaves the archive would upload a file of this machine. */
   async #pathOf(name: string): Promise<string> {
     const path = await realpath(join(this.#root, `${name}`)).catch(() => "");
-    if (path.startsWith(`${this.#root}/`) && (await stat(path)).isFile()) return path;
+    if (path.startsWith(this.#root + sep) && (await stat(path)).isFile()) return path;
     throw failure(`the archive lacks ${name}; save the image again`);
   }
 }

@@ -1,5 +1,5 @@
 /** Runs the local podman or Docker. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import type { Build } from "../../apps/formats/draft.ts";
@@ -8,11 +8,17 @@ import { failure } from "../errors.ts";
 
 export type Engine = "podman" | "docker";
 
+export const ownArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
+
+function isInstalled(engine: Engine): boolean {
+  if (process.platform === "win32") return !spawnSync(engine, ["--version"], { stdio: "ignore" }).error;
+  return new Commands().find(engine) !== null;
+}
+
 /** `chosen` is the value of --engine. */
 export function installedEngines(chosen: string | undefined): [Engine, ...Engine[]] {
-  const commands = new Commands();
   const [first, ...rest] = (["podman", "docker"] as const).filter(
-    (engine) => (chosen ?? engine) === engine && commands.find(engine),
+    (engine) => (chosen ?? engine) === engine && isInstalled(engine),
   );
   if (first) return [first, ...rest];
   throw failure(
@@ -82,7 +88,10 @@ async function pullFlag(engine: Engine): Promise<string> {
 
 /** The builder's output goes to standard error. */
 export async function buildImage(engine: Engine, image: string, build: Build): Promise<void> {
-  const { context, dockerfile, target, network, platform, args, labels } = build;
+  const { context, dockerfile, target, network, args, labels } = build;
+  const isForeign = build.platform !== undefined && build.platform !== `linux/${ownArchitecture}`;
+  // Given a platform, some versions of podman contact the registry even for a base image that they have.
+  const platform = isForeign || (await isRemote(engine)) ? build.platform : undefined;
   const options = Object.entries({ file: dockerfile, target, network, platform }).filter(
     ([, value]) => value !== undefined,
   );
@@ -96,6 +105,7 @@ export async function buildImage(engine: Engine, image: string, build: Build): P
     ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
   ];
   const problem = await failureOf(spawn(engine, [...words, context], { stdio: ["ignore", 2, 2] }));
-  if (problem !== null)
-    throw failure(`${engine} failed to build ${image} (${problem}); nothing was deployed`);
+  if (problem === null) return;
+  const advice = isForeign ? `; RUN steps for ${platform} need emulation, such as qemu-user-static` : "";
+  throw failure(`${engine} failed to build ${image} (${problem})${advice}; nothing was deployed`);
 }

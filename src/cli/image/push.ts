@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loopbackRegistry, openLoopback } from "../../apps/images/host/loopback.ts";
 import { ContentStore, digestOf } from "../../apps/images/shell/content-store.ts";
@@ -86,7 +87,7 @@ async function withScratch<Result>(
   terminal: Terminal,
   work: (directory: string) => Promise<Result>,
 ): Promise<Result> {
-  const parent = terminal.environment.TMPDIR || "/var/tmp";
+  const parent = terminal.environment.TMPDIR || (process.platform === "linux" ? "/var/tmp" : tmpdir());
   let directory: string | undefined;
   const interrupted = (signal: NodeJS.Signals): void => {
     if (directory) rmSync(directory, { recursive: true, force: true });

@@ -10,10 +10,13 @@ import { repositoriesPath } from "../../apps/images/shell/distribution.ts";
 import type { ApiClient } from "../client.ts";
 import { CliError, failure } from "../errors.ts";
 
-/** Fails before a build, if the agent is unreachable, too old or not a server, or the caller may not push. */
-export async function assertCanPush(client: ApiClient): Promise<void> {
+/**
+ * Fails before a build, if the agent is unreachable, too old or not a server, or the caller may not push. Returns the architectures of the
+ * hosts, which earlier releases do not report.
+ */
+export async function assertCanPush(client: ApiClient): Promise<string[]> {
   try {
-    await client.call("GET /v2/");
+    return ((await client.call("GET /v2/")) as { architectures?: string[] } | null)?.architectures ?? [];
   } catch (error) {
     if (!(error instanceof CliError && error.code === "cli.not-an-agent")) throw error;
     throw failure(

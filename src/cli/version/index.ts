@@ -13,6 +13,11 @@ export const version: Action = {
       noVariable: true,
       describe: "Also list the data formats that it supports, which agent upgrade compares",
     },
+    licenses: {
+      type: "boolean",
+      noVariable: true,
+      describe: "Print the licences of Argosy and of the software that it includes",
+    },
     ...outputOption,
   },
   examples: [["version", "Print the agent's version and the commit that it was built from"]],

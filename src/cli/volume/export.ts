@@ -83,6 +83,10 @@ async function writerFor(path: string, terminal: Terminal): Promise<(archive: Ar
     throw usageError(
       `cannot export to "${path}"; name a directory or a .tar, .tar.gz or .tgz file, or pass -`,
     );
+  if (process.platform === "win32")
+    throw usageError(
+      `cannot export to the directory ${path}: Windows cannot store a volume's names, links and modes; name a .tar or .tar.gz file`,
+    );
   const entries = await unlessMissing(readdir(path));
   if (entries?.length) throw failure(`${path} is not empty; export to a new or empty directory`);
   if (process.geteuid?.() !== 0)
@@ -112,7 +116,7 @@ async function unpackPrivately(archive: Archive, path: string, name: string): Pr
     root = header;
     return Buffer.alloc(0);
   });
-  await unpack(entries, pathOf(directory), name);
+  await unpack(entries, pathOf(directory, path), name);
   return root !== undefined && (await saveRoot(directory, root));
 }
 

@@ -4,6 +4,7 @@
  */
 import { constants } from "node:fs";
 import { type FileHandle, lstat, open, opendir, readdir, stat } from "node:fs/promises";
+import { usesProc } from "../../host/proc.ts";
 import { resolveLinks } from "../../host/replace-file.ts";
 import { failure } from "../errors.ts";
 
@@ -15,9 +16,9 @@ const blockBytes = 512;
 /** As in xattr(7). */
 const attributeBytesMax = 65_536;
 
-/** Valid even if another user renames the directory, and as the `cwd` of a child, which enters it before the descriptor is closed. */
-export function pathOf(directory: FileHandle): string {
-  return `/proc/self/fd/${directory.fd}`;
+/** With /proc, valid even if another user renames the directory, and as the `cwd` of a child, which enters it before the descriptor is closed. */
+export function pathOf(directory: FileHandle, path: string): string {
+  return usesProc() ? `/proc/self/fd/${directory.fd}` : path;
 }
 
 /** Opens an empty directory, and closes it to other users. Throws CliError, UnsafePathError, and errors of the file system. */
@@ -25,7 +26,7 @@ export async function openPrivate(path: string, name: string): Promise<FileHandl
   const directory = await open(await resolveLinks(path), constants.O_DIRECTORY | constants.O_NOFOLLOW);
   const self = process.geteuid!();
   const assertEmpty = async (): Promise<void> => {
-    if ((await readdir(pathOf(directory))).length > 0)
+    if ((await readdir(pathOf(directory, path))).length > 0)
       throw failure(`${name} is not empty; export to a new or empty directory`);
   };
   try {

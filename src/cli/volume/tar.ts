@@ -1,6 +1,6 @@
-/** Packs and unpacks local directories with GNU tar. */
+/** Packs and unpacks local directories with GNU tar, or with the BSD tar of macOS and Windows. */
 
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errnoOf } from "../../base/errors.ts";
@@ -8,8 +8,23 @@ import { originalEnvironment } from "../../base/runtime-variables.ts";
 import { CliError, failure } from "../errors.ts";
 import { rootAttribute } from "./private-root.ts";
 
-/** Numeric owners, because a container's users are not this host's. */
-const exact = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
+/** On Windows, the tar on the path may be Git's, which takes a drive letter for a host name. */
+export const tarProgram: string =
+  process.platform === "win32" ? `${process.env.SystemRoot}\\System32\\tar.exe` : "tar";
+
+const exact = ["--acls", "--xattrs", "--xattrs-include=*"];
+/** With --no-overwrite-dir or -k, no entry changes the owner or mode of the directory that is filled. */
+const dialects = {
+  gnu: {
+    create: [...exact, "--sparse", `--xattrs-exclude=${rootAttribute}`],
+    extract: [...exact, "--no-overwrite-dir"],
+  },
+  // The attributes and ACLs of macOS and Windows mean nothing on Linux.
+  bsd: {
+    create: ["--no-xattrs", "--no-acls", "--no-fflags"],
+    extract: ["--no-xattrs", "--no-acls", "-k"],
+  },
+} as const;
 const errorCharactersMax = 2000;
 /** The default of 10 KiB makes every process on the way handle many small chunks. */
 const recordBytes = 128 * 1024;
@@ -21,7 +36,7 @@ export const isCompressed = (path: string): boolean => /\.(tar\.gz|tgz)$/.test(p
 /** tar ends the archive properly even if it could not read a file, so the end is held back until tar has succeeded. Throws CliError. */
 export async function* pack(directory: string): AsyncGenerator<Uint8Array> {
   const tar = startTar(
-    ["--create", "--format=posix", "--sparse", `--xattrs-exclude=${rootAttribute}`, "."],
+    ["--create", "--format=posix", ...dialect().create, "."],
     directory,
     `cannot read ${directory}`,
   );
@@ -50,9 +65,8 @@ export async function unpack(
   name: string,
 ): Promise<void> {
   // With --ignore-zeros, tar reads its input to the end, and so cannot succeed before the download has.
-  // With --no-overwrite-dir, no entry changes the owner or mode of `directory`.
   const tar = startTar(
-    ["--extract", "--preserve-permissions", "--ignore-zeros", "--no-overwrite-dir"],
+    ["--extract", "--preserve-permissions", "--ignore-zeros", ...dialect().extract],
     directory,
     `cannot write ${name}`,
   );
@@ -66,6 +80,10 @@ export async function unpack(
   await tar.succeeded();
 }
 
+function dialect(): (typeof dialects)[keyof typeof dialects] {
+  return dialects[spawnSync(tarProgram, ["--version"]).stdout?.includes("bsdtar") ? "bsd" : "gnu"];
+}
+
 interface Tar {
   readonly stdin: Writable;
   readonly stdout: Readable;
@@ -74,8 +92,10 @@ interface Tar {
 }
 
 function startTar(words: readonly string[], directory: string, context: string): Tar {
-  const env = { ...originalEnvironment(), TAR_OPTIONS: undefined };
-  const child = spawn("tar", ["--file=-", `--record-size=${recordBytes}`, ...exact, ...words], {
+  // Without COPYFILE_DISABLE, macOS adds a ._NAME entry for each file with metadata.
+  const env = { ...originalEnvironment(), TAR_OPTIONS: undefined, COPYFILE_DISABLE: "1" };
+  // Numeric owners, because a container's users are not this host's.
+  const child = spawn(tarProgram, ["--file=-", "-b", `${recordBytes / 512}`, "--numeric-owner", ...words], {
     cwd: directory,
     env,
   });
@@ -84,7 +104,7 @@ function startTar(words: readonly string[], directory: string, context: string):
     errors = (errors + chunk).slice(0, errorCharactersMax);
   });
   const problem = new Promise<string | null>((resolve) => {
-    child.once("error", (error) => resolve(`cannot run GNU tar (${errnoOf(error)})`));
+    child.once("error", (error) => resolve(`cannot run tar (${errnoOf(error)})`));
     child.once("close", (code, signal) =>
       resolve(code === 0 ? null : errors.split("\n")[0] || `tar ended with ${code ?? signal}`),
     );

@@ -7,6 +7,7 @@ import { readLocalFile } from "../local-files.ts";
 import {
   addMount,
   fileMode,
+  isWindowsPath,
   type Mount,
   parseMount,
   secretUse,
@@ -77,7 +78,7 @@ function longMount(item: ComposeValue): Mount | string {
     return `${target}:${[...flags, size && `size=${bytes(size.text())}`, mode && `mode=${octal(mode)}`].filter(Boolean)}`;
   if (type === "bind" && source === "") reject("source is missing");
   return {
-    source: type === "bind" && !/^[/.~]/.test(source) ? `./${source}` : source,
+    source: type === "bind" && !/^[/.~]/.test(source) && !isWindowsPath(source) ? `./${source}` : source,
     target,
     flags,
     create: isSet(create_host_path),

@@ -2,6 +2,7 @@
 import { isAbsolute, join } from "node:path";
 import { interpolate, type Variables } from "../interpolate.ts";
 import { fileError, type Origin, type Problems, reject, suggestion } from "../problems.ts";
+import { withSlashes } from "../text-files.ts";
 import { keysWithoutEffect, refusedKeys } from "./keys.ts";
 import type { YamlNode } from "./yaml.ts";
 
@@ -72,7 +73,7 @@ export class ComposeValue {
   }
 
   withHome(path: string): string {
-    return path.replace(
+    return withSlashes(path).replace(
       /^~(?=\/|$)/,
       () => this.variables("HOME") ?? reject("~ needs the variable HOME; write the absolute path"),
     );

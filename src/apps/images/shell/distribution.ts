@@ -18,6 +18,8 @@ import { offsetOf, sendContent } from "./transfer.ts";
 
 /** Where images go. Methods reject with AgentError. */
 export interface Destination {
+  /** Of the hosts that run containers, so that a client can build for them. */
+  architectures?(): Promise<string[]>;
   /** Null if the blob has to be uploaded. */
   sizeOf(digest: string): Promise<number | null>;
   /** The blob is in the content store now. */
@@ -106,8 +108,10 @@ export class Distribution {
     const path = url.pathname.replace(/%3A/gi, ":");
     const [, repository, reference, blob, upload] = routePattern.exec(path) ?? [];
     const isReading = request.method === "GET" || request.method === "HEAD";
-    if (path === "/v2/")
-      return void response.writeHead(200, { "content-type": "application/json" }).end("{}");
+    if (path === "/v2/") {
+      const text = JSON.stringify({ architectures: await this.#destination.architectures?.() });
+      return void response.writeHead(200, { "content-type": "application/json" }).end(text);
+    }
     if (repository === undefined)
       throw new Rejection(
         404,

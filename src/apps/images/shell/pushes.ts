@@ -25,6 +25,10 @@ export class Pushes implements Destination {
     this.#resolver = modules.resolver;
   }
 
+  async architectures(): Promise<string[]> {
+    return clusterArchitectures(await this.#host.hosts());
+  }
+
   sizeOf(digest: string): Promise<number | null> {
     this.#host.store.lease(digest);
     return this.#host.store.sizeOf(digest);

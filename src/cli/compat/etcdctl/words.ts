@@ -3,6 +3,7 @@
  * (U+DC80 to U+DCFF), as in Python, so that `etcdctl put k $'\xff'` stores what the shell gave.
  */
 import { readFileSync } from "node:fs";
+import { usesProc } from "../../../host/proc.ts";
 
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const surrogateBase = 0xdc00;
@@ -53,7 +54,7 @@ export function characterAt(bytes: Uint8Array, at: number): number {
 
 /** Node decodes the command line and loses what is not UTF-8; the system still has it. */
 export function withoutLoss(words: readonly string[]): readonly string[] {
-  if (!words.some((word) => word.includes("\ufffd"))) return words;
+  if (!words.some((word) => word.includes("\ufffd")) || !usesProc()) return words;
   const line = readFileSync("/proc/self/cmdline");
   const all: string[] = [];
   for (let start = 0; start < line.length; ) {

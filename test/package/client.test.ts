@@ -1,0 +1,75 @@
+/** The npm client, unpacked outside the checkout. test/lab/month.test.ts uses it with a whole cluster. */
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { test } from "tap";
+import { buildClient } from "../../build/client.ts";
+import { root } from "../../build/platform.ts";
+import { pack, unpack } from "../../src/cli/volume/tar.ts";
+import { BuiltAgent, notBuilt } from "../support/built-agent.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "argosy-client-test-"));
+process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+const archive = join(directory, await buildClient(directory));
+execFileSync("tar", ["-xf", archive, "-C", directory]);
+
+/** The branches for macOS run on Linux too. */
+const asMac = join(directory, "darwin.cjs");
+writeFileSync(asMac, 'Object.defineProperty(process, "platform", { value: "darwin" });');
+const node = process.env.ARGOSY_CLIENT_NODE ?? process.execPath;
+const client = ["--no-addons", "--require", asMac, join(directory, "package/agent.js")];
+const run = (words: string[]) =>
+  spawnSync(node, words, { cwd: directory, env: { HOME: directory }, encoding: "utf8" });
+const agent = (line: string) => run([...client, ...line.split(" ")]);
+
+test("it is small, and has the licences of its libraries", async (t) => {
+  t.ok(statSync(archive).size < 2e6);
+  t.match(agent("version --licenses").stdout, /^==== Argosy.*\n==== ws .*\n==== yaml /s);
+  t.match(agent("--help"), { status: 0, stdout: /deploy/, stderr: /^$/ });
+});
+
+test("what needs a Linux host says so in one line", async (t) => {
+  for (const line of ["run", "init", "join TOKEN", "reset", "doctor", "snapshot restore file"])
+    t.match(agent(line), { status: 1, stderr: /^.* needs a Linux host; .*\n$/ }, line);
+  t.match(run(["--require", asMac, `${root}build/linux-only.mjs`]), {
+    status: 1,
+    stderr: /^.* needs Linux; .*\n$/,
+  });
+});
+
+test("the store's commands work, and write files", { skip: notBuilt }, async (t) => {
+  const server = await BuiltAgent.create();
+  t.teardown(() => server.close());
+  await server.start();
+  const script = `agent() { ${node} ${client.join(" ")} "$@"; }
+    agent put greeting hello && agent get greeting && agent snapshot save s.db && agent snapshot status s.db`;
+  t.match(await server.shell(script), { code: 0, stdout: /greeting\nhello\n/ });
+});
+
+const noBsdTar = !existsSync("/usr/bin/bsdtar") && "needs bsdtar (package libarchive-tools)";
+test("BSD tar packs and unpacks a volume, and leaves the destination private", {
+  skip: noBsdTar,
+}, async (t) => {
+  const [bin, from, to] = ["bin", "from", "to"].map((name) => join(directory, name));
+  for (const path of [bin, from, to]) mkdirSync(path, { mode: path === to ? 0o700 : 0o755 });
+  symlinkSync("/usr/bin/bsdtar", join(bin, "tar"));
+  process.env.PATH = `${bin}:${process.env.PATH}`;
+  writeFileSync(join(from, "file"), "data", { mode: 0o500 });
+  symlinkSync("file", join(from, "link"));
+  await unpack(Readable.from([await buffer(pack(from))]), to, "to");
+  t.equal(readFileSync(join(to, "link"), "utf8"), "data");
+  t.equal(statSync(join(to, "file")).mode & 0o777, 0o500);
+  t.equal(statSync(to).mode & 0o777, 0o700);
+});
