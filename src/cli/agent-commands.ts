@@ -48,6 +48,7 @@ const loaders: Readonly<Record<string, Loaders>> = {
     net: async () => (await import("./net/index.ts")).net,
   },
   Access: {
+    context: async () => (await import("./context/index.ts")).context,
     credentials: async () => (await import("./access/index.ts")).credentials,
     token: async () => (await import("./access/index.ts")).token,
     ca: async () => (await import("./access/index.ts")).ca,

@@ -4,6 +4,7 @@
  */
 
 import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import { pipeline } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
@@ -18,6 +19,7 @@ import {
 import { localUrl } from "../base/address-text.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
 import { type Access, startAdvice } from "./cluster-kind.ts";
+import type { CommandTls } from "./context/client-tls.ts";
 import { CliError, usageError } from "./errors.ts";
 import { type Answer, errorOf, notAnAgent } from "./response-errors.ts";
 
@@ -28,6 +30,11 @@ const leaderRoutes = /\/v1\/(services|volumes|backup|routes|ingress|certificates
 const leaderAnswerMs = 30_000;
 /** Transfers have no time limit, so TCP must detect a dead agent. */
 const keepAliveMs = 15_000;
+/** A host that is off may drop packets, and another server is then the faster way. */
+const connectMs = 4000;
+
+/** `servers` is unchecked, and undefined if the server's release does not report them. */
+type ServersListener = (reached: string, servers: string | undefined) => void;
 
 interface CallOptions {
   /** Keeps the connection for further calls. */
@@ -68,13 +75,16 @@ const unheard: ReadonlySet<string | undefined> = new Set([
   "ENOTFOUND",
   "EAI_AGAIN",
   "ENOENT",
+  "ERR_SOCKET_CONNECTION_TIMEOUT",
 ]);
 
 export class ApiClient {
   /** Those that have not been tried, or the one that is there, come first. */
   #places: readonly Place[];
   readonly #credentials: Credentials | null;
-  readonly #tls: ConnectionOptions | undefined;
+  readonly #tls: CommandTls | undefined;
+  readonly #onServers: ServersListener | undefined;
+  #lastReport = "";
   readonly #access: Access;
   /** For `forward`: connection pools by protocol, and the auth token for the JSON gateway. */
   readonly #pools = new Map<string, Agent>();
@@ -87,9 +97,11 @@ export class ApiClient {
   constructor(
     endpoints: string,
     credentials: Credentials | null = null,
-    tls?: ConnectionOptions,
+    tls?: CommandTls,
     access: Access = "flags",
+    onServers?: ServersListener,
   ) {
+    this.#onServers = onServers;
     this.#places = endpointsOf(endpoints).map(placeOf);
     this.#credentials = credentials;
     this.#tls = tls;
@@ -157,7 +169,7 @@ export class ApiClient {
   ): Promise<void> {
     const { method, path } = requestOf(key, input);
     const response = await this.#ask(method, path, { body, signal }).catch((error: unknown) => {
-      throw error instanceof CliError ? error : unreachable(this.endpoint, error, this.#access);
+      throw error instanceof CliError ? error : this.#unreachable(error);
     });
     (await this.#accepted(key, response)).resume();
   }
@@ -170,10 +182,12 @@ export class ApiClient {
       destination: Place & { tls: ConnectionOptions | undefined; authorization?: string },
     ) => Promise<Opened | Answer>,
   ): Promise<Opened> {
-    const result = await this.#firstReachable(() => {
+    const result = await this.#firstReachable(async () => {
       const place = this.#places[0]!;
       const url = new URL(requestOf(key, input).path, place.url);
-      return dial({ ...place, url, tls: this.#tls, ...authorizationOf(this.#credentials) });
+      const socket = await this.#dialer?.dial(url, "http/1.1");
+      const tls = socket ? { ...this.#tls, createConnection: () => socket } : this.#tls;
+      return dial({ ...place, url, tls, ...authorizationOf(this.#credentials) });
     });
     if ("status" in result) throw this.#error(key, result);
     return result;
@@ -186,7 +200,7 @@ export class ApiClient {
     options: Pick<RequestOptions, "body" | "headers"> = {},
   ): Promise<IncomingMessage> {
     return this.#ask(method, path, options).catch((error: unknown) => {
-      throw error instanceof AgentError ? error : unreachable(this.endpoint, error, this.#access);
+      throw error instanceof AgentError ? error : this.#unreachable(error);
     });
   }
 
@@ -278,16 +292,40 @@ export class ApiClient {
   }
 
   async #firstReachable<Result>(attempt: () => Promise<Result>, timeoutMs = answerMs): Promise<Result> {
+    let loginFailure: CliError | undefined;
     for (let left = this.#places.length; ; left--) {
+      const { endpoint } = this;
+      const place = this.#places[0]!;
+      let isConnected = false;
       try {
+        if (this.#dialer) await this.#dialer.prepare(place.url, "http/1.1");
+        isConnected = true;
         return await attempt();
       } catch (error) {
-        if (left === 1 || !unheard.has(errnoOf(error)))
-          throw unreachable(this.endpoint, error, this.#access, timeoutMs);
-        const [away, ...others] = this.#places;
-        this.#places = [...others, away!];
+        const failure = this.#unreachable(error, endpoint, timeoutMs);
+        if (isConnected && !unheard.has(errnoOf(error))) throw failure;
+        if (!isConnected) loginFailure ??= failure;
+        if (left === 1) throw loginFailure ?? failure;
+        this.#places = [...this.#places.filter((each) => each !== place), place];
       }
     }
+  }
+
+  get #dialer(): CommandTls["dialer"] {
+    return this.#places[0]!.url.protocol === "https:" ? this.#tls?.dialer : undefined;
+  }
+
+  #unreachable(cause: unknown, endpoint = this.endpoint, timeoutMs = answerMs): CliError {
+    if (!this.#dialer || !["ECONNRESET", "EPIPE"].includes(errnoOf(cause) ?? ""))
+      return unreachable(endpoint, cause, this.#access, timeoutMs);
+    const message = `lost the connection to ${endpoint} through ssh; check whether the command took effect, and repeat it. If this persists, the credentials may be expired or revoked`;
+    return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });
+  }
+
+  #noteServers({ origin }: URL, { headers }: IncomingMessage): void {
+    const servers = headers["argosy-servers"]?.toString();
+    if (this.#lastReport !== origin + servers) this.#onServers?.(origin, servers);
+    this.#lastReport = origin + servers;
   }
 
   /** Throws what node throws. */
@@ -319,9 +357,13 @@ export class ApiClient {
           ...(socketPath === undefined ? {} : { socketPath }),
           method,
           headers,
-          agent: isPooled ? this.#pools.get(url.protocol) : isSecure ? false : (agent ?? false),
+          agent:
+            this.#dialer?.pool(url) ??
+            (isPooled ? this.#pools.get(url.protocol) : isSecure ? false : (agent ?? false)),
           signal,
         });
+        if (this.#places.length > 1) request.once("socket", limitConnecting);
+        request.on("response", (response) => this.#noteServers(url, response));
         request.on("response", resolve).on("error", reject).setSocketKeepAlive(true, keepAliveMs);
         if (typeof body === "object") pipeline(body, request, (error) => error && reject(error));
         else request.end(body);
@@ -331,6 +373,17 @@ export class ApiClient {
       throw error;
     }
   }
+}
+
+function limitConnecting(socket: Socket): void {
+  if (!socket.connecting) return;
+  const giveUp = (): void => {
+    if (socket.connecting)
+      socket.destroy(
+        Object.assign(new Error("connection timed out"), { code: "ERR_SOCKET_CONNECTION_TIMEOUT" }),
+      );
+  };
+  setTimeout(giveUp, connectMs).unref();
 }
 
 function placeOf(endpoint: string): Place {
@@ -361,6 +414,7 @@ export function unreachable(
   access: Access = "flags",
   timeoutMs = answerMs,
 ): CliError {
+  if (cause instanceof CliError) return cause;
   const errno = errnoOf(cause);
   const late = cause instanceof Error && (cause.name === "AbortError" || cause.name === "TimeoutError");
   const [reason, remedy] = problemsThere[errno ?? ""] ?? [reasons[errno ?? ""], undefined];
@@ -407,6 +461,7 @@ const reasons: Readonly<Record<string, string>> = {
   ENETUNREACH: "network is unreachable",
   ENOTFOUND: "unknown host name",
   EAI_AGAIN: "temporary failure in name resolution",
+  ERR_SOCKET_CONNECTION_TIMEOUT: "connection timed out",
   ETIMEDOUT: "connection timed out",
   ENOENT: "no such socket",
   EACCES: "permission denied",

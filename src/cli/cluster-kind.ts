@@ -18,7 +18,7 @@ export function accessOf(given: Arguments, environment: Terminal["environment"])
 export function startAdvice(endpoint: string, access: Access): string {
   if (access === "socket") return "start the agent with systemctl start argosy, and see journalctl -u argosy";
   if (access === "credentials")
-    return "check that this machine can reach the servers, and that argosy.service runs there; pass --endpoint if their addresses have changed";
+    return "check that this machine can reach the servers, and that argosy.service runs there; pass --endpoint if their addresses have changed, and save the new ones with agent credentials renew NAME";
   if (/^https?:\/\/(?!127\.|localhost\b|\[::1\])/.test(endpoint))
     return "check the address, that the agent runs on that host, and that no firewall blocks the port";
   if (/^http:.*:2379$/.test(endpoint))

@@ -21,7 +21,7 @@ export const connectionOptions: Readonly<Record<string, Options>> = {
   credentials: {
     type: "string",
     describe: "File written by agent credentials create, which holds the endpoints, certificate and key",
-    defaultDescription: "~/.config/argosy/credentials, if it exists",
+    defaultDescription: "the current context; see agent context",
   },
   user: {
     type: "string",

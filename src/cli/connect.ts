@@ -1,9 +1,10 @@
 /** From a command line to a client of the agent's API: where it is, and who asks. */
-import type { ConnectionOptions } from "node:tls";
 import { ApiClient, type Credentials } from "./client.ts";
 import { accessOf } from "./cluster-kind.ts";
 import type { Arguments } from "./command.ts";
 import { endpointOf } from "./common-options.ts";
+import type { CommandTls } from "./context/client-tls.ts";
+import { credentialsInUse, learnServers } from "./context/credentials-file.ts";
 import { usageError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -13,24 +14,28 @@ export const passwordVariable = "AGENT_PASSWORD";
 /** Asks for the password if nothing says it. Throws `cli.usage`. */
 export async function connect(given: Arguments, terminal: Terminal): Promise<ApiClient> {
   const endpoints = endpointOf(given);
+  const file = credentialsInUse(given, terminal.environment);
   return new ApiClient(
     endpoints,
     await credentialsOf(given, terminal),
-    await tlsOf(endpoints, given),
+    await tlsOf(endpoints, given, terminal),
     accessOf(given, terminal.environment),
+    // With --endpoint, this may be a restored copy of the cluster.
+    file?.endpoints === endpoints ? (reached, servers) => learnServers(file, reached, servers) : undefined,
   );
 }
 
 /** What `--cacert`, `--cert` and `--key` say, for endpoints of which one has TLS. Throws TlsFileError. */
-export async function tlsOf(endpoints: string, given: Arguments): Promise<ConnectionOptions | undefined> {
+export async function tlsOf(
+  endpoints: string,
+  given: Arguments,
+  { environment }: Terminal,
+): Promise<CommandTls | undefined> {
   if (!/(^|,)\s*(https|unixs):/.test(endpoints)) return undefined;
   // A short command without TLS should not wait for it.
-  const { clientTlsOptions } = await import("../host/tls/client-tls.ts");
-  return clientTlsOptions({
-    caFile: given.maybe("cacert"),
-    certFile: given.maybe("cert"),
-    keyFile: given.maybe("key"),
-  });
+  const { commandTls } = await import("./context/client-tls.ts");
+  const files = { caFile: given.maybe("cacert"), certFile: given.maybe("cert"), keyFile: given.maybe("key") };
+  return commandTls(files, credentialsInUse(given, environment), environment);
 }
 
 /** Who asks; null for nobody in particular. Throws `cli.usage`. */

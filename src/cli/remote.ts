@@ -31,8 +31,11 @@ export async function withRemote<Result>(
   const credentials = await credentialsOf(given, terminal);
   const endpoints = endpointsOf(given.text("endpoint"));
   const access = accessOf(given, terminal.environment);
-  const tls = await tlsOf(endpoints.join(), given);
-  const options = { endpoints, requestTimeoutMs, ...(tls ? { tls: () => tls } : {}) };
+  const tls = await tlsOf(endpoints.join(), given, terminal);
+  const reachable = await tls?.dialer?.reachable(endpoints).catch((error: unknown) => {
+    throw unreachable(endpoints[0]!, error, access);
+  });
+  const options = { endpoints: reachable ?? endpoints, requestTimeoutMs, ...(tls ? { tls: () => tls } : {}) };
   const remote = new RemoteKv(options, { clock: systemClock, logger: silent });
   try {
     if (credentials === null) return await work(remote, {});

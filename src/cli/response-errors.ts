@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteKey } from "../api/core/request.ts";
 import type { SpecLocation } from "../apps/spec/errors.ts";
+import { agentVersion } from "../base/version.ts";
 import type { Access } from "./cluster-kind.ts";
 import { CliError, failure } from "./errors.ts";
 
@@ -66,6 +67,11 @@ export function errorOf(
   const advice = whenMissing.find(([routes]) => routes.test(key))?.[1];
   if (advice && status === 404 && !/"(trust|services)\.not-found"/.test(text))
     return failure(advice(endpoint));
+  if (status === 404 && text.includes('"agent-api.unknown-route"'))
+    return new CliError(
+      `the agent at ${endpoint} has no route ${key}; it is a worker, or older than this client (${agentVersion}). Use a server, or run agent upgrade`,
+      { code: "cli.refused", status },
+    );
   let error: string | ErrorBody | null | undefined;
   try {
     error = JSON.parse(text).error;

@@ -25,6 +25,7 @@ export function withEtcdctlVariables(
     endpoints = new URL(defaultEndpoint).host,
     user,
     password,
+    credentials,
     cacert,
     cert,
     key,
@@ -34,5 +35,5 @@ export function withEtcdctlVariables(
     /:\/|^unixs?:/.test(each) ? each : `${scheme}://${each}`,
   );
   const login = user && password && !user.includes(":") ? `${user}:${password}` : user;
-  return given.with({ endpoint: urls.join(","), user: login, cacert, cert, key });
+  return given.with({ endpoint: urls.join(","), user: login, credentials, cacert, cert, key });
 }

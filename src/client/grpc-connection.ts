@@ -20,6 +20,11 @@ export interface KeepAlive {
   readonly timeoutMs: number;
 }
 
+/** Opens TLS connections by another way than TCP, within its own time limit. */
+interface Dialer {
+  dial(url: URL, protocol: "h2"): Promise<Duplex>;
+}
+
 const defaultKeepAlive: KeepAlive = { everyMs: 6_000, timeoutMs: 5_000 };
 /** A timer that is so late tells of a process that had no processor. */
 const standstillMs = 100;
@@ -40,21 +45,27 @@ export class GrpcConnection {
   #lastPing: number;
 
   /** Resolves once the server has sent its HTTP/2 settings, so that something else on the port is not mistaken for it. */
-  static open(
+  static async open(
     endpoint: Endpoint,
     options: {
       readonly timeoutMs: number;
       readonly handshakeTimeoutMs?: number | undefined;
-      readonly tls?: ConnectionOptions | undefined;
+      readonly tls?: (ConnectionOptions & { readonly dialer?: Dialer }) | undefined;
       readonly keepAlive?: KeepAlive | undefined;
     },
     clock: Clock,
   ): Promise<GrpcConnection> {
     const { timeoutMs, handshakeTimeoutMs, keepAlive = defaultKeepAlive } = options;
+    const dialed =
+      options.tls?.dialer &&
+      (await options.tls.dialer.dial(endpoint.origin, "h2").catch((cause: unknown) => {
+        throw new Error(`${endpoint.name}: ${messageOf(cause)}`, { cause });
+      }));
     // Loaded here because most servers never connect, and loading it takes 10 ms of a start.
     const session = process.getBuiltinModule("node:http2").connect(endpoint.origin, {
       ...options.tls,
       ...(endpoint.path === undefined ? {} : { createConnection: () => dialSocket(endpoint, options.tls) }),
+      ...(dialed && { createConnection: () => dialed }),
       maxSessionMemory: sessionMemoryMbMax,
       settings: { enablePush: false, initialWindowSize: streamWindowBytes },
     });

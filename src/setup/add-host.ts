@@ -16,20 +16,29 @@ import { lastLines, type Outcome, type RemoteShell, reasonOf } from "./remote-sh
 const lockWaitMinutes = 10;
 const lockPollMs = 2000;
 
-export interface AddOptions {
+export interface InstallOptions {
   readonly destination: string;
-  /** Default: a worker, or the role that the host already has. */
-  readonly role: HostRole | undefined;
-  /** One per architecture. */
+  /** One per architecture. Without any, `findExecutable` is called. */
   readonly executables: readonly ExecutableFile[];
   readonly installsPodman: boolean;
+  /** The release that the cluster runs. */
+  readonly version?: string | undefined;
+}
+
+export interface AddOptions extends InstallOptions {
+  /** Default: a worker, or the role that the host already has. */
+  readonly role: HostRole | undefined;
   /** For `agent join`. */
   readonly joinFlags: readonly string[];
 }
 
-export interface AddPorts extends Pick<SetupPorts, "progress"> {
+export interface InstallPorts extends Pick<SetupPorts, "progress"> {
   readonly shell: Pick<RemoteShell, "run">;
   readonly clock: Clock;
+  findExecutable?(architecture: string, version?: string): Promise<ExecutableFile>;
+}
+
+export interface AddPorts extends InstallPorts {
   hosts(): Promise<readonly HostView[]>;
   /** Creates a join token, and revokes it when `use` has settled. */
   withToken<Result>(role: HostRole, use: (token: string) => Promise<Result>): Promise<Result>;
@@ -43,12 +52,8 @@ export interface Added extends Pick<HostView, "name" | "role" | "address" | "ver
 /** Throws AgentError. */
 export async function addHost(options: AddOptions, ports: AddPorts): Promise<Added> {
   const { destination, role } = options;
-  const { shell, progress } = ports;
-  progress.working(`Checking ${destination}`);
-  const checked = await shell.run(factsScript);
-  if (checked.code !== 0) throw failure(`cannot check ${destination}: ${reasonOf(checked)}`);
-  const facts = parseFacts(checked.stdout);
-  assertSupported(destination, facts);
+  const { progress } = ports;
+  const facts = await checkHost(destination, ports);
   const before = await ports.hosts();
   const member = before.find(
     ({ machineId, state }) =>
@@ -58,12 +63,8 @@ export async function addHost(options: AddOptions, ports: AddPorts): Promise<Add
     throw failure(
       `${destination} is already ${member.role} ${member.name}; to change its role, run agent reset on it first`,
     );
-  // Replacing the executable of a running agent is an upgrade, and it may belong to another cluster.
-  const executable = facts.serviceExecutable || (await install(options, facts, ports));
-  if (options.installsPodman && !(facts.hasPodman && facts.hasNft))
-    await installPodman(destination, facts, ports);
-  else if (!facts.hasPodman)
-    progress.note("To run containers on this host, repeat this with --install-podman");
+  const version = before.find((host) => host.role === "server" && host.version)?.version ?? undefined;
+  const executable = await prepareHost({ ...options, version }, facts, ports);
   if (member?.state === "up") return resultOf(member, false);
 
   const { name, changed } = await join(executable, { ...options, role: role ?? member?.role }, ports);
@@ -74,6 +75,45 @@ export async function addHost(options: AddOptions, ports: AddPorts): Promise<Add
       `warning: ${name} runs ${host.version}, which no other host runs; see agent upgrade --help`,
     );
   return resultOf(host, changed);
+}
+
+/** Throws AgentError unless the agent can run there. */
+export async function checkHost(
+  destination: string,
+  { shell, progress }: InstallPorts,
+): Promise<RemoteFacts> {
+  progress.working(`Checking ${destination}`);
+  const checked = await shell.run(factsScript);
+  if (checked.code !== 0) throw failure(`cannot check ${destination}: ${reasonOf(checked)}`);
+  const facts = parseFacts(checked.stdout);
+  assertSupported(destination, facts);
+  return facts;
+}
+
+/** Installs what is missing, and returns the executable's path on the host. Throws AgentError. */
+export async function prepareHost(
+  options: InstallOptions,
+  facts: RemoteFacts,
+  ports: InstallPorts,
+): Promise<string> {
+  // Replacing the executable of a running agent is an upgrade, and it may belong to another cluster.
+  const executable = facts.serviceExecutable || (await install(options, facts, ports));
+  if (options.installsPodman && !(facts.hasPodman && facts.hasNft))
+    await installPodman(options.destination, facts, ports);
+  else if (!facts.hasPodman)
+    ports.progress.note("To run containers on this host, repeat this with --install-podman");
+  return executable;
+}
+
+/** Prints the notes of an `agent` command on the host, and returns its error. */
+export function relayedError(
+  outcome: Outcome,
+  { progress }: Pick<InstallPorts, "progress">,
+): string | undefined {
+  const lines = outcome.stderr.split(/\r?\n/).filter((line) => line !== "");
+  const error = outcome.code === 0 ? undefined : (lines.pop() ?? reasonOf(outcome));
+  for (const line of lines) progress.note(line);
+  return error?.replace(/^agent: /, "");
 }
 
 function resultOf({ name, role, address, version, state }: HostView, changed: boolean): Added {
@@ -93,10 +133,12 @@ function assertSupported(destination: string, facts: RemoteFacts): void {
 
 /** Returns the executable's path on the host. */
 async function install(
-  { destination, executables }: AddOptions,
+  { destination, executables: offered, version }: InstallOptions,
   facts: RemoteFacts,
-  { shell, progress }: AddPorts,
+  { shell, progress, findExecutable }: InstallPorts,
 ): Promise<string> {
+  const executables =
+    offered.length === 0 && findExecutable ? [await findExecutable(facts.architecture!, version)] : offered;
   const file = executables.find(({ architecture }) => architecture === facts.architecture);
   if (!file) {
     const given = executables.map(({ architecture }) => architecture).join(" and ");
@@ -120,7 +162,7 @@ async function install(
 async function installPodman(
   destination: string,
   { packageManager }: RemoteFacts,
-  { shell, progress, clock }: AddPorts,
+  { shell, progress, clock }: InstallPorts,
 ): Promise<void> {
   const problem = `cannot install podman on ${destination}`;
   if (!packageManager)
@@ -166,10 +208,8 @@ async function join(
   progress.working("Joining the cluster");
   const words = [executable, "join", "--token-file=-", "--output=json", ...joinFlags];
   const outcome = await withToken(role, (token) => shell.run(words.map(quoted).join(" "), [token]));
-  const lines = outcome.stderr.split("\n").filter((line) => line !== "");
-  const error = outcome.code === 0 ? undefined : (lines.pop() ?? reasonOf(outcome));
-  for (const line of lines) progress.note(line);
-  if (error) throw failure(`${destination} failed to join: ${error.replace(/^agent: /, "")}`);
+  const error = relayedError(outcome, { progress });
+  if (error) throw failure(`${destination} failed to join: ${error}`);
   const name = /"name": "([^"]+)"/.exec(outcome.stdout)?.[1];
   return { name, changed: outcome.stdout.includes('"changed": true') };
 }

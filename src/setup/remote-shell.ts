@@ -10,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
 import { originalEnvironment } from "../base/runtime-variables.ts";
 import { quoted } from "./core/remote-scripts.ts";
+import { sshProblem } from "./core/ssh-problem.ts";
 import { failure, usageError } from "./errors.ts";
 
 export interface RemoteOptions {
@@ -32,6 +33,8 @@ type Input = Iterable<string> | AsyncIterable<Uint8Array>;
 
 const noInput: Input = [];
 const outputBytesMax = 64 * 1024;
+/** Windows' ssh has no ControlMaster, so each script logs in. */
+const sharesLogin = process.platform !== "win32";
 const sshFailed = 255;
 /** The ssh of a jump host outlives the command and keeps standard error open. */
 const lastOutputMs = 200;
@@ -67,7 +70,7 @@ export class RemoteShell implements AsyncDisposable {
         `${JSON.stringify(options.destination)} is not an ssh destination such as root@10.0.0.2`,
       );
     // The path of a socket has at most 107 bytes, and ssh appends a suffix to it.
-    const parent = /^[\w/.-]{1,60}$/.test(tmpdir()) ? tmpdir() : "/tmp";
+    const parent = !sharesLogin || /^[\w/.-]{1,56}$/.test(tmpdir()) ? tmpdir() : "/tmp";
     const directory = await mkdtemp(join(parent, "argosy-ssh-")).catch((error: unknown) => {
       throw failure(`cannot create a directory in ${parent} (${errnoOf(error)}); set TMPDIR`);
     });
@@ -88,11 +91,12 @@ export class RemoteShell implements AsyncDisposable {
     const outcome = await this.#ssh(["--", destination, command], input, signal);
     if (signal.aborted) throw failure("interrupted; run the same command again to finish");
     if (outcome.code !== sshFailed) return outcome;
-    throw failure(`ssh to ${destination} failed (${reasonOf(outcome)}); check that ssh ${destination} works`);
+    throw failure(sshProblem(destination, reasonOf(outcome)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#ssh(["-O", "exit", "--", this.#options.destination], noInput).catch(() => {});
+    if (sharesLogin)
+      await this.#ssh(["-O", "exit", "--", this.#options.destination], noInput).catch(() => {});
     await rm(this.#directory, { recursive: true, force: true });
   }
 
@@ -122,7 +126,9 @@ export class RemoteShell implements AsyncDisposable {
 
   async #ssh(words: readonly string[], input: Input, signal?: AbortSignal): Promise<Outcome> {
     const options = [
-      ...["ControlMaster=auto", `ControlPath=${this.#directory}/socket`, "ControlPersist=60"],
+      ...(sharesLogin
+        ? ["ControlMaster=auto", `ControlPath=${this.#directory}/socket`, "ControlPersist=60"]
+        : []),
       // These would break a script's input and output if the user's configuration set them.
       ...["RequestTTY=no", "RemoteCommand=none", "ClearAllForwardings=yes"],
       ...this.#options.sshOptions,

@@ -158,6 +158,12 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       gate: guardRpcs(server.gate, kindOf),
     },
     async install(app, accessOf) {
+      // Clients save the list in their credentials file. Hosts get it at their check-in.
+      app.addHook("onRequest", (request, reply, done) => {
+        if (hostNameOf(callerOf(request)) === null)
+          reply.raw.setHeader("argosy-servers", authority.serverUrls.join());
+        done();
+      });
       guardRoutes(app, { accessOf, check: routeCheck(kindOf, records), logger });
       const describeCaller = (request: FastifyRequest): Caller => {
         const user = callerOf(request);

@@ -1,14 +1,19 @@
 /** `agent credentials`. The private key is created here and never sent. */
 
-import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { accessSync, constants, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { readOrEmpty } from "../../host/read-file.ts";
 import { resolveLinks } from "../../host/replace-file.ts";
+import { identityOf } from "../../trust/core/identity.ts";
 import type { CredentialView, Issued } from "../../trust/core/messages.ts";
 import { type CredentialRole, checkedName } from "../../trust/core/records.ts";
 import { newKeyPair } from "../../trust/host/ca.ts";
 import { writePrivateFile } from "../../trust/host/host-files.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { credentialsInUse, fieldOf, routeOf, variablePath, withRoute } from "../context/credentials-file.ts";
+import { chosenRoute, parseRoute, type SshRoute } from "../context/ssh-route.ts";
 import { credentialsText } from "../default-connection.ts";
 import { durationMs } from "../duration.ts";
 import { failure, usageError } from "../errors.ts";
@@ -46,11 +51,29 @@ export const handleRenew: Handler = async (given, terminal) => {
   const { credentials } = await client.call("GET /argosy/v1/credentials");
   const known = credentials.find((each) => each.name === name);
   if (!known) throw failure(`there are no credentials named ${name}; see agent credentials list`);
-  await obtain({ given, terminal, out: await outputOf(given, name, known.role) }, (body) =>
-    client.call("POST /argosy/v1/credentials/:name/certificate", { params: { name }, body }),
+  const path = given.maybe("out") ?? ownFile(name, given);
+  await obtain(
+    { given, terminal, out: await outputOf(given.with({ out: path }), name, known.role) },
+    (body) => client.call("POST /argosy/v1/credentials/:name/certificate", { params: { name }, body }),
   );
   return 0;
 };
+
+/** The file of the credentials in use, if they are those of `name`. */
+function ownFile(name: string, given: Arguments): string | undefined {
+  const file = given.maybe("credentials") === variablePath ? null : credentialsInUse(given, {});
+  const isOwn = file && identityOf(new X509Certificate(file.text).subject)?.name === name;
+  return isOwn ? realpathSync(file.path) : undefined;
+}
+
+/** A file that is replaced keeps its route. A new one gets the caller's. */
+function routeFor(out: string, given: Arguments, { environment }: Terminal): SshRoute | null {
+  const isReplaced = existsSync(out) && statSync(out).isFile();
+  const known = isReplaced
+    ? parseRoute(fieldOf(readOrEmpty(out), "ssh"), out)
+    : routeOf(credentialsInUse(given, environment));
+  return chosenRoute(given.maybe("ssh"), known);
+}
 
 export const handleList: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
@@ -103,12 +126,13 @@ async function obtain(
 ): Promise<void> {
   const { privateKey, publicKey } = newKeyPair();
   const ttlMs = durationMs("ttl", given.text("ttl"));
+  const route = routeFor(out, given, terminal);
   const issued = await sign({ publicKey, ttlMs });
   const { name, role, certificate, authorities, servers, expires } = issued;
   const paths = filesOf(out, role);
   const texts = isForApplication(role)
     ? [authorities.join(""), certificate, privateKey]
-    : [credentialsText(issued, privateKey)];
+    : [withRoute(credentialsText(issued, privateKey), route)];
   for (const [at, file] of paths.entries()) await writePrivateFile(file, texts[at]!);
   const [ca, cert, key] = paths;
   const usage = isForApplication(role)

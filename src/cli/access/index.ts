@@ -2,6 +2,7 @@
 import type { Options } from "yargs";
 import type { Action, Group } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { sshOption } from "../context/index.ts";
 
 function action(line: string, summary: string, load: Action["load"], more: Partial<Action> = {}): Action {
   const [, name = "", positionals = ""] = line.split(" ");
@@ -60,9 +61,11 @@ const fileOptions: Readonly<Record<string, Options>> = {
   out: {
     type: "string",
     describe: "File to write, or for an application the directory",
-    defaultDescription: "NAME.credentials, or NAME/ for an application",
+    defaultDescription:
+      "NAME.credentials, or NAME/ for an application; renewing your own replaces their file",
   },
   ttl: { type: "string", default: "2160h", describe: "Time until the certificate expires" },
+  ...sshOption("as with your own credentials"),
 };
 
 export const credentials: Group = {

@@ -35,7 +35,11 @@ export async function liveNames({ names = [], typed }: Expected, terminal: Termi
     ...Object.fromEntries(flags),
   });
   const read = async (kind: NameKind): Promise<string[]> => {
-    const silent = { ...terminal, secret: async () => null };
+    const silent = {
+      ...terminal,
+      environment: { ...environment, AGENT_SSH_BATCH: "1" },
+      secret: async () => null,
+    };
     const client = await connect(withDefaultConnection(given, environment), silent);
     return (await list(kind, client)).map(({ name }) => String(name));
   };

@@ -1,6 +1,7 @@
 /** `agent machine`: the hosts that can run units. */
 import type { Action, Group } from "../command.ts";
 import { connectionOptions, forceOption, outputOption } from "../common-options.ts";
+import { installOptions } from "../setup/index.ts";
 import { sshAction } from "../unit/actions.ts";
 import { ofAgent } from "../unit/index.ts";
 
@@ -33,21 +34,7 @@ const add: Action = {
       describe: "Role of the host",
       defaultDescription: "worker",
     },
-    "install-podman": {
-      type: "boolean",
-      describe: "Install podman and nftables with the host's package manager, if they are missing",
-    },
-    executable: {
-      type: "string",
-      isRepeatable: true,
-      describe: "Executable to install, which may be gzipped; repeat it to offer one per architecture",
-      defaultDescription: "this one",
-    },
-    "ssh-option": {
-      type: "string",
-      isRepeatable: true,
-      describe: "Option for ssh -o, such as Port=2222 or IdentityFile=key; repeatable",
-    },
+    ...installOptions,
     name: { ...ofNewHost, describe: "Name of the host in the cluster", defaultDescription: "its host name" },
     advertise: {
       ...ofNewHost,
@@ -139,10 +126,20 @@ export const machine: Group = {
       summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",
       options: {
         force: { type: "boolean", describe: "Remove it even if it has the only copy of a pushed image" },
+        reset: { type: "boolean", noVariable: true, describe: "Also run agent reset on it over ssh" },
+        host: {
+          ...ofNewHost,
+          describe: "ssh destination for --reset",
+          defaultDescription: "the one that added it, or its address",
+        },
+        "ssh-option": installOptions["ssh-option"],
         ...connectionOptions,
         ...outputOption,
       },
-      examples: [["machine remove h4", "Remove the host named h4; its units move after the agent TTL"]],
+      examples: [
+        ["machine remove h4", "Remove the host named h4; its units move after the agent TTL"],
+        ["machine remove h4 --reset", "Hand over its units first, and remove the agent's service and data"],
+      ],
       load: async () => (await import("./remove.ts")).handleRemove,
     },
     forMachines(

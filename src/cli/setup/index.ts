@@ -2,8 +2,11 @@
 
 import type { Options } from "yargs";
 import { atOption, repositoryOptions } from "../backup/index.ts";
-import type { Action } from "../command.ts";
+import type { Action, Option } from "../command.ts";
 import { outputOption } from "../common-options.ts";
+import { sshOption } from "../context/index.ts";
+import { variableOf } from "../environment.ts";
+import { usageError } from "../errors.ts";
 
 const dataDirOption: Readonly<Record<string, Options>> = {
   "data-dir": { type: "string", default: "/var/lib/argosy", describe: "Path to the data directory" },
@@ -29,11 +32,44 @@ const hostOptions = (address: string): Readonly<Record<string, Options>> => ({
   timeout: { type: "string", default: "60s", describe: "Time to wait for the agent to serve" },
 });
 
+export const installOptions: Readonly<Record<"install-podman" | "executable" | "ssh-option", Option>> = {
+  "install-podman": {
+    type: "boolean",
+    describe: "Install podman and nftables with the host's package manager, if they are missing",
+  },
+  executable: {
+    type: "string",
+    isRepeatable: true,
+    describe:
+      "Executable to install, which may be gzipped, or a directory of release files; repeat it to offer one per architecture",
+    defaultDescription:
+      "this one, or agent-VERSION-linux-ARCH.gz in ~/.config/argosy/releases or the current directory",
+  },
+  "ssh-option": {
+    type: "string",
+    isRepeatable: true,
+    describe: "Option for ssh -o, such as Port=2222 or IdentityFile=key; repeatable",
+  },
+};
+
 export const init: Action = {
   name: "init",
   positionals: "",
-  summary: "Create a secured cluster with this host as its first server",
+  summary: "Create a secured cluster with this host, or the one of --host, as its first server",
   options: {
+    host: {
+      type: "string",
+      noVariable: true,
+      describe: "Create the cluster on USER@HOST over ssh, and save admin credentials on this machine",
+    },
+    context: {
+      type: "string",
+      noVariable: true,
+      describe: "Name of the context that --host saves",
+      defaultDescription: "the host's name",
+    },
+    ...sshOption("the login of --host"),
+    ...installOptions,
     ...hostOptions("that of the default route's interface"),
     network: {
       type: "string",
@@ -63,6 +99,7 @@ export const init: Action = {
   },
   examples: [
     ["init", "Create a cluster and start argosy.service"],
+    ["init --host root@203.0.113.1 --install-podman", "Create a cluster from a laptop"],
     [
       "init --advertise 10.0.0.1 --network 10.200.0.0/16",
       "Choose the host's address and the overlay's range",
@@ -74,7 +111,15 @@ export const init: Action = {
       "Bring back a lost cluster; then join its hosts, and run agent volume restore --all",
     ],
   ],
-  load: async () => (await import("./init.ts")).handleInit,
+  load: async () => async (given, terminal) => {
+    if (given.maybe("host") !== undefined)
+      return (await import("./init-remote.ts")).handleRemoteInit(given, terminal);
+    const isTyped = (flag: string): boolean =>
+      given.maybe(flag) !== undefined && !terminal.environment[variableOf(flag)];
+    const remote = ["context", "ssh", ...Object.keys(installOptions)].find(isTyped);
+    if (remote) throw usageError(`--${remote} requires --host`);
+    return (await import("./init.ts")).handleInit(given, terminal);
+  },
 };
 
 export const join: Action = {

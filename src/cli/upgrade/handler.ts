@@ -1,4 +1,6 @@
 /** `agent upgrade`. */
+
+import { isSea } from "node:sea";
 import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { capacityText } from "../../base/size-text.ts";
@@ -63,6 +65,8 @@ export const handleUpgrade: Handler = async (given, terminal) => {
     return show(given, terminal, upgrade ?? {}, () => statusText(upgrade));
   if (!upgrade) throw failure("this cluster has had no upgrade; start one with agent upgrade FILE");
   const ended = await follow(client, upgrade, forSteps(given, terminal));
+  if (ended.state === "succeeded" && ended.version && !isSea() && given.maybe("credentials"))
+    await (await import("../setup/remote.ts")).keepExecutables(files, ended.version, terminal);
   const isAsWanted = ended.state === (upgrade.isCancelling ? "cancelled" : "succeeded");
   show(given, terminal, ended, () => (isAsWanted ? `${outcomeOf(ended)}\n` : ""));
   if (ended.state === "succeeded" && ended.version !== agentVersion)

@@ -1,6 +1,7 @@
 /** The confirmation that precedes a deletion. */
 import { isatty } from "node:tty";
 import type { Arguments } from "../command.ts";
+import { clusterText } from "../context/contexts.ts";
 import { failure, usageError } from "../errors.ts";
 import { quoted } from "../ssh/options.ts";
 import type { Terminal } from "../terminal.ts";
@@ -16,10 +17,13 @@ export interface Question {
 
 /** Throws CliError unless the user confirms. */
 export async function confirm(
-  { name, effect, command }: Question,
+  { name, effect: change, command }: Question,
   given: Arguments,
   terminal: Terminal,
 ): Promise<void> {
+  // Credentials may select the cluster without a word of it on the command line.
+  const cluster = given.maybe("credentials") && clusterText(given, terminal.environment);
+  const effect = cluster ? `${change} in ${cluster}` : change;
   let answer = given.maybe("confirm");
   if (answer === undefined) {
     if (!isatty(0) || !(await terminal.screen?.()))
@@ -29,6 +33,7 @@ export async function confirm(
   }
   if (answer !== name)
     throw failure(`the confirmation "${answer}" does not match ${name}; nothing was changed`);
+  if (cluster && given.maybe("confirm")) terminal.complain(`This ${effect}.`);
 }
 
 /** A terminal delivers one line per read. */

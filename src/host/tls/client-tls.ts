@@ -23,6 +23,8 @@ export interface ClientTls {
   readonly serverName?: string | undefined;
   /** Encrypts without knowing to whom. */
   readonly insecureSkipVerify?: boolean | undefined;
+  /** For content that is not on disk. */
+  readonly read?: typeof readTlsFile;
 }
 
 /** What the files are called where the operator named them, without dashes. */
@@ -48,7 +50,7 @@ export class TlsFileError extends AgentError<{
 
 /** Reads the files. Throws TlsFileError for one that is missing, unreadable, or not what it should be. */
 export function clientTlsOptions(tls: ClientTls, flags: ClientTlsFlags = etcdctlFlags): ConnectionOptions {
-  const { caFile, certFile, keyFile } = tls;
+  const { caFile, certFile, keyFile, read } = tls;
   if (certFile !== undefined && keyFile === undefined)
     throw new TlsFileError(flags.certFile, certFile, `requires a private key; also set --${flags.keyFile}`);
   if (keyFile !== undefined && certFile === undefined)
@@ -63,12 +65,12 @@ export function clientTlsOptions(tls: ClientTls, flags: ClientTlsFlags = etcdctl
     checkServerIdentity: checkServerName,
   };
   if (caFile !== undefined)
-    options.ca = readAuthorities(flags.caFile, caFile).map(({ certificate }) =>
+    options.ca = readAuthorities(flags.caFile, caFile, read).map(({ certificate }) =>
       asAnchor(certificate, "serverAuth"),
     );
   if (certFile !== undefined && keyFile !== undefined) {
-    options.cert = readCertificates(flags.certFile, certFile);
-    options.key = readPrivateKey(flags.keyFile, keyFile);
+    options.cert = readCertificates(flags.certFile, certFile, read);
+    options.key = readPrivateKey(flags.keyFile, keyFile, read);
     assertPair({ cert: options.cert, key: options.key }, { flag: flags.keyFile, path: keyFile }, certFile);
   }
   if (tls.serverName !== undefined) options.servername = tls.serverName;
@@ -97,8 +99,12 @@ export function checkServerName(host: string, certificate: PeerCertificate): Err
 }
 
 /** The certificates of a PEM file, at least one. Throws TlsFileError. */
-export function readAuthorities(flag: string, path: string): { pem: string; certificate: X509Certificate }[] {
-  const blocks = certificateBlocks(readTlsFile(flag, path));
+export function readAuthorities(
+  flag: string,
+  path: string,
+  read: typeof readTlsFile = readTlsFile,
+): { pem: string; certificate: X509Certificate }[] {
+  const blocks = certificateBlocks(read(flag, path));
   if (blocks.length === 0)
     throw new TlsFileError(flag, path, "contains no PEM certificate (expected -----BEGIN CERTIFICATE-----)");
   return blocks.map((pem, at) => {
@@ -116,8 +122,8 @@ export function readAuthorities(flag: string, path: string): { pem: string; cert
 }
 
 /** A certificate to present, followed by its chain. Throws TlsFileError. */
-export function readCertificates(flag: string, path: string): Buffer {
-  const chain = readAuthorities(flag, path);
+export function readCertificates(flag: string, path: string, read: typeof readTlsFile = readTlsFile): Buffer {
+  const chain = readAuthorities(flag, path, read);
   const cert = Buffer.from(chain.map(({ pem }) => `${pem}\n`).join(""), "latin1");
   try {
     createSecureContext({ ca: [], cert, ciphers: likeGo(null) });
@@ -132,8 +138,8 @@ export function readCertificates(flag: string, path: string): Buffer {
 }
 
 /** A file with a PEM key. Throws TlsFileError. */
-export function readPrivateKey(flag: string, path: string): Buffer {
-  const bytes = readTlsFile(flag, path);
+export function readPrivateKey(flag: string, path: string, read: typeof readTlsFile = readTlsFile): Buffer {
+  const bytes = read(flag, path);
   if (!/-----BEGIN (\w+ )*PRIVATE KEY-----/.test(bytes.toString("latin1")))
     throw new TlsFileError(flag, path, "contains no PEM private key (expected -----BEGIN PRIVATE KEY-----)");
   if (/BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED/.test(bytes.toString("latin1")))

@@ -7,6 +7,7 @@ export interface RemoteFacts {
   /** As uname prints them. */
   readonly system: string;
   readonly machine: string;
+  readonly hostName: string;
   readonly architecture: Architecture | undefined;
   readonly hasSystemd: boolean;
   readonly hasPodman: boolean;
@@ -15,6 +16,7 @@ export interface RemoteFacts {
   readonly machineId: string;
   /** The executable of argosy.service; empty without that service. */
   readonly serviceExecutable: string;
+  readonly dataDir: string;
   /** Of the file at `copyPath`; empty if there is none. */
   readonly sha256: string;
   readonly freeBytes: number;
@@ -29,6 +31,7 @@ const mark = "argosy-fact";
 export const factsScript: string = Object.entries({
   system: "uname -s",
   machine: "uname -m",
+  hostName: "uname -n",
   systemd: "ls -d /run/systemd/system",
   podman: "command -v podman",
   nft: "command -v nft",
@@ -37,6 +40,7 @@ export const factsScript: string = Object.entries({
     .join(" || "),
   machineId: "cat /etc/machine-id",
   service: `sed -n "s/^ExecStart=//p" ${unitPath}`,
+  dataDir: `sed -n "s/^ExecStart=.* --data-dir //p" ${unitPath}`,
   sha256: `sha256sum ${copyPath}`,
   free: "df -Pk /usr/local | awk 'END { print $4 }'",
 })
@@ -49,6 +53,7 @@ export function parseFacts(output: string): RemoteFacts {
   return {
     system: fact("system"),
     machine,
+    hostName: fact("hostName"),
     architecture: machine === "x86_64" ? "x64" : machine === "aarch64" ? "arm64" : undefined,
     hasSystemd: fact("systemd") !== "",
     hasPodman: fact("podman") !== "",
@@ -58,6 +63,7 @@ export function parseFacts(output: string): RemoteFacts {
     )?.[1],
     machineId: fact("machineId"),
     serviceExecutable: fact("service"),
+    dataDir: fact("dataDir"),
     sha256: fact("sha256"),
     freeBytes: fact("free") === "" ? Number.POSITIVE_INFINITY : Number(fact("free")) * 1024,
   };

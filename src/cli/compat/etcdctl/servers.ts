@@ -1,13 +1,14 @@
 /** From the flags to the servers: which ones, with TLS or without, on whose behalf, and how long to wait. */
-import type { ConnectionOptions } from "node:tls";
 import { withHost } from "../../../base/address-text.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { AgentError, messageOf } from "../../../base/errors.ts";
 import { silent } from "../../../base/ports.ts";
 import { parseEndpoint } from "../../../client/endpoint.ts";
 import { RemoteKv } from "../../../client/remote-kv.ts";
 import { systemClock } from "../../../host/clock.ts";
 import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
 import { type CallOptions, KvError } from "../../../store/kv.ts";
+import { type CommandTls, commandTls } from "../../context/client-tls.ts";
+import { readCredentials } from "../../context/credentials-file.ts";
 import type { Call } from "./command.ts";
 import { badArguments, CtlError, exitCode } from "./exit.ts";
 import { type Identity, identify } from "./identity.ts";
@@ -30,7 +31,7 @@ export interface Target {
 export interface Tls {
   /** Also for endpoints that do not say. */
   readonly wanted: boolean;
-  readonly options: ConnectionOptions;
+  readonly options: CommandTls;
 }
 
 export interface User {
@@ -55,7 +56,7 @@ export async function withServers<Result>(
 
 /** What the global flags say. */
 export async function targetOf(call: Call): Promise<Target> {
-  return { endpoints: await endpointsOf(call), tls: tlsOf(call), user: await userOf(call) };
+  return { endpoints: await endpointsOf(call), tls: await tlsOf(call), user: await userOf(call) };
 }
 
 /** Throws CtlError `badConnection` when the user is refused. */
@@ -66,8 +67,12 @@ export async function withTarget<Result>(
   { patient = false }: { patient?: boolean } = {},
 ): Promise<Result> {
   const timeoutMs = given.ms("command-timeout");
+  const endpoints = usableEndpoints(target, (line) => terminal.complain(line));
+  const reachable = await target.tls.options.dialer?.reachable(endpoints).catch((cause: unknown) => {
+    throw new CtlError(exitCode.failed, messageOf(cause), { cause });
+  });
   const kv = remote({
-    endpoints: usableEndpoints(target, (line) => terminal.complain(line)),
+    endpoints: reachable ?? endpoints,
     tls: () => target.tls.options,
     requestTimeoutMs: patient ? Math.max(timeoutMs, patientMs) : timeoutMs,
     connectTimeoutMs: Math.max(given.ms("dial-timeout"), 0) || patientMs,
@@ -162,14 +167,18 @@ export async function endpointsOf({ given }: Call): Promise<string[]> {
   return named.length > 0 ? named : ["127.0.0.1:2379"];
 }
 
-function tlsOf({ given }: Call): Tls {
-  return tlsFrom(
-    { caFile: given.text("cacert"), certFile: given.text("cert"), keyFile: given.text("key") },
-    {
-      insecureSkipVerify: given.yes("insecure-skip-tls-verify"),
-      always: !given.yes("insecure-transport"),
-    },
-  );
+async function tlsOf({ given, terminal: { environment } }: Call): Promise<Tls> {
+  const files = { caFile: given.text("cacert"), certFile: given.text("cert"), keyFile: given.text("key") };
+  const insecureSkipVerify = given.yes("insecure-skip-tls-verify");
+  const path = given.text("credentials");
+  if (!path || given.text("discovery-srv"))
+    return tlsFrom(files, { insecureSkipVerify, always: !given.yes("insecure-transport") });
+  try {
+    const file = readCredentials(path, environment);
+    return { wanted: true, options: await commandTls({ ...files, insecureSkipVerify }, file, environment) };
+  } catch (error) {
+    throw error instanceof AgentError ? badArguments(error.message) : error;
+  }
 }
 
 /** TLS is for `https` endpoints, and where a file or `always` asks for it. Throws CtlError for files that cannot be used. */

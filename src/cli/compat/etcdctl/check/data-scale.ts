@@ -63,8 +63,10 @@ function metricsOf({ endpoints, tls }: Target): Promise<string> {
   const url = new URL("/metrics", withScheme(endpoints[0]!, tls));
   return new Promise((resolve, reject) => {
     const get = url.protocol === "https:" ? getSecure : getPlain;
-    get(url, { ...(url.protocol === "https:" ? tls.options : {}), agent: false }, (response) =>
-      resolve(readText(response)),
+    get(
+      url,
+      { ...(url.protocol === "https:" ? tls.options : {}), agent: tls.options.dialer?.pool(url) ?? false },
+      (response) => resolve(readText(response)),
     ).on("error", reject);
   });
 }

@@ -1,0 +1,150 @@
+/** `agent init --host`. Repeating it finishes an interrupted run. */
+import { existsSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
+import { hostname } from "node:os";
+import { dirname } from "node:path";
+import { errnoOf, messageOf } from "../../base/errors.ts";
+import { readOrEmpty } from "../../host/read-file.ts";
+import { checkHost, prepareHost, relayedError } from "../../setup/add-host.ts";
+import { quoted } from "../../setup/core/remote-scripts.ts";
+import { reasonOf } from "../../setup/remote-shell.ts";
+import { Arguments, type Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { contextPath, selectContext } from "../context/contexts.ts";
+import { type Environment, fieldOf, savePrivate, withRoute } from "../context/credentials-file.ts";
+import { warnOfOverride } from "../context/handlers.ts";
+import { chosenRoute, isDestination, parseRoute } from "../context/ssh-route.ts";
+import { withDefaultConnection } from "../default-connection.ts";
+import { failure, usageError } from "../errors.ts";
+import { show } from "../output.ts";
+import type { Terminal } from "../terminal.ts";
+import { givenExecutables, hostFlagsOf, installPorts, keepExecutables, openShell } from "./remote.ts";
+
+const localFlags = ["no-service", "from-snapshot", "from-backup", "recovery-key-file", "new-ca"];
+
+export const handleRemoteInit: Handler = async (given, terminal) => {
+  const { environment } = terminal;
+  const destination = given.text("host");
+  await checkFlags(given, environment);
+  const flags = hostFlagsOf(given);
+  const executables = await givenExecutables(given);
+  await using shell = await openShell(destination, given, terminal);
+  const ports = installPorts(shell, given, terminal);
+  const facts = await checkHost(destination, ports);
+  const named = given.maybe("context");
+  if (named && !facts.serviceExecutable && existsSync(contextPath(named, environment)))
+    throw failure(`the context ${named} exists; choose another name, or run agent context remove ${named}`);
+  const installsPodman = given.flag("install-podman");
+  const agent = await prepareHost({ destination, executables, installsPodman }, facts, ports);
+
+  terminal.progress?.("Creating the cluster");
+  const error = relayedError(await shell.run([agent, "init", ...flags].map(quoted).join(" ")), ports);
+  if (error && !facts.serviceExecutable)
+    throw failure(`${destination} failed to create the cluster: ${error}`);
+  const user = userName(environment);
+  const issued = await shell.run(credentialsScript(agent, user));
+  if (issued.code !== 0)
+    throw failure(`cannot get credentials from ${destination}: ${error ?? reasonOf(issued)}`);
+
+  const context = freeContext(
+    named ?? given.maybe("name") ?? (slug(facts.hostName) || "cluster"),
+    issued.stdout,
+    environment,
+  );
+  const file = contextPath(context, environment);
+  const recorded = fieldOf(readOrEmpty(file), "ssh") ?? routeThrough(destination, issued.stdout);
+  savePrivate(file, withRoute(issued.stdout, chosenRoute(given.maybe("ssh"), parseRoute(recorded, file))));
+  selectContext(context, environment);
+  warnOfOverride(terminal);
+  const { name, version } = await verify(file, given, terminal);
+  if (!facts.serviceExecutable) await keepExecutables(executables, version, terminal);
+  const outcome = error
+    ? `${destination} is already a server; its cluster was not changed.`
+    : "The cluster is ready.";
+  return show(
+    given,
+    terminal,
+    { name, role: "server", context, user, file, changed: !error },
+    () =>
+      `${outcome} Saved the admin credentials ${user} as the context ${context}, in ${file}.\n${nextSteps}`,
+  );
+};
+
+const nextSteps = `
+Next steps:
+
+  agent machine add USER@HOST --role server    Add a server; three tolerate the loss of one
+  agent deploy compose.yaml                    Run an application
+  agent recovery-key                           Print the key that restoring a backup requires; keep it off the cluster
+`;
+
+async function checkFlags(given: Arguments, environment: Environment): Promise<void> {
+  const local = localFlags.find((flag) => (given.maybe(flag) ?? "false") !== "false");
+  if (local) throw usageError(`--${local} cannot be combined with --host; run agent init on the host itself`);
+  if (!isDestination(given.text("host")))
+    throw usageError(
+      `--host: ${JSON.stringify(given.text("host"))} is not an ssh destination such as root@10.0.0.1`,
+    );
+  parseRoute(given.maybe("ssh"), "--ssh");
+  const directory = dirname(contextPath(given.maybe("context") ?? "cluster", environment));
+  await mkdir(directory, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
+    throw failure(`cannot create ${directory} for the credentials (${errnoOf(error)}); set XDG_CONFIG_HOME`);
+  });
+}
+
+function slug(text: string): string {
+  return text
+    .toLowerCase()
+    .replace(/[^a-z\d]+/g, "-")
+    .slice(0, 48)
+    .replace(/^-|-$/g, "");
+}
+
+function userName({ USER, USERNAME }: Environment): string {
+  return slug(`admin-${USER ?? USERNAME ?? ""}-${hostname().split(".")[0]}`);
+}
+
+/** /run is in memory, so the key never reaches the host's disk. */
+function credentialsScript(agent: string, user: string): string {
+  const command = `${quoted(agent)} credentials`;
+  return [
+    "set -e",
+    "dir=$(mktemp -d /run/argosy-credentials.XXXXXX)",
+    "trap 'rm -rf $dir' EXIT; trap 'exit 1' HUP INT TERM PIPE",
+    `{ ${command} create ${user} --role admin --out $dir/file || ${command} renew ${user} --out $dir/file; } >/dev/null`,
+    "cat $dir/file",
+  ].join("; ");
+}
+
+/** Never replaces the credentials of another cluster, which end with another CA. */
+function freeContext(wanted: string, credentials: string, environment: Environment): string {
+  const ca = credentials.slice(credentials.lastIndexOf("-----BEGIN"));
+  for (let number = 1; ; number++) {
+    const name = number === 1 ? wanted : `${wanted}-${number}`;
+    const path = contextPath(name, environment);
+    if (!existsSync(path) || readOrEmpty(path).includes(ca)) return name;
+  }
+}
+
+function routeThrough(destination: string, credentials: string): string {
+  const [first = "", second] = fieldOf(credentials, "endpoints")?.split(",") ?? [];
+  const user = /^(?:ssh:\/\/)?([^@]+)@[^@]+$/.exec(destination)?.[1];
+  const gateway = /[@/]/.test(destination) ? destination : `ssh://${destination}`;
+  return [user ?? [], second ? gateway : `${URL.parse(first)?.hostname}=${destination}`].flat().join();
+}
+
+async function verify(
+  credentials: string,
+  given: Arguments,
+  terminal: Terminal,
+): Promise<{ readonly name: string; readonly version: string }> {
+  try {
+    const flags = withDefaultConnection(new Arguments({ credentials }), terminal.environment);
+    return (await (await connect(flags, terminal)).call("GET /argosy/v1/status")).self;
+  } catch (error) {
+    const advice = given.maybe("ssh-option") ? "; --ssh-option is not saved, so add it to ~/.ssh/config" : "";
+    throw failure(
+      `the cluster runs and its credentials are in ${credentials}, but this machine ${messageOf(error)}${advice}`,
+    );
+  }
+}

@@ -1,0 +1,15 @@
+/** Explains a failure of ssh, which has one exit code for all causes. */
+export function sshProblem(destination: string, output: string): string {
+  const lines = output.split(/[\r\n]+/).filter((line) => line.trim() !== "");
+  return `ssh to ${destination} failed (${lines.slice(-3).join("; ")}); ${adviceFor(destination, output)}`;
+}
+
+function adviceFor(destination: string, output: string): string {
+  if (/has changed/i.test(output))
+    return "if the host was reinstalled, remove its old key with ssh-keygen -R; otherwise do not connect";
+  if (/Host key verification failed/.test(output))
+    return `check that ssh ${destination} works and accept the host key there, or add the key to ~/.ssh/known_hosts`;
+  if (/open failed|forwarding (request )?failed/.test(output))
+    return "check that argosy.service runs on the server, and that sshd lets this user forward to port 2379 (AllowTcpForwarding, PermitOpen)";
+  return `check that ssh ${destination} works${/closed|reset|Broken pipe|not responding/.test(output) ? ", and repeat the command" : ""}`;
+}
