@@ -3,9 +3,13 @@
 import { AgentError, isUsageError } from "../base/errors.ts";
 import { loadAllCommands, loadCommand } from "./agent-commands.ts";
 import { connectionOptions, outputOption } from "./common-options.ts";
+import { clusterText } from "./context/contexts.ts";
 import { withDefaultConnection } from "./default-connection.ts";
 import { parse } from "./parse.ts";
 import type { Front, Terminal } from "./terminal.ts";
+
+/** These name the cluster if a context chose it. */
+const deleting: readonly string[] = ["remove", "prune", "destroy", "restore", "import"];
 
 /** Exit codes: 0 done, 1 could not be done, 2 the command line is wrong. */
 export const agentFront: Front = async (words, terminal) => {
@@ -29,6 +33,11 @@ export const agentFront: Front = async (words, terminal) => {
     // The store's commands also read etcdctl's variables, and complete the connection after that (store-flags.ts).
     const connects = parsed.action.options.endpoint === connectionOptions.endpoint;
     const given = connects ? withDefaultConnection(parsed.given, terminal.environment) : parsed.given;
+    if (
+      deleting.includes(parsed.action.name) &&
+      given.maybe("credentials") !== parsed.given.maybe("credentials")
+    )
+      terminal.complain(`Using ${clusterText(given, terminal.environment)}`);
     const screen = parsed.action.options.output === outputOption.output && (await terminal.screen?.());
     if (!screen) return await handle(given, terminal);
     const { interactively } = await import("./interactive.ts");

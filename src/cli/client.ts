@@ -316,7 +316,10 @@ export class ApiClient {
   }
 
   #unreachable(cause: unknown, endpoint = this.endpoint, timeoutMs = answerMs): CliError {
-    if (!this.#dialer || !["ECONNRESET", "EPIPE"].includes(errnoOf(cause) ?? ""))
+    if (
+      !this.#dialer ||
+      !["ECONNRESET", "EPIPE", "ERR_STREAM_WRITE_AFTER_END"].includes(errnoOf(cause) ?? "")
+    )
       return unreachable(endpoint, cause, this.#access, timeoutMs);
     const message = `lost the connection to ${endpoint} through ssh; check whether the command took effect, and repeat it. If this persists, the credentials may be expired or revoked`;
     return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });

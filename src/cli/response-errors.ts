@@ -81,13 +81,20 @@ export function errorOf(
   // The peer port's form (peer/http-answer.ts).
   if (typeof error === "string" && (status === 404 || status === 400)) return notAClientPort(endpoint);
   const { message, reason, at }: ErrorBody = (typeof error === "object" && error) || {};
-  const said = typeof message === "string" && message !== "" ? message : null;
+  const said = typeof message === "string" && message !== "" ? withVersionAdvice(message) : null;
   if (said !== null && serviceRoutes.test(key) && [400, 404, 409].includes(status))
     return new CliError(said, { code: "cli.refused", status, at });
   const more = said === storeAway ? "; run agent status to find the cause" : "";
   const identity = reason === "certificate" ? null : identityProblem(status, user, access);
   const problem = identity ?? `returned an error: ${said ?? `HTTP status ${status}`}${more}`;
   return new CliError(`${endpoint} ${problem}`, { code: "cli.refused", status });
+}
+
+/** Commands send only fields that their own release has. Earlier releases have no error code for this. */
+function withVersionAdvice(message: string): string {
+  return /^unknown field ".*; the fields are /.test(message)
+    ? `${message}. The server is older than this client (${agentVersion}); run agent upgrade`
+    : message;
 }
 
 export function notAnAgent(endpoint: string): CliError {

@@ -7,7 +7,7 @@ import type { ClientHttp2Session } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import { messageOf } from "../base/errors.ts";
+import { errnoOf, messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
 import type { Clock, Timer } from "../base/ports.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -240,6 +240,7 @@ function closedEarly({ name, origin }: Endpoint): Error {
 
 /** What the server's alert means, if it is about our certificate or its absence; else the error itself. */
 function refusal(endpoint: Endpoint, tls: ConnectionOptions | undefined, error: Error): Error {
+  if (errnoOf(error) === "ERR_STREAM_WRITE_AFTER_END") return closedEarly(endpoint);
   const alert = /alert ([a-z ]*certificate[a-z ]*|unknown ca|access denied)/.exec(error.message)?.[1];
   if (alert === undefined) return error;
   if (tls?.cert === undefined) return closedEarly(endpoint);

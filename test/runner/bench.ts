@@ -33,6 +33,8 @@ npm run bench -- ingress
     Compare routes with Caddy and a hand-written HAProxy configuration. Requires root, haproxy, h2load, and caddy or $CADDY.
 npm run bench -- exec
     Benchmark agent exec against podman exec, and the rate of its pipes. Requires root.
+npm run bench -- ssh
+    Benchmark repeated commands through ssh against direct ones. Requires root and sshd.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
 npm run bench -- availability [--runs 3]
@@ -47,7 +49,7 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec secured hosts balancer projects ingress volumes images availability".split(" "),
+  ..."dashboard exec ssh secured hosts balancer projects ingress volumes images availability".split(" "),
 ];
 
 await runTask(usage, async () => {

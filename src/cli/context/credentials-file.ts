@@ -127,8 +127,7 @@ export function learnServers(file: CredentialsFile, reached: string, reported: s
   if (servers.length > serversMax || !servers.every(isAddress)) return;
   // Names were added by hand.
   const endpoints = [...new Set([reached, ...known.filter((url) => !isAddress(url)), ...servers])].join();
-  if (endpoints !== file.endpoints)
-    update(file, (text) => text.replace(/^# endpoints:.*/m, () => `# endpoints: ${endpoints}`));
+  update(file, (text) => text.replace(/^# endpoints:.*/m, () => `# endpoints: ${endpoints}`));
 }
 
 /** Records or forgets a host's login, if the credentials use ssh. */

@@ -115,6 +115,8 @@ export class SshDialer {
     const detached = this.#sharing.length > 0 && (!mayPrompt || this.#works.get(destination) === true);
     const child = spawn("ssh", [...words, "--", destination], { env, detached });
     const stream = new Duplex({
+      // TLS inherits this. HTTP/2 and the pool notice a lost connection only when it closes.
+      allowHalfOpen: false,
       read: () => void child.stdout.resume(),
       // If ssh has ended, its exit says why.
       write: (chunk, _encoding, done) => void child.stdin.write(chunk, () => done()),

@@ -6,6 +6,8 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
 import type { Arguments } from "../command.ts";
 import { logDirectoryOf, runDirectories } from "../compat/systemctl/supervisors.ts";
+import { credentialsInUse, routeOf } from "../context/credentials-file.ts";
+import { loginOf } from "../context/ssh-route.ts";
 import { CliError, failure } from "../errors.ts";
 import type { FleetMachine } from "../fleet-api.ts";
 import type { Terminal } from "../terminal.ts";
@@ -65,11 +67,15 @@ export async function runBySsh(
     flags.push("-o", `ProxyCommand=${way.map((word) => (word === "%h:%p" ? word : quoted(word))).join(" ")}`);
   }
   const port = given.maybe("ssh-port") ?? "22";
-  const target = [...more, "-p", port, primaryIP, ...(command === "" ? [] : [command])];
+  const route = tunnel ? null : routeOf(credentialsInUse(given, terminal.environment), terminal.environment);
+  const destination = route ? loginOf(route, primaryIP) : primaryIP;
+  // A recorded login has its own port.
+  const portFlag = route && port === "22" ? [] : ["-p", port];
+  const target = [...more, ...portFlag, destination, ...(command === "" ? [] : [command])];
   const code = await run(["ssh", ...flags, ...target]);
   if (code === sshFailed)
     terminal.complain(
-      `agent: ssh to machine ${id.slice(0, 8)} failed; check that ssh ${primaryIP} works, or run this command on that machine`,
+      `agent: ssh to machine ${id.slice(0, 8)} failed; check that ssh ${destination} works, or run this command on that machine`,
     );
   return code;
 }
