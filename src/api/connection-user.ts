@@ -1,10 +1,21 @@
 /** The user that a connection was authenticated as when it was accepted. */
 import type { Duplex } from "node:stream";
+import type { Grant } from "./core/access.ts";
 
+const grant = Symbol("grant");
 const user = Symbol("user");
 
 /** The stand-in socket of an HTTP/2 stream names its connection in `carriedBy` (transport/http-bridge.ts). */
 type Connection = Duplex & { [user]?: string; carriedBy?: Connection };
+
+export function setGrant(request: object, value: Grant): void {
+  Reflect.set(request, grant, value);
+}
+
+/** Of a fastify request. Undefined unless its caller is a deployer. */
+export function grantOf(request: object): Grant | undefined {
+  return Reflect.get(request, grant);
+}
 
 export function setConnectionUser(socket: Connection, name: string): void {
   socket[user] = name;

@@ -2,15 +2,17 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRawAsset, isSea } from "node:sea";
 import type { FastifyRequest } from "fastify";
-import { viewers } from "./core/access.ts";
+import { projectViewers, viewers } from "./core/access.ts";
 import type { Access } from "./gateway/access.ts";
-import { choice, list, nullable, text, view } from "./openapi/schema.ts";
+import { choice, list, nullable, optional, text, view } from "./openapi/schema.ts";
 import { type RouteGroup, routesWith } from "./route.ts";
 
 export interface Caller {
   /** Null unless the cluster was created by `agent init`. */
   readonly user: string | null;
-  readonly role: "admin" | "operator" | "viewer";
+  readonly role: "admin" | "operator" | "viewer" | "deployer";
+  /** Only for a deployer. */
+  readonly projects?: readonly string[];
   /** The prefixes of the keys that the role may read. The empty one is all keys. */
   readonly keyPrefixes: readonly string[];
 }
@@ -104,12 +106,13 @@ export const callerRoutes = {
   routes: [
     routesWith<CallerModules>()("GET /argosy/v1/whoami", {
       summary: "Get the caller's user and role",
-      roles: viewers,
+      roles: projectViewers,
       permission: { read: ["units", "network"] },
       dashboard: {},
       response: view<Caller>("Caller", {
         user: nullable(text("alice", "Null unless the cluster was created by `agent init`")),
-        role: choice("admin", "operator", "viewer"),
+        role: choice("admin", "operator", "viewer", "deployer"),
+        projects: optional(list(text("pr-*"), "The projects of a deployer")),
         keyPrefixes: list(text(""), "The keys that the caller may read; the empty prefix is all keys"),
       }),
       handle: (request, { describeCaller }) => describeCaller(request),

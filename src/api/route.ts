@@ -3,7 +3,7 @@
  * checks of both kinds of cluster, the audit log, the filter of `agent ui`, and the typed clients of the CLI and the dashboard.
  */
 import type { FastifyReply, FastifyRequest, RouteShorthandOptions } from "fastify";
-import { type Access, type AccessOf, isReading } from "./core/access.ts";
+import { type Access, type AccessOf, type Grant, isReading } from "./core/access.ts";
 import type { ParamsOf, RouteKey, Signature } from "./core/request.ts";
 import type { Paging } from "./openapi/pages.ts";
 import type { Operation, Properties, Schema, Shape } from "./openapi/schema.ts";
@@ -104,6 +104,8 @@ export type Tag =
 export interface RouteGroup<Modules = never> {
   readonly tag: Tag;
   readonly routes: readonly Route<Modules>[];
+  /** Returns the modules to replace when the caller is a deployer. */
+  readonly confine?: (modules: Modules, grant: Grant) => object;
   /** Responds to what a handler throws, or throws it on. Default: `replyWithError`. */
   readonly onError?: (reply: FastifyReply, error: unknown, modules: Modules) => FastifyReply;
   /** The error for a request that does not match its schema. Default: `agent-api.invalid-request`. */

@@ -2,6 +2,7 @@
 import { Readable } from "node:stream";
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, RouteShorthandOptions } from "fastify";
 import { AgentApiError, replyWithError } from "./argosy-errors.ts";
+import { grantOf } from "./connection-user.ts";
 import { claimOf } from "./http-memory.ts";
 import { paginated } from "./openapi/pages.ts";
 import { loadValidator } from "./openapi/validation.ts";
@@ -14,6 +15,10 @@ export function serveRoutes<Modules>(
   modules: NoInfer<Modules>,
 ): FastifyPluginAsync {
   const { onError = replyWithError, invalid = invalidRequest } = group;
+  const modulesFor = (request: FastifyRequest): Modules => {
+    const grant = grantOf(request);
+    return grant ? { ...modules, ...group.confine?.(modules, grant) } : modules;
+  };
   return async (app) => {
     if (group.hasTextBodies) readBodiesAsText(app);
     if (group.hasStreamBodies) readBodiesAsStreams(app);
@@ -28,7 +33,7 @@ export function serveRoutes<Modules>(
         ...(bodyLimit && { bodyLimit }),
         ...(paging ? paginated(paging) : validated(route, invalid)),
         ...options?.(modules),
-        handler: async (request, reply) => handle(request, modules, reply),
+        handler: async (request, reply) => handle(request, modulesFor(request), reply),
       });
     }
   };

@@ -1,6 +1,7 @@
 /** Puts together the security of a server of a cluster created by `agent init`. */
 
 import type { FastifyRequest } from "fastify";
+import { grantOf, setGrant } from "../api/connection-user.ts";
 import type { Roles } from "../api/core/access.ts";
 import { type Caller, callerRoutes } from "../api/dashboard.ts";
 import { serveRoutes } from "../api/serve-routes.ts";
@@ -168,6 +169,8 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       const describeCaller = (request: FastifyRequest): Caller => {
         const user = callerOf(request);
         const role = kindOf(user) as Caller["role"];
+        const grant = grantOf(request);
+        if (grant) return { user, role, projects: grant.projects, keyPrefixes: [] };
         return { user, role, keyPrefixes: role === "admin" ? [""] : clusterPrefixes };
       };
       const removeHost = (removed: string, force: boolean): Promise<void> =>
@@ -220,6 +223,10 @@ function routeCheck(kindOf: (user: string) => CallerKind | null, records: Record
     if (kind === null) return `the user ${user} of the client certificate does not exist`;
     if (!roles.includes(kind))
       return `permission denied: ${user} (${kind}) may not ${request.method} ${request.routeOptions.url}${rolesHint(roles)}`;
+    if (kind === "deployer") {
+      const { projects = [], deleteData } = (await records.get("credentials", user, "local")) ?? {};
+      setGrant(request, { projects, deleteData });
+    }
     if (kind !== "worker" || ownMachine === undefined) return null;
     const host = await records.get("hosts", hostNameOf(user) ?? "", "local");
     const isOwn =

@@ -1,6 +1,6 @@
 /** Every RPC and route, on every listener of a cluster made by `agent init`, tried by every kind of caller. */
 import { execFile } from "node:child_process";
-import { X509Certificate } from "node:crypto";
+import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, statSync } from "node:fs";
 import { request as httpRequest } from "node:http";
@@ -32,6 +32,8 @@ const letters = {
   application: "P",
   worker: "W",
   service: "S",
+  deployer: "D",
+  metrics: "M",
 };
 
 const rpcs = [
@@ -56,14 +58,16 @@ const health = /^\/(health|(livez|readyz)(\/\w+)?)$/;
 
 /** Who may read, who may write, and who may use it on a worker. */
 const routes = [
+  ["AOVM", "", "local", /^\/metrics$/],
+  [
+    "AOVD",
+    "AOD",
+    "",
+    /^\/argosy\/v1\/(deploys|events|whoami|routes|(images|secrets)(\/:name)?|volumes(\/:id)?|projects\/:name\/(stop|start|rollback))$/,
+  ],
   ["AOVPWS", "", "local", health],
   ["AOVPWS", "", "local", /^\/version$/],
-  [
-    "AOV",
-    "",
-    "local",
-    /^\/metrics$|^\/argosy\/v1\/(status|network|network\/leases|network\/explain(-service)?)$/,
-  ],
+  ["AOV", "", "local", /^\/argosy\/v1\/(status|network|network\/leases|network\/explain(-service)?)$/],
   ["AOV", "", "", /^\/ui(\/:file)?$/],
   ["A", "", "local", /^\/debug\/vars$/],
   ["AOVPS", "AOVPS", "", /^\/v3(beta|alpha)?\/\*$/],
@@ -72,7 +76,7 @@ const routes = [
   ["AOVP", "", "local", /^\/argosy\/v1\/openapi\.json$/],
   ["A", "A", "", /^\/argosy\/v1\/network\/rotate-keys$/],
   ["", "AO", "local", /^\/argosy\/v1\/(network\/check|leave)$/],
-  ["AOV", "", "", /^\/argosy\/v1\/(hosts|whoami|units\/:name\/(explain|settled))$/],
+  ["AOV", "", "", /^\/argosy\/v1\/(hosts|units\/:name\/(explain|settled))$/],
   ["", "AO", "", /^\/argosy\/v1\/machines\/:id$/],
   ["", "AW", "", /^\/argosy\/v1\/(machines\/:id\/report|self\/check-in)$/],
   ["AW", "", "", /^\/argosy\/v1\/engine\/machines$/],
@@ -85,38 +89,32 @@ const routes = [
   ],
   ["A", "A", "", /^\/argosy\/v1\/credentials(\/:name(\/certificate)?)?$/],
   ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate)?$/],
-  [
-    "AOV",
-    "AO",
-    "",
-    /^\/argosy\/v1\/(deploys|projects\/:name\/\w+|rebalance|events|machines\/:id\/(replicas|stop-members))$/,
-  ],
-  ["AOV", "AO", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/(rebalance|events|machines\/:id\/(replicas|stop-members))$/],
+  ["AOVD", "AOD", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|import|backup|restore))?)?$/],
   ["AO", "AO", "", /^\/argosy\/v1\/(volumes\/:id\/archive|volume-uploads\/:task|backup\/dumps\/:snapshot)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/backup\/(list|run|verify|restore|jobs\/:id)$/],
   ["AOV", "A", "", /^\/argosy\/v1\/backup(\/schedule)?$/],
   ["", "A", "server", /^\/argosy\/v1\/host-(backup|volumes\/:operation)$/],
-  ["AOV", "AO", "", /^\/argosy\/v1\/(images(\/(:name|prune))?|registries(\/:registry)?)$/],
-  ["AO", "AO", "", /^\/v2\/(argosy\/\*)?$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/(images\/prune|registries(\/:registry)?)$/],
+  ["AOD", "AOD", "", /^\/v2\/(argosy\/\*)?$/],
   ["A", "A", "server", /^\/argosy\/v1\/host-images\/(:operation|content\/:digest)$/],
   ["", "AW", "", /^\/argosy\/v1\/tool-images$/],
   ["AW", "", "", /^\/argosy\/v1\/image-parts\/:digest$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/certificates(\/(ca|renew|remove))?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/certificates$/],
-  ["AOV", "AO", "", /^\/argosy\/v1\/secrets(\/:name)?$/],
   ["AW", "", "", /^\/argosy\/v1\/self\/secrets\/:unit\/:name\/:version$/],
-  ["AOV", "A", "", /^\/argosy\/v1\/(routes|ingress)$/],
+  ["AOV", "A", "", /^\/argosy\/v1\/ingress$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/routes$/],
   ["A", "", "server", /^\/argosy\/v1\/host-(proxy|usage(\/history)?)$/],
   ["AOV", "", "", /^\/argosy\/v1\/(usage(\/history)?|problems)$/],
   ["AO", "A", "", /^\/argosy\/v1\/alerts(\/:name(\/test)?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/alerts$/],
   ["", "AW", "", /^\/argosy\/v1\/self\/(proxy-secrets|store-access\/:unit)$/],
-  ["AO", "", "", /^\/argosy\/v1\/services\/:name\/session$/],
+  ["AOD", "", "", /^\/argosy\/v1\/services\/:name\/session$/],
   ["A", "", "server", /^\/argosy\/v1\/host-sessions\/:unit$/],
-  ["AO", "", "", /^\/argosy\/v1\/logs\/:name$/],
+  ["AOD", "", "", /^\/argosy\/v1\/logs\/:name$/],
   ["A", "", "server", /^\/argosy\/v1\/host-logs\/:name$/],
   ["", "", "server", /^\/argosy\/v1\/announce$/],
   ["A", "A", "", /^\/argosy\/v1\/upgrade(\/(continue|cancel))?$/],
@@ -212,8 +210,11 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   await Promise.all([
     cluster.run("w1"),
     assignService(cluster, "db", worker),
-    ...["admin", "operator", "viewer"].map((role) => must(`credentials create ${role} --role ${role}`)),
+    ...["admin", "operator", "viewer", "metrics"].map((role) =>
+      must(`credentials create ${role} --role ${role}`),
+    ),
     must("credentials create shop --prefix /shop/"),
+    must("credentials create ci --role deployer --project shop --project pr-*"),
     must("machine remove w2"),
     must("machine remove s2"),
   ]);
@@ -231,6 +232,8 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
     operator: pem("operator.credentials"),
     viewer: pem("viewer.credentials"),
     application: { cert: read("shop/cert.pem"), key: read("shop/key.pem") },
+    deployer: pem("ci.credentials"),
+    metrics: pem("metrics.credentials"),
     worker: worker.tls,
     service: await serviceCertificate(cluster, "db", worker),
   };
@@ -249,10 +252,16 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   });
   // A log route responds with 404 for an unknown unit, like a missing route, but with 400 for a bad query.
   const pathOf = (route) =>
-    route.replace(":id", worker.machineId).replace(/:name|\*/, "none.service") +
-    (route.includes("logs/") ? "?lines=x" : "");
+    route
+      .replace("volumes/:id", "volumes/db.shop%2Fdata")
+      .replace(":id", worker.machineId)
+      .replace(/:name|\*/, "none.service") + (route.includes("logs/") ? "?lines=x" : "");
   const requests = urls.flatMap((route) =>
-    methods.map((method) => ({ route, method, row: routes.find((row) => row[3].test(route)) })),
+    methods.map((method) => {
+      // This DELETE removes an image that is named prune.
+      const matched = method === "DELETE" ? route.replace("images/prune", "images/:name") : route;
+      return { route, method, row: routes.find((row) => row[3].test(matched)) };
+    }),
   );
   const describe = ({ method, route }) => `${method} ${route}`;
 
@@ -455,6 +464,8 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       viewer: ["unit config", ""],
       worker: ["unit config", ""],
       application: ["own", "own"],
+      deployer: ["", ""],
+      metrics: ["", ""],
     };
     for (const [caller, [reads, writes]] of Object.entries(expected)) {
       const kv = storeAs(accepted[caller]);
@@ -480,6 +491,51 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       ],
       [200, 403, 403, 403],
       "the JSON gateway has the same rules",
+    );
+  });
+
+  await t.test("a deployer has only the secrets, volumes and images of its projects", async (t) => {
+    const [ci, operator] = [accepted.deployer, accepted.operator].map(
+      (tls) => (method, path, body?) =>
+        send(clientPort(tls), method, path, { body: body ? JSON.stringify(body) : null }),
+    );
+    const value = btoa("x");
+    const config = { architecture: "amd64" };
+    const bytes = JSON.stringify(config);
+    const digest = `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+    const manifest = {
+      schemaVersion: 2,
+      mediaType: "application/vnd.oci.image.manifest.v1+json",
+      config: { mediaType: "application/vnd.oci.image.config.v1+json", digest, size: bytes.length },
+      layers: [],
+    };
+    const byDigest = `sha256:${createHash("sha256").update(JSON.stringify(manifest)).digest("hex")}`;
+    const own = "/v2/argosy/shop.project/web";
+    for (const [status, caller, method, path, body] of [
+      [200, operator, "POST", "/argosy/v1/secrets", { name: "key.blog", value }],
+      [200, ci, "POST", "/argosy/v1/secrets", { name: "key.pr-1", value }],
+      [200, ci, "PUT", "/argosy/v1/secrets/key.pr-1", { value }],
+      [403, ci, "POST", "/argosy/v1/secrets", { name: "key", value }],
+      [403, ci, "PUT", "/argosy/v1/secrets/key.blog", { value }],
+      [403, ci, "DELETE", "/argosy/v1/secrets/key.pr-1"],
+      [403, ci, "DELETE", "/argosy/v1/volumes/db.shop%2Fdata"],
+      [403, ci, "GET", "/argosy/v1/volumes/db.blog%2Fdata"],
+      [403, ci, "POST", "/argosy/v1/projects/blog/stop", {}],
+      [404, ci, "GET", "/argosy/v1/logs/argosy-ingress"],
+      [403, ci, "DELETE", "/argosy/v1/images/blog-web"],
+      [403, ci, "PUT", "/v2/argosy/nginx/manifests/latest", manifest],
+      [201, operator, "POST", `/v2/argosy/blog/blobs/uploads/?digest=${digest}`, config],
+      [404, ci, "GET", `${own}/blobs/${digest}`],
+      [202, ci, "POST", `${own}/blobs/uploads/?mount=${digest}`],
+      [400, ci, "PUT", `${own}/manifests/${byDigest}`, manifest],
+      [201, ci, "POST", `${own}/blobs/uploads/?digest=${digest}`, config],
+      [201, ci, "PUT", `${own}/manifests/${byDigest}`, manifest],
+    ])
+      t.equal(await caller(method, path, body), status, `${method} ${path}`);
+    const { text } = await cluster.call(1, accepted.deployer, "GET", "/secrets");
+    t.same(
+      JSON.parse(text).secrets.map(({ name }) => name),
+      ["key.pr-1"],
     );
   });
 

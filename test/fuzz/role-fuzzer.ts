@@ -28,6 +28,8 @@ export const roles = {
   application: { read: [prefix("/shop/")], write: [prefix("/shop/")] },
   viewer: { read: clusterKeys, write: [] },
   operator: { read: clusterKeys, write: [] },
+  deployer: { read: [], write: [] },
+  metrics: { read: [], write: [] },
   worker: { read: [...clusterKeys, prefix("/skydns/")], write: [] },
   admin: {
     read: [["", last]],
@@ -98,7 +100,7 @@ export async function roleFuzzer(t, role, cluster) {
 
   async function run(random, findings) {
     const pools = {
-      key: () => random.pick(random.chance(0.75) ? own : names),
+      key: () => random.pick(random.chance(0.75) && own.length > 0 ? own : names),
       lease: () => random.pick([100n, 100n, 101n, 102n, 0n, -1n]),
     };
     const before = await revisions(root);
@@ -155,7 +157,7 @@ async function certificateOf(role, { must, read, enter }) {
     await must("credentials create shop --prefix /shop/");
     return { cert: read("shop/cert.pem"), key: read("shop/key.pem") };
   }
-  await must(`credentials create eve-${role} --role ${role}`);
+  await must(`credentials create eve-${role} --role ${role}${role === "deployer" ? " --project shop" : ""}`);
   const pem = read(`eve-${role}.credentials`);
   return { cert: pem, key: pem };
 }

@@ -3,9 +3,11 @@ import { cpSync, existsSync, globSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import tap, { test } from "tap";
+import { parse } from "yaml";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
+import { importImage } from "./podman.ts";
 import { run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
@@ -20,12 +22,14 @@ type Example = (typeof examples)[number];
 
 const scriptOf = (name: Example): string => scripts.find((text) => text.includes(` ${name}/compose.yaml`))!;
 
+const ciSetup = scripts.find((text) => text.includes("--role deployer"))!;
+
 test("every example is covered", async (t) => {
   t.same(
     [...new Set(globSync("*/*", { cwd: dirname(page) }).map(dirname))].sort(),
-    [...examples, ...clustered].sort(),
+    [...examples, ...clustered, "ci"].sort(),
   );
-  t.same(scripts, examples.map(scriptOf));
+  t.same(scripts, [...examples.map(scriptOf), ciSetup]);
 });
 
 const skip = existsSync("/usr/sbin/haproxy")
@@ -95,6 +99,34 @@ test("examples", { skip }, async (t) => {
     t.match(await curl("https://blog.internal/wp-login.php"), /<title>.*Harbour/);
     const second = "http://wordpress-2/wp-content/uploads/file.txt";
     t.equal(await shell(`agent exec -n db.blog -- wget -qO- ${second}`), "kept");
+  });
+
+  steps.add("the CI workflow deploys, previews and cleans up as a deployer", async (t) => {
+    await importImage(h1);
+    await shell(`podman tag localhost/box docker.io/library/busybox:1.35\n${ciSetup}`);
+    const { jobs } = parse(h1.read("/root/ci/workflow.yml"));
+    const as = (user: string, script: string) =>
+      shell(
+        `export AGENT_CREDENTIALS_DATA="$(cat ${user}.credentials)" PROJECT=pr-7 API_KEY=k; cd ci\n${script}`,
+      );
+    const runJob = (name: string, user: string) => as(user, jobs[name].steps.at(-1).run);
+    edit("ci/compose.yaml", "x-argosy:", "x-argosy:\n      HealthyFor: 200ms\n      DrainFor: 0");
+    await runJob("production", "ci");
+    await runJob("preview", "previews");
+    t.equal(await curl("--resolve pr-7.internal:443:127.0.0.1 https://pr-7.internal"), "Hello");
+    t.equal(await as("previews", "agent exec -n site -- cat /run/secrets/api-key"), "k");
+    t.equal(
+      await as("previews", "agent service run --no-volumes site -- sh -c 'echo ran' </dev/null"),
+      "ran",
+    );
+    const lists = ["service", "volume", "secret", "route", "image"].map((noun) => `agent ${noun} list`);
+    const seen = await as("previews", [...lists, "agent events", "agent logs site"].join("\n"));
+    t.match(seen, "site.pr-7/data");
+    t.notMatch(seen, /shop|notes|blog/);
+    for (const command of ["logs site.shop", "logs shop", "exec -n site.shop -- true"])
+      await t.rejects(as("previews", `agent ${command}`), /not found in pr-\*/, command);
+    await runJob("cleanup", "previews");
+    t.notMatch(await shell(lists.join("\n")), "pr-7");
   });
 
   await steps.run(t);

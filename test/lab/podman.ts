@@ -32,6 +32,11 @@ tar -C /tmp/image -c . | podman import - box`;
 /** Configures podman for a lab host, and imports the image as `localhost/box`. */
 export async function installImage(host: Host, moreSettings = ""): Promise<void> {
   configurePodman(host, { driver: "vfs", root: "/var/store" }, moreSettings);
+  await importImage(host);
+}
+
+/** For a host whose podman is configured already. */
+export async function importImage(host: Host): Promise<void> {
   // Debian 13 has another busybox, and replicas run only where the image has the same content.
   host.put("/bin/busybox", "/opt/busybox");
   await host.must(image);

@@ -51,7 +51,11 @@ export function spec(name, command = "good", { unit = [], rollout = {}, ...more 
   };
 }
 
-export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { hasHostRecords = false } = {}) {
+export async function servicesWorld(
+  t,
+  hosts = { h1: {}, h2: {}, h3: {} },
+  { hasHostRecords = false, lookUpImage = async () => ({ type: "hosts", problem: null }) } = {},
+) {
   const clock = new VirtualClock();
   const kv = new MemoryKv();
   const modules = { kv, clock, logger: silent };
@@ -92,7 +96,7 @@ export async function servicesWorld(t, hosts = { h1: {}, h2: {}, h3: {} }, { has
       hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
       findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
-      lookUpImage: async () => ({ type: "hosts", problem: null }),
+      lookUpImage,
       hasFiles: async (machine, paths) =>
         paths.map((name) =>
           off.has(machine) ? null : Boolean(disks.disk(machine, { owner: "db", name }).active),

@@ -1,7 +1,15 @@
 /** The terms in which a route declaration states its callers. */
 
 /** On a cluster created by `agent init`. A server is an admin, and a user without one of the other roles is an application. */
-export type Role = "admin" | "operator" | "viewer" | "worker" | "application" | "service";
+export type Role =
+  | "admin"
+  | "operator"
+  | "viewer"
+  | "worker"
+  | "application"
+  | "service"
+  | "deployer"
+  | "metrics";
 export type Roles = readonly Role[];
 
 export const nobody: Roles = [];
@@ -11,8 +19,18 @@ export const viewers: Roles = [...operators, "viewer"];
 export const users: Roles = [...viewers, "application"];
 export const gatewayUsers: Roles = [...users, "service"];
 export const hosts: Roles = [...admins, "worker"];
-/** Without services (StoreAccess=), which get only what names their role. */
+/** The handler of a route with one of these two must apply the caller's grant (`grantOf`). */
+export const deployers: Roles = [...operators, "deployer"];
+export const projectViewers: Roles = [...viewers, "deployer"];
+/** Without services (StoreAccess=), deployers and metrics readers, which get only what names their role. */
 export const everyone: Roles = [...users, "worker"];
+
+/** The limits of a deployer. */
+export interface Grant {
+  /** Names, or prefixes that end in `*`. */
+  readonly projects: readonly string[];
+  readonly deleteData?: boolean | undefined;
+}
 
 /** On other clusters, while authentication is enabled. Handlers access the store as the agent, so this is the only check. */
 export type Permission =

@@ -33,7 +33,16 @@ const tags: Readonly<Record<Tag, Pick<Section, "description"> & Partial<Section>
   },
 };
 
-const roleOrder: readonly Role[] = ["admin", "operator", "viewer", "application", "service", "worker"];
+const roleOrder: readonly Role[] = [
+  "admin",
+  "operator",
+  "deployer",
+  "viewer",
+  "metrics",
+  "application",
+  "service",
+  "worker",
+];
 
 const introduction = `The HTTP routes of an agent's client port.
 

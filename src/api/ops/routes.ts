@@ -40,7 +40,7 @@ const routes = [
   route("GET /metrics", {
     summary: "Get Prometheus metrics",
     ...open,
-    roles: viewers,
+    roles: [...viewers, "metrics"],
     dashboard: {},
     response: text("# TYPE etcd_server_has_leader gauge\netcd_server_has_leader 1\n"),
     responseType: "text/plain",

@@ -1,6 +1,6 @@
 /** The WebSockets of `agent exec`, `agent service run` and `agent port-forward`. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { admins, operators } from "../../api/core/access.ts";
+import { admins, deployers } from "../../api/core/access.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { serviceErrors } from "../services/api/errors.ts";
 
@@ -21,7 +21,7 @@ export const sessionRoutes = {
     route("GET /argosy/v1/services/:name/session", {
       summary: "Run a command in a replica, or connect to one of its ports",
       description: "A WebSocket with the subprotocol `argosy.session.v1`. Each session is audited.",
-      roles: operators,
+      roles: deployers,
       ...webSocket,
       errors: { 400: "The request is no WebSocket", 429: "Too many sessions are open" },
       async handle(request, { sessions }, reply) {

@@ -91,12 +91,12 @@ export function openImages(context: Context): { images: OpenImages } {
     ),
   );
   context.runtime.images.provide(async () => (await images()).puller);
-  context.imageLookup.provide(async (image, pull, isDryRun) => {
+  context.imageLookup.provide(async (image, pull, isDryRun, access) => {
     // A name that only a host's own podman has needs no registry client.
     const lookup: ImageLookup =
       !images.opened && image.startsWith("localhost/")
         ? { type: "hosts", problem: null }
-        : await (await server()).resolver.lookUp(image, pull, isDryRun);
+        : await (await server()).resolver.lookUp(image, pull, isDryRun, access);
     return lookup.type === "hosts" ? { ...lookup, builds: await buildsOf(image) } : lookup;
   });
   return {

@@ -1,7 +1,8 @@
 /** GET /logs/NAME merges the logs of all hosts. Agents call GET /host-logs/NAME on each other for that. */
 import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
-import { admins, operators } from "../../api/core/access.ts";
+import { grantOf } from "../../api/connection-user.ts";
+import { admins, deployers } from "../../api/core/access.ts";
 import {
   either,
   flag,
@@ -42,7 +43,7 @@ export const logRoutes = {
       summary: "Read the logs of a service or unit from all hosts",
       description: "Each line is one JSON record. Empty lines are heartbeats.",
       // Programs print secrets and personal data, so viewers may not read logs.
-      roles: operators,
+      roles: deployers,
       dashboard: { fields: ["follow", "lines", "since"] },
       query: {
         lines: where(optional(integer(defaultLines, "Number of earlier lines")), {
@@ -58,8 +59,11 @@ export const logRoutes = {
       responseType,
       errors: { 400: "A parameter is malformed", 404: "Not found", 429: "Too many log streams are open" },
       options,
-      handle: async ({ params, query }, { streams }, reply) =>
-        sendStream(reply, await (await streams()).ofCluster(params.name, query)),
+      handle: async (request, { streams }, reply) =>
+        sendStream(
+          reply,
+          await (await streams()).ofCluster(request.params.name, request.query, grantOf(request)),
+        ),
     }),
     route("GET /argosy/v1/host-logs/:name", {
       summary: "Read one host's logs",

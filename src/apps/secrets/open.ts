@@ -32,6 +32,12 @@ export function serveSecrets({ kv, security, secrets, services, serve }: AppsCon
     roll: async (name) => (await services.call("rollSecret", name)).changes,
   };
   serve(
-    serveRoutes(secretRoutes, { kv, secrets, users, machineOf: security?.machineOf ?? (async () => null) }),
+    serveRoutes(secretRoutes, {
+      kv,
+      secrets,
+      users,
+      checkGrant: (name, grant) => services.within(grant).call("checkSecret", name),
+      machineOf: security?.machineOf ?? (async () => null),
+    }),
   );
 }

@@ -1,6 +1,7 @@
 /** The routes of secrets. Only the delivery to hosts returns a value. */
 import type { FastifyRequest } from "fastify";
-import { hosts, operators, viewers } from "../../api/core/access.ts";
+import { grantOf } from "../../api/connection-user.ts";
+import { deployers, type Grant, hosts, projectViewers } from "../../api/core/access.ts";
 import { pageOf } from "../../api/openapi/pages.ts";
 import {
   checkedByHandler,
@@ -22,6 +23,7 @@ import { serviceErrors } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
 import { conflict, ServiceError } from "../spec/errors.ts";
+import { assertDeletesData, hasProject, projectOfSecret } from "../spec/grant.ts";
 import {
   addressRecordIn,
   ingressAddressKey,
@@ -44,6 +46,8 @@ export interface SecretRoutesModules {
   readonly kv: KvClient;
   readonly secrets: Secrets;
   readonly users: SecretUsers;
+  /** Rejects unless the deployer may write the secret. */
+  readonly checkGrant: (name: string, grant: Grant) => Promise<unknown>;
   /** The machine ID of the host whose certificate made the request; null for other clients. */
   readonly machineOf: (request: FastifyRequest) => Promise<string | null>;
 }
@@ -70,36 +74,51 @@ export const secretRoutes = {
   routes: [
     route("GET /argosy/v1/secrets", {
       summary: "List secrets, without their values",
-      roles: viewers,
+      roles: projectViewers,
       dashboard: {},
       ...pageOf("secrets", secret, ({ name }) => name),
-      handle: async (_request, { secrets }) => ({ secrets: await secrets.list() }),
+      handle: async (request, { secrets }) => ({
+        secrets: (await secrets.list()).filter(({ name }) =>
+          hasProject(grantOf(request), projectOfSecret(name)),
+        ),
+      }),
     }),
     route("POST /argosy/v1/secrets", {
       summary: "Create a secret",
-      roles: operators,
+      roles: deployers,
       bodyLimit,
       body: object({ name: checkedByHandler(fields.name), value }),
       response: secret,
       errors: { 409: "The secret exists" },
-      handle: ({ body }, { secrets }) => secrets.create(checkedSecretName(body.name), decoded(body.value)),
+      handle: async (request, modules) =>
+        modules.secrets.create(
+          await writable(request.body.name, request, modules),
+          decoded(request.body.value),
+        ),
     }),
     route("PUT /argosy/v1/secrets/:name", {
       summary: "Replace a secret's value and roll out the services that use it",
-      roles: operators,
+      roles: deployers,
       bodyLimit,
       body: object({ value }),
       response: view<SecretUpdate>("SecretUpdate", { ...fields, changes }),
       errors: { 404: "Not found", 409: "The current state does not allow the change" },
-      handle: ({ params, body }, modules) => updateSecret(params.name, decoded(body.value), modules),
+      handle: async (request, modules) =>
+        updateSecret(
+          await writable(request.params.name, request, modules),
+          decoded(request.body.value),
+          modules,
+        ),
     }),
     route("DELETE /argosy/v1/secrets/:name", {
       summary: "Delete a secret",
-      roles: operators,
+      roles: deployers,
       response: empty,
       errors: { 404: "Not found", 409: "A service or the ingress uses the secret" },
-      async handle({ params }, { kv, secrets, users }) {
-        const name = checkedSecretName(params.name);
+      async handle(request, modules) {
+        const { kv, secrets, users } = modules;
+        const name = await writable(request.params.name, request, modules);
+        assertDeletesData(grantOf(request));
         const services = (await users.usersOf(name)).map(({ service }) => service);
         if (services.length > 0) {
           const problem = `the secret ${name} is used by ${services.join(", ")}`;
@@ -123,6 +142,18 @@ export const secretRoutes = {
     }),
   ],
 } satisfies RouteGroup<SecretRoutesModules>;
+
+async function writable(
+  given: unknown,
+  request: FastifyRequest,
+  { kv, checkGrant }: SecretRoutesModules,
+): Promise<string> {
+  const [name, grant] = [checkedSecretName(given), grantOf(request)];
+  if (!grant) return name;
+  await checkGrant(name, grant);
+  await assertNotForIngress(name, kv);
+  return name;
+}
 
 /** Its absence would show only at the next renewal of a certificate, or the next move of the address. */
 async function assertNotForIngress(name: string, kv: KvClient): Promise<void> {

@@ -75,7 +75,9 @@ const newerSettings = new WeakMap<ServiceSpec, readonly string[]>();
 
 /** The settings of a spec that some releases do not understand, sorted. */
 export function newerSettingsOf(spec: ServiceSpec): readonly string[] {
-  const settings = newerSettings.get(spec) ?? [...new Set(settingsIn(spec, ""))].filter(isNewer).sort();
+  const settings =
+    newerSettings.get(spec) ??
+    [...new Set(assignmentsIn(spec).map(({ setting }) => setting))].filter(isNewer).sort();
   newerSettings.set(spec, settings);
   return settings;
 }
@@ -85,12 +87,23 @@ export function unknownSettingsOf(spec: ServiceSpec): string[] {
   return newerSettingsOf(spec).filter((setting) => !addedSettings.includes(setting));
 }
 
+export interface Assignment {
+  readonly setting: string;
+  /** The path with its indexes, such as `volumes.0.source`. */
+  readonly field: string;
+  readonly value: string;
+}
+
 /** Null and an empty list set nothing. */
-function settingsIn(value: unknown, path: string): string[] {
+export function assignmentsIn(value: unknown, path = "", field = ""): Assignment[] {
   if (value === null || value === undefined) return [];
-  if (Array.isArray(value)) return value.flatMap((item) => settingsIn(item, path));
-  if (typeof value !== "object") return [choices.has(path) ? `${path}=${value}` : path];
-  const fields = Object.entries(value);
-  if (fields.length === 0) return [path];
-  return fields.flatMap(([key, field]) => settingsIn(field, path ? `${path}.${key}` : key));
+  if (Array.isArray(value))
+    return value.flatMap((item, index) => assignmentsIn(item, path, `${field}.${index}`));
+  if (typeof value !== "object")
+    return [{ setting: choices.has(path) ? `${path}=${value}` : path, field, value: `${value}` }];
+  const entries = Object.entries(value);
+  if (entries.length === 0) return [{ setting: path, field, value: "" }];
+  return entries.flatMap(([key, item]) =>
+    path ? assignmentsIn(item, `${path}.${key}`, `${field}.${key}`) : assignmentsIn(item, key, key),
+  );
 }

@@ -8,6 +8,7 @@ import { resolveLinks } from "../../host/replace-file.ts";
 import { identityOf } from "../../trust/core/identity.ts";
 import type { CredentialView, Issued } from "../../trust/core/messages.ts";
 import { type CredentialRole, checkedName } from "../../trust/core/records.ts";
+import { checkedGrant } from "../../trust/core/roles.ts";
 import { newKeyPair } from "../../trust/host/ca.ts";
 import { writePrivateFile } from "../../trust/host/host-files.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -33,13 +34,14 @@ export const handleCreate: Handler = async (given, terminal) => {
   const [role, ...others] = roles.filter((each) => each !== undefined);
   if (role === undefined || others.length > 0)
     throw usageError("agent credentials create: pass exactly one of --role, --prefix and --existing-user");
+  const grant = checkedGrant(role, given.list("project"), given.flag("delete-data"));
   const out = await outputOf(given, name, role);
   if (filesOf(out, role).some(existsSync))
     throw failure(`${out} already holds credentials; remove it, or choose another path with --out`);
   const client = await connect(given, terminal);
   await obtain({ given, terminal, out }, (signing) =>
     client.call("POST /argosy/v1/credentials", {
-      body: { name, role: role as CredentialRole, prefix, ...signing },
+      body: { name, role: role as CredentialRole, prefix, ...grant, ...signing },
     }),
   );
   return 0;
@@ -81,7 +83,8 @@ export const handleList: Handler = async (given, terminal) => {
   return show(given, terminal, credentials, () =>
     columns(credentials, {
       NAME: ({ name }) => name,
-      ROLE: ({ role }) => role,
+      ROLE: ({ role, projects, deleteData }) =>
+        projects ? `${role} (${projects.join(", ")}${deleteData ? "; deletes data" : ""})` : role,
       PREFIX: ({ prefix }) => prefix ?? "",
       EXPIRES: ({ expires, caRetired }) => (caRetired ? "invalid (CA retired)" : timeText(expires)),
     }),
@@ -137,7 +140,9 @@ async function obtain(
   const [ca, cert, key] = paths;
   const usage = isForApplication(role)
     ? `etcdctl --endpoints ${servers.join()} --cacert ${ca} --cert ${cert} --key ${key} endpoint status`
-    : `agent status --credentials ${out}`;
+    : role === "metrics"
+      ? `curl --cacert ${out} --cert ${out} ${servers[0]}/metrics`
+      : `agent ${role === "deployer" ? "service list" : "status"} --credentials ${out}`;
   show(
     given,
     terminal,

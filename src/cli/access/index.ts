@@ -83,9 +83,20 @@ export const credentials: Group = {
         options: {
           role: {
             type: "string",
-            choices: ["admin", "operator", "viewer"],
+            choices: ["admin", "operator", "deployer", "viewer", "metrics"],
             describe:
-              "Role of a person: a viewer reads the state of units and hosts, an operator also changes units, an admin may do everything",
+              "A viewer reads the state of units and hosts, an operator also changes units, and an admin may do everything. A deployer manages only the containers of --project, and metrics reads only /metrics",
+          },
+          project: {
+            type: "string",
+            isRepeatable: true,
+            noVariable: true,
+            describe: "Project of a deployer, or a pattern such as 'pr-*'; may be repeated",
+          },
+          "delete-data": {
+            noVariable: true,
+            type: "boolean",
+            describe: "Let a deployer delete the volumes and secrets of its projects",
           },
           prefix: { type: "string", describe: "Key prefix that an application may read and write" },
           "existing-user": {
@@ -96,6 +107,10 @@ export const credentials: Group = {
         },
         examples: [
           ["credentials create alice --role operator", "Write alice.credentials, for use with --credentials"],
+          [
+            "credentials create ci --role deployer --project shop",
+            "Let CI deploy one project, without access to the hosts",
+          ],
           [
             "credentials create shop --prefix /shop/",
             "Write shop/ca.pem, cert.pem and key.pem for any etcd client",

@@ -21,6 +21,7 @@ import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
 import { previewText } from "./preview.ts";
+import { withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
 
 /** The leader looks up the images before it responds. */
@@ -74,10 +75,11 @@ export async function deployFiles(
     replace: given.flag("replace"),
     startEmpty: given.flag("start-empty"),
   };
-  const specs = only ? withDependencies(only, files.specs) : files.specs;
+  const all = await withProjectImages(files, client);
+  const specs = only ? withDependencies(only, all) : all;
   const body = {
     ...(await withImages({ ...files, specs }, client, given, terminal)),
-    services: files.specs,
+    services: all,
     application,
     ...(given.flag("force") && { force: true }),
   };

@@ -7,7 +7,7 @@ import type { Logger } from "../../base/ports.ts";
 import { certificateLifetimeMs } from "../core/identity.ts";
 import { fieldOf } from "../core/join.ts";
 import { checkedName } from "../core/records.ts";
-import { checkedApplicationPrefix } from "../core/roles.ts";
+import { checkedApplicationPrefix, checkedGrant } from "../core/roles.ts";
 import type { Authority } from "../shell/authority.ts";
 import type { ClusterKey } from "../shell/cluster-key.ts";
 import type { Credentials } from "../shell/credentials.ts";
@@ -70,14 +70,16 @@ export const credentialRoutes = {
         role: schemas.credentialRole,
         name: checkedByHandler(text("alice")),
         prefix: checkedByHandler(schemas.prefix),
+        ...schemas.grant,
         ...schemas.signing,
       }),
       response: schemas.issuedCredential,
       errors: { 409: "The name is in use" },
-      handle({ body: { role, name, prefix, publicKey, ttlMs = certificateLifetimeMs } }, { credentials }) {
+      handle({ body }, { credentials }) {
+        const { role, name, prefix, publicKey, ttlMs = certificateLifetimeMs } = body;
         const keys = role === "application" ? { prefix: checkedApplicationPrefix(prefix) } : {};
         return credentials.create(
-          { name: checkedName(name), role, ...keys },
+          { name: checkedName(name), role, ...keys, ...checkedGrant(role, body.projects, body.deleteData) },
           { publicKey, lifetimeMs: ttlMs },
         );
       },

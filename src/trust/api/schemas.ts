@@ -51,7 +51,19 @@ const pem = (label: string) => text(`-----BEGIN ${label}-----\n...\n-----END ${l
 const certificate = pem("CERTIFICATE");
 const publicKey = where(pem("PUBLIC KEY"), { minLength: 1, maxLength: 1000 });
 export const hostRole = roleField("server", "worker");
-export const credentialRole = roleField("admin", "operator", "viewer", "application", "existing");
+export const credentialRole = roleField(
+  "admin",
+  "operator",
+  "viewer",
+  "application",
+  "existing",
+  "deployer",
+  "metrics",
+);
+export const grant = {
+  projects: optional(list(text("pr-*"), "The projects of a deployer: names, or prefixes that end in `*`")),
+  deleteData: optional(flag(false, "The deployer may delete volumes and secrets")),
+};
 export const prefix = optional(text("/shop/", "The keys that an application may use"));
 export const signing = { publicKey, ttlMs: ttl(certificateLifetimeMs, 3650) };
 const cluster = text("3f9a1c0b7d2e4f68", "Cluster ID");
@@ -71,6 +83,7 @@ const credentialFields: PropertiesOf<CredentialView> = {
   name: text("alice"),
   role: credentialRole,
   prefix,
+  ...grant,
   expires: time,
 };
 const issued: PropertiesOf<Issued> = {

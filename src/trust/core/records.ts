@@ -49,7 +49,14 @@ export interface HostRecord {
   readonly joining?: { readonly token: string; readonly since: number; readonly attemptHash?: string };
 }
 
-export type CredentialRole = "admin" | "operator" | "viewer" | "application" | "existing";
+export type CredentialRole =
+  | "admin"
+  | "operator"
+  | "viewer"
+  | "deployer"
+  | "metrics"
+  | "application"
+  | "existing";
 
 export interface CredentialRecord {
   /** Also the name of the store's user. */
@@ -58,6 +65,9 @@ export interface CredentialRecord {
   readonly role: CredentialRole;
   /** The keys of an application. */
   readonly prefix?: string;
+  /** These two are the grant of a deployer. */
+  readonly projects?: readonly string[];
+  readonly deleteData?: boolean | undefined;
   /** These two describe the latest certificate. */
   readonly issuer: string;
   readonly expires: number;

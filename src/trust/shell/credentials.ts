@@ -3,6 +3,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { TrustError } from "../core/errors.ts";
 import { lastExpiry } from "../core/housekeeping.ts";
+import { limitedIdPrefix } from "../core/identity.ts";
 import type { CredentialView, Issued } from "../core/messages.ts";
 import {
   type AuthorityRecord,
@@ -51,6 +52,7 @@ export class Credentials {
     const { admin } = this.#modules;
     const { name, prefix } = wanted;
     const role = roleOfCredential(wanted);
+    const isLimited = wanted.role === "deployer" || wanted.role === "metrics";
     const userExists = await hasUser(admin, name);
     const issued = await this.#sign(signing, ({ credentials }) => {
       const conflict = (message: string): TrustError => new TrustError("trust.conflict", message);
@@ -68,13 +70,14 @@ export class Credentials {
         throw new TrustError("trust.not-found", `the store has no user ${name}; see agent user list`);
       if (credentials.length >= credentialsMax)
         throw conflict(`there are already ${credentialsMax} credentials; revoke some`);
-      return { ...wanted, id: randomHex(8) };
+      return { ...wanted, id: (isLimited ? limitedIdPrefix : "") + randomHex(8) };
     });
     if (role === null) return issued;
     if (prefix !== undefined) {
       await deleteRole(admin, role);
       await addRole(admin, role, "READWRITE", [prefix]);
     }
+    if (isLimited) await addRole(admin, role, "READ", []);
     await addUser(admin, name, role);
     return issued;
   }

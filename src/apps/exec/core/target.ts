@@ -1,8 +1,11 @@
 /** Chooses the replica for a session. It needs only this server's copy of the registry, so sessions work without a leader. */
+
+import type { Grant } from "../../../api/core/access.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { stateOf } from "../../services/core/commands.ts";
+import { assertUnprotected } from "../../services/core/confinement.ts";
 import { conflict } from "../../spec/errors.ts";
-import { resolveName } from "../../spec/names.ts";
+import { resolveGranted } from "../../spec/grant.ts";
 
 export interface Target {
   readonly unit: string;
@@ -10,9 +13,10 @@ export interface Target {
 }
 
 /** `name` is a service, or one of its replicas, as in `web@3`. The oldest healthy replica comes first. */
-export function targetOf(name: string, catalog: Catalog): Target {
+export function targetOf(name: string, catalog: Catalog, grant?: Grant): Target {
   const [, typed = name, serial] = /^([^@]+)@(\d+)$/.exec(name) ?? [];
-  const { name: service } = stateOf(resolveName(typed, catalog.names), catalog);
+  const { name: service } = stateOf(resolveGranted(grant, typed, catalog.names), catalog);
+  if (grant) assertUnprotected(service, catalog);
   const healthy = new Set(catalog.endpoints(service)?.replicas.map(({ unit }) => unit));
   const units =
     serial === undefined

@@ -1,4 +1,6 @@
 /** A server's part of a session: finds or starts the replica, and connects the client to its host. */
+
+import type { Grant } from "../../../api/core/access.ts";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
@@ -24,7 +26,7 @@ export interface GatewayModules {
   readonly machineId: string;
   readonly registry: () => Promise<Registry>;
   readonly hosts: () => Promise<readonly Host[]>;
-  readonly leader: Pick<LeaderAccess, "call">;
+  readonly leader: Pick<LeaderAccess, "call" | "within">;
   readonly pass: PassHolder;
   readonly serveHere: (link: Link, start: Start, unit: string) => Promise<void>;
   readonly clock: Clock;
@@ -37,16 +39,21 @@ const placementPollMs = 20;
 /** Resolves when the link has ended. `chosen` is called before anything runs. Rejects with AgentError. */
 export async function serveClient(
   link: Link,
-  { name, start, chosen }: { name: string; start: Start; chosen: (unit: string) => void },
+  {
+    name,
+    start,
+    chosen,
+    grant,
+  }: { grant: Grant | undefined; name: string; start: Start; chosen: (unit: string) => void },
   modules: GatewayModules,
 ): Promise<void> {
   const { leader } = modules;
   if (start.type !== "run") {
-    const target = targetOf(name, new Catalog(await modules.registry()));
+    const target = targetOf(name, new Catalog(await modules.registry()), grant);
     chosen(target.unit);
     return passOn(link, start, target, modules);
   }
-  const { unit } = await leader.call("startOneOff", name, {
+  const { unit } = await leader.within(grant).call("startOneOff", name, {
     hasCommand: start.command.length > 0,
     withoutVolumes: start.withoutVolumes === true,
   });

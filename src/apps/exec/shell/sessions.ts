@@ -1,6 +1,6 @@
 /** Connects sessions to this host's replicas and to the other hosts. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { connectionUser } from "../../../api/connection-user.ts";
+import { connectionUser, grantOf } from "../../../api/connection-user.ts";
 import { openChildCalls } from "../../../host/command/child-calls.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import { audit } from "../../../trust/api/audit.ts";
@@ -66,7 +66,7 @@ export async function loadSessions(directory: string, context: AppsContext) {
         request,
         reply,
         audited(request, (link, start, chosen) =>
-          serveClient(link, { name: service, start, chosen }, gateway),
+          serveClient(link, { name: service, start, chosen, grant: grantOf(request) }, gateway),
         ),
       ),
     ofHost: (unit: string, request: FastifyRequest, reply: FastifyReply) =>

@@ -1,7 +1,15 @@
 /** The routes of images and registry logins. */
 import type { Readable } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import { grantOf } from "../../../api/connection-user.ts";
+import {
+  deployers,
+  type Grant,
+  operators,
+  projectViewers,
+  readsUnits,
+  viewers,
+} from "../../../api/core/access.ts";
 import {
   choice,
   flag,
@@ -19,6 +27,8 @@ import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { closed, host, name as service } from "../../services/api/schemas.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { assertProject, hasProject, projectOfImage } from "../../spec/grant.ts";
+import { projectOf } from "../../spec/names.ts";
 import { ImageError, statusOfImageError } from "../core/errors.ts";
 import type { ImageList, ImageView, LoginView, PruneResult } from "../core/views.ts";
 import type { ImageServer } from "../shell/images.ts";
@@ -51,6 +61,19 @@ function withoutBody(error: unknown): unknown {
     : error;
 }
 
+/** A deployer sees the images that were pushed to its projects. */
+function listFor(grant: Grant | undefined, all: ImageList): ImageList {
+  if (!grant) return all;
+  const isOwn = (name: string): boolean => hasProject(grant, projectOf(name));
+  const images = all.images.map((image) => ({
+    ...image,
+    names: image.names.filter((name) => hasProject(grant, projectOfImage(name))),
+    services: image.services.filter(isOwn),
+    running: image.running.filter(isOwn),
+  }));
+  return { images: images.filter(({ names }) => names.length > 0), problems: [] };
+}
+
 export const imageRoutes = {
   tag: "Images",
   ...imageErrors,
@@ -58,7 +81,7 @@ export const imageRoutes = {
   routes: [
     route("GET /argosy/v1/images", {
       summary: "List the images of kept versions, and the pushed images",
-      roles: viewers,
+      roles: projectViewers,
       permission: readsUnits,
       dashboard: {},
       response: view<ImageList>("ImageList", {
@@ -77,15 +100,20 @@ export const imageRoutes = {
         ),
         problems,
       }),
-      handle: async (_request, { server }) => (await server()).commands.list(),
+      handle: async (request, { server }) =>
+        listFor(grantOf(request), await (await server()).commands.list()),
     }),
     route("DELETE /argosy/v1/images/:name", {
       summary: "Remove a pushed tag",
       description: "Versions that use the image keep it.",
-      roles: operators,
+      roles: deployers,
       response: object({ name: tag }),
       errors: { 404: "Not found" },
-      handle: async ({ params }, { server }) => (await server()).commands.remove(params.name),
+      async handle(request, { server }) {
+        const { name } = request.params;
+        assertProject(grantOf(request), projectOfImage(name), `the image ${name}`);
+        return (await server()).commands.remove(name);
+      },
     }),
     route("POST /argosy/v1/images/prune", {
       summary: "Remove unused images from all hosts",
@@ -147,7 +175,7 @@ export const imageRoutes = {
 
 /** Images may hold private code, so a viewer cannot read them. */
 const distribution = {
-  roles: operators,
+  roles: deployers,
   response: undescribed<unknown>(),
   description: "The OCI distribution protocol, for repositories below `argosy/`. Only on servers.",
   async handle(
@@ -155,8 +183,9 @@ const distribution = {
     { server }: ServerRouteModules,
     reply: FastifyReply,
   ): Promise<FastifyReply> {
-    const { distribution } = await server();
-    await distribution.serve({
+    const { distribution, pushesWithin } = await server();
+    const grant = grantOf(reply.request);
+    await (grant ? distribution.to(pushesWithin(grant)) : distribution).serve({
       request: raw,
       body: (body as Readable | undefined) ?? [],
       response: reply.raw,

@@ -20,6 +20,8 @@ import { offsetOf, sendContent } from "./transfer.ts";
 export interface Destination {
   /** Of the hosts that run containers, so that a client can build for them. */
   architectures?(): Promise<string[]>;
+  /** Throws `services.forbidden` unless the client may use the repository. */
+  authorize?(repository: string): void;
   /** Null if the blob has to be uploaded. */
   sizeOf(digest: string): Promise<number | null>;
   /** The blob is in the content store now. */
@@ -67,11 +69,17 @@ class Rejection extends Error {
 export class Distribution {
   readonly #store: ContentStore;
   readonly #destination: Destination;
-  readonly #uploads = new Map<string, Upload>();
+  readonly #uploads: Map<string, Upload>;
 
-  constructor(store: ContentStore, destination: Destination) {
+  constructor(store: ContentStore, destination: Destination, uploads = new Map<string, Upload>()) {
+    this.#uploads = uploads;
     this.#store = store;
     this.#destination = destination;
+  }
+
+  /** Shares the uploads in progress, and their limit. */
+  to(destination: Destination): Distribution {
+    return new Distribution(this.#store, destination, this.#uploads);
   }
 
   /** Responds to every request. Rejects only for a bug. */
@@ -118,6 +126,8 @@ export class Distribution {
         "NAME_UNKNOWN",
         "expected argosy/NAME, in lower case, and a manifest or a blob",
       );
+    // The response to a HEAD could not say why it is denied, so a push learns that from its upload.
+    if (!blob) this.#destination.authorize?.(repository);
     const named = blob ?? reference;
     if (named?.includes(":") && !isDigest(named))
       throw new Rejection(400, "DIGEST_INVALID", "invalid SHA-256 digest");
@@ -285,6 +295,7 @@ function created(response: ServerResponse, path: string, digest: string): void {
 function rejectionOf(error: unknown): Rejection {
   if (error instanceof Rejection) return error;
   if (!(error instanceof AgentError)) throw error;
+  if (error.code === "services.forbidden") return new Rejection(403, "DENIED", error.message);
   if (hasCode(error, "images.corrupt")) return new Rejection(400, "DIGEST_INVALID", error.message);
   if (hasCode(error, "images.invalid")) return new Rejection(400, "MANIFEST_INVALID", error.message);
   return new Rejection(

@@ -12,6 +12,7 @@ import { ImageCache } from "./cache.ts";
 import { ImageCommands } from "./commands.ts";
 import { Copies } from "./copies.ts";
 import { Distribution } from "./distribution.ts";
+import { grantedPushes } from "./granted-pushes.ts";
 import { type InternalSecrets, Logins } from "./logins.ts";
 import type { ImageHost } from "./ports.ts";
 import { Pushes } from "./pushes.ts";
@@ -33,6 +34,7 @@ export interface ImageServer {
   readonly resolver: Resolver;
   readonly commands: ImageCommands;
   readonly distribution: Distribution;
+  readonly pushesWithin: ReturnType<typeof grantedPushes>;
   readonly copies: Copies;
   readonly updates: Updates;
   pinTool(tool: Tool, name: string): Promise<number>;
@@ -108,6 +110,7 @@ function openServer(
     ...{ cache, resolver },
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
+    pushesWithin: grantedPushes(pushes, host.records),
     copies: new Copies(host, { cache, pushes, restores }),
     pinTool(tool, name) {
       const key = `${tool} ${name}`;

@@ -15,6 +15,7 @@ export interface RegistryModules {
   readonly settings: HostSettings;
   /** The cluster's login for a repository. */
   readonly loginFor: (endpoint: Endpoint) => Promise<Login | null>;
+  readonly isAnonymous?: boolean;
   readonly silenceMs?: number;
 }
 
@@ -41,6 +42,11 @@ export class RegistryClient {
     this.#modules = modules;
     this.#silenceMs = modules.silenceMs ?? stallMs.registry;
     this.#http = new RegistryHttp(modules.settings, this.#silenceMs);
+  }
+
+  /** A client that sends no login. */
+  anonymous(): RegistryClient {
+    return new RegistryClient({ ...this.#modules, isAnonymous: true });
   }
 
   /** What a name refers to now. Docker Hub does not count a HEAD as a pull, so `bytes` is null if `isStored` knows the digest. */
@@ -102,7 +108,7 @@ export class RegistryClient {
     const targets: Target[] = [];
     for (const endpoint of await settings.endpoints(name)) {
       const login = (await loginFor(endpoint)) ?? (await settings.login(endpoint))?.login ?? null;
-      targets.push({ ...endpoint, login: login === "podman" ? null : login });
+      targets.push({ ...endpoint, login: login === "podman" || this.#modules.isAnonymous ? null : login });
     }
     return targets;
   }

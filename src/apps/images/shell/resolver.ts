@@ -1,6 +1,6 @@
 /** Finds the exact image that a name means, on the leader. */
 import { AgentError } from "../../../base/errors.ts";
-import type { ImageLookup } from "../../services/core/image-choice.ts";
+import type { ImageLookup, RegistryAccess } from "../../services/core/image-choice.ts";
 import {
   architectureIn,
   type ImageName,
@@ -50,6 +50,7 @@ export class Resolver {
   readonly #host: ImageHost;
   readonly #cache: ImageCache;
   readonly #registry: RegistryClient;
+  #anonymous: RegistryClient | undefined;
   /** The registries whose last lookup could not reach them. */
   readonly #outages = new Map<string, { readonly error: unknown; isRetrying: boolean }>();
 
@@ -59,7 +60,12 @@ export class Resolver {
     this.#registry = modules.registry;
   }
 
-  async lookUp(image: string, pull?: PullPolicy, isDryRun = false): Promise<ImageLookup> {
+  async lookUp(
+    image: string,
+    pull?: PullPolicy,
+    isDryRun = false,
+    access?: RegistryAccess,
+  ): Promise<ImageLookup> {
     const name = parseImage(image);
     const [hosts] = await Promise.all([this.#host.hosts(), this.#host.records.sync()]);
     const architectures = clusterArchitectures(hosts);
@@ -73,7 +79,7 @@ export class Resolver {
     };
     // Image IDs, and names that only podman can make sense of, are left to the hosts.
     if (!name) return { type: "hosts", problem: null };
-    let pin = this.#pushed(name);
+    let pin = access ? undefined : this.#pushed(name);
     if (pin) this.#host.store.hold(pin.digest, deployMs);
     else if (
       architectures.length === 0 ||
@@ -83,6 +89,7 @@ export class Resolver {
     )
       return { type: "hosts", problem: null };
     try {
+      if (access === "anonymous") await this.#assertPublic(name);
       pin ??= await this.#orEquivalent(
         await this.#unlessDown(name, architectures, isDryRun),
         name,
@@ -90,6 +97,7 @@ export class Resolver {
       );
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
+      if (access) return failed(error.message);
       const problem = `cannot look up ${image}: ${error.message}`;
       const isDown = hasCode(error, "images.unreachable", "images.stalled");
       const known = knownUnder(name, this.#host.records.catalog).findLast(({ isDeployed }) => isDeployed);
@@ -101,6 +109,21 @@ export class Resolver {
     if (architectures.length > 0 && !architectures.some((each) => runsOn(pin.architectures, each)))
       return failed(wrongArchitecture(pin.architectures, architectures).message);
     return { type: "found", pin: placed(pin) };
+  }
+
+  async #assertPublic(name: ImageName): Promise<void> {
+    const signal = AbortSignal.any([this.#host.signal, AbortSignal.timeout(resolveMs)]);
+    try {
+      this.#anonymous ??= this.#registry.anonymous();
+      await this.#anonymous.resolve(name, async () => true, signal);
+    } catch (error) {
+      if (signal.aborted) throw new ImageError("images.stalled", `${name.registry} did not respond`);
+      if (!hasCode(error, "images.unauthorized")) throw error;
+      throw new ImageError(
+        "images.unauthorized",
+        "it does not exist or is private; an operator must deploy a private repository to the project first",
+      );
+    }
   }
 
   /** A dry run does not wait for a registry that was down the last time. It tries again in the background. */

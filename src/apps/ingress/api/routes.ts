@@ -1,6 +1,14 @@
 /** The API of HTTP routes, and of the settings of the ingress. */
 import type { FastifyRequest } from "fastify";
-import { admins, hosts, readsUnits, unlessFromHost, viewers } from "../../../api/core/access.ts";
+import { grantOf } from "../../../api/connection-user.ts";
+import {
+  admins,
+  hosts,
+  projectViewers,
+  readsUnits,
+  unlessFromHost,
+  viewers,
+} from "../../../api/core/access.ts";
 import {
   choice,
   flag,
@@ -20,7 +28,9 @@ import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
+import { hasProject } from "../../spec/grant.ts";
 import { type IngressSettings, ingressSettingsSchema } from "../../spec/ingress.ts";
+import { projectOf } from "../../spec/names.ts";
 import { type Route, route as routeField } from "../../spec/route.ts";
 import type { AddressView, HostStatus, ProxyView, RouteList, RouteView } from "../core/views.ts";
 import { addressStates, proxyStates, routeStates } from "../core/views.ts";
@@ -86,12 +96,22 @@ export const ingressRoutes = {
     route("GET /argosy/v1/routes", {
       summary: "List the HTTP routes and the proxies that serve them",
       ...reading,
+      roles: projectViewers,
       dashboard: { fields: ["services"] },
       query: {
         services: optional(text("web.shop,api.shop", "Only those of these services, by their full names")),
       },
       response: routeList,
-      handle: ({ query }, { leader }) => leader.call("list", query.services?.split(",")),
+      async handle(request, { leader }) {
+        const list = await leader.call("list", request.query.services?.split(","));
+        const grant = grantOf(request);
+        if (!grant) return list;
+        return {
+          routes: list.routes.filter(({ service }) => hasProject(grant, projectOf(service))),
+          // A proxy's problem may quote any route.
+          proxies: list.proxies.map((proxy) => ({ ...proxy, problem: null })),
+        };
+      },
     }),
     route("GET /argosy/v1/ingress", {
       summary: "Get the settings of the proxies and of ACME",

@@ -1,9 +1,11 @@
 /** Serves the log streams of one agent. It is loaded at the first request. */
 import { setMaxListeners } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
+import type { Grant } from "../../../api/core/access.ts";
 import { repeat } from "../../../base/repeat.ts";
 import type { PassHolder } from "../../../units/shell/ports.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import { visibleServices } from "../../spec/grant.ts";
 import { ingressUnit } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
@@ -39,8 +41,10 @@ export class LogStreams {
     this.#remote = new RemoteLogs(modules);
   }
 
-  async ofCluster(typed: string, given: Query): Promise<Readable> {
-    const name = await this.#fullName(typed);
+  async ofCluster(typed: string, given: Query, grant?: Grant): Promise<Readable> {
+    const name = grant
+      ? grantedName(typed, grant, await this.#modules.services())
+      : await this.#fullName(typed);
     const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
     const streamOf: MergeModules["streamOf"] = (host, query, signal, emit) =>
       host.machineId === this.#machineId
@@ -134,6 +138,20 @@ export class LogStreams {
     });
     return body;
   }
+}
+
+/** A name that every host reads as a project, service or replica of the deployer, and never as a plain unit. */
+function grantedName(typed: string, grant: Grant, all: ReadonlySet<string>): string {
+  const services = visibleServices(grant, all);
+  const [, name = "", replica = ""] = /^(.*?)(@\d+)?(?:\.service)?$/.exec(typed) ?? [];
+  const service = resolveName(name, services);
+  if (services.has(service)) return service + replica;
+  const project = typed.replace(/^project:/, "");
+  if (hasProject(project, services)) return `project:${project}`;
+  throw new ServiceError(
+    "services.not-found",
+    `service ${JSON.stringify(typed.slice(0, 256))} not found in ${grant.projects.join(", ")}; run agent service list`,
+  );
 }
 
 function hasProject(project: string, services: ReadonlySet<string>): boolean {

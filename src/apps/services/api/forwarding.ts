@@ -3,7 +3,12 @@ import { admins } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { routesWith } from "../../../api/route.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { type ForwardedCall, type ForwardedResult, readCommands } from "../shell/leader-commands.ts";
+import {
+  commandOf,
+  type ForwardedCall,
+  type ForwardedResult,
+  readCommands,
+} from "../shell/leader-commands.ts";
 
 interface Forwarding<Modules> {
   readonly bodyLimit: number;
@@ -19,7 +24,7 @@ export function forwardingRoute<const Subject extends string, Modules>(
     internal: true,
     roles: admins,
     permission: "agent",
-    audit: ({ body }) => !readCommands[subject]?.includes((body as Partial<ForwardedCall> | null)?.operation),
+    audit: ({ body }) => !readCommands[subject]?.includes(commandOf(body as Partial<ForwardedCall> | null)),
     bodyLimit,
     parsedByHandler: true,
     response: undescribed<ForwardedResult>(),

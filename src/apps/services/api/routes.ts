@@ -1,6 +1,13 @@
 /** The routes of services and their events. */
 import type { FastifyRequest } from "fastify";
-import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import {
+  deployers,
+  type Grant,
+  operators,
+  projectViewers,
+  readsUnits,
+  viewers,
+} from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import {
   checkedByHandler,
@@ -33,6 +40,7 @@ import * as schemas from "./schemas.ts";
 interface Modules {
   readonly leader: LeaderAccess;
   readonly events: EventFeed;
+  readonly grant?: Grant;
   /** Undefined unless the cluster was created by `agent init`. */
   readonly userOf: (request: FastifyRequest) => string | undefined;
 }
@@ -43,8 +51,8 @@ const { closed, force, name, version } = schemas;
 const bodyLimit = 2 * fileLimits.deployBytes;
 const missing = { 404: "Not found" };
 const conflict = { ...missing, 409: "The current state does not allow the change" };
-const reading = { roles: viewers, permission: readsUnits };
-const changing = { roles: operators, response: schemas.changed, errors: conflict };
+const reading = { roles: projectViewers, permission: readsUnits };
+const changing = { roles: deployers, response: schemas.changed, errors: conflict };
 
 const ordered = closed(
   {
@@ -73,6 +81,7 @@ function namesOneVersion(body: unknown): boolean {
 export const serviceRoutes = {
   tag: "Services",
   ...serviceErrors,
+  confine: ({ leader }, grant) => ({ leader: leader.within(grant), grant }),
   routes: [
     route("POST /argosy/v1/deploys", {
       summary: "Create or update services",
@@ -125,7 +134,7 @@ export const serviceRoutes = {
     }),
     route("DELETE /argosy/v1/services/:name", {
       summary: "Remove a service",
-      roles: operators,
+      roles: deployers,
       response: object({ name }),
       errors: missing,
       handle: ({ params }, { leader }) => leader.call("remove", params.name),
@@ -173,7 +182,7 @@ export const serviceRoutes = {
     route("POST /argosy/v1/services/:name/runs", {
       summary: "Run a job now",
       description: "Returns when the run has been created. The schedule stays as it is.",
-      roles: operators,
+      roles: deployers,
       response: object({ name, unit: schemas.unit }),
       errors: conflict,
       handle: ({ params }, { leader }) => leader.call("runJob", params.name),
@@ -233,6 +242,7 @@ export const serviceRoutes = {
     route("GET /argosy/v1/machines/:id/replicas", {
       summary: "List the replicas on a machine",
       ...reading,
+      roles: viewers,
       ...pageOf("replicas", schemas.machineReplica, ({ unit }) => unit),
       handle: ({ params }, { leader }) => leader.call("replicasOn", params.id),
     }),
@@ -254,8 +264,8 @@ export const serviceRoutes = {
       },
       response: schemas.eventPage,
       errors: { 400: "A parameter is malformed", 429: "Too many clients are waiting" },
-      handle: ({ query: { after = 0, wait = 0, service } }, { events }) =>
-        events.page({ after: Number(after), waitMs: Number(wait), service }),
+      handle: ({ query: { after = 0, wait = 0, service } }, { events, grant }) =>
+        events.page({ after: Number(after), waitMs: Number(wait), service }, grant),
     }),
     forwardingRoute("services", {
       bodyLimit,

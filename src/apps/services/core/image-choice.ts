@@ -14,6 +14,9 @@ export type ImageLookup =
   /** The registry is down or rate-limited, and `pin` is what a kept version runs under this name. */
   | { readonly type: "known"; readonly problem: string; readonly pin: ImagePin };
 
+/** For a deployer: the registry itself must serve the image, with or without the cluster's logins. */
+export type RegistryAccess = "anonymous" | "login";
+
 export interface ImageRequest {
   /** Absent if no image is looked up, as in a restart. */
   readonly lookup?: ImageLookup | undefined;

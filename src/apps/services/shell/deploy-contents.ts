@@ -4,6 +4,7 @@ import { conflict } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import type { Catalog } from "../core/catalog.ts";
+import { assertSecretUnprotected } from "../core/confinement.ts";
 import { invalid } from "../core/guards.ts";
 import { keptSpecs, type ProjectDeploy } from "../core/projects.ts";
 
@@ -36,8 +37,10 @@ const unwritten = Number.MAX_SAFE_INTEGER;
 export class DeployContents {
   readonly #store: SecretStore;
   readonly #catalog: Catalog;
+  readonly #isConfined: boolean;
 
-  constructor(store: SecretStore, catalog: Catalog) {
+  constructor(store: SecretStore, catalog: Catalog, isConfined = false) {
+    this.#isConfined = isConfined;
     this.#store = store;
     this.#catalog = catalog;
   }
@@ -53,6 +56,7 @@ export class DeployContents {
       const current = secretVersions.get(name);
       if (current && (await this.#store.holds(name, current, value))) continue;
       this.#store.check(name, value);
+      if (this.#isConfined) assertSecretUnprotected(name, deploy.project, this.#catalog);
       if (current && !application.replace) this.#assertOwnSecret(name, deploy, application);
       secretVersions.set(name, dryRun ? unwritten : (await this.#store.set(name, value)).version);
       if (current && !dryRun) await this.#store.prune({ name, version: current }, this.#pinnedVersions(name));

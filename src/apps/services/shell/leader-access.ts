@@ -1,5 +1,6 @@
 /** Starts the service controller and the table of tasks on the leader, and runs service commands there. */
 
+import type { Grant } from "../../../api/core/access.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
 import type { Catalog } from "../core/catalog.ts";
@@ -35,6 +36,12 @@ export class LeaderAccess extends LeaderCommands<Operations> {
   constructor(modules: LeaderAccessModules) {
     super("services", modules);
     this.modules = modules;
+  }
+
+  /** Runs commands within a deployer's grant. An earlier leader would ignore a further argument, but rejects an unknown command. */
+  within(grant: Grant | undefined): Pick<LeaderAccess, "call"> {
+    if (!grant) return this;
+    return { call: (operation, ...args) => this.call("confined", grant, operation, args) as Promise<never> };
   }
 
   /** Called whenever this agent becomes the leader. */

@@ -45,9 +45,15 @@ export interface ForwardingModules {
   readonly http: PeerHttp;
 }
 
+/** The command that a call runs, also if it is wrapped in `confined`. */
+export function commandOf(call: Partial<ForwardedCall> | null): string {
+  const command = call?.operation === "confined" ? call.args?.[1] : call?.operation;
+  return typeof command === "string" ? command : "";
+}
+
 /** By subject, the commands that change nothing. */
 export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
-  services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret"],
+  services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret", "checkSecret"],
   volumes: ["list", "status"],
   backups: ["status", "job", "list"],
   routes: ["list", "settings"],
@@ -103,7 +109,7 @@ export class LeaderCommands<Operations extends object> {
     const { leader, clock } = this.#modules;
     let problem: string | undefined;
     const isRepeatable = [readCommands, idempotentCommands].some((table) =>
-      table[this.#subject]?.includes(operation),
+      table[this.#subject]?.includes(commandOf({ operation, args })),
     );
     const attempt = async (url: string | null) => {
       const call = { operation, args };
@@ -173,7 +179,7 @@ export class LeaderCommands<Operations extends object> {
     const deposed = new AbortController();
     const stopChecking = repeat(this.#modules.clock, leaderCheckMs, () => {
       // Only a successor proves that a sent write cannot take effect later, after the user's next command.
-      const isWrite = idempotentCommands[this.#subject]?.includes(call.operation);
+      const isWrite = idempotentCommands[this.#subject]?.includes(commandOf(call));
       void this.#modules.leader.leader().then(
         (leader) => (leader ? leader.url !== leaderUrl : !isWrite) && deposed.abort(),
         () => {},
@@ -185,7 +191,7 @@ export class LeaderCommands<Operations extends object> {
         body: call,
         signal: deposed.signal,
         atMostOnce: !isRepeatable,
-        timeoutMs: callTimeoutMs[call.operation.startsWith("deploy") ? "deploy" : "other"],
+        timeoutMs: callTimeoutMs[commandOf(call).startsWith("deploy") ? "deploy" : "other"],
       })) as ForwardedResult;
     } catch (error) {
       const { status = null, isUnsent = false } = error instanceof PeerHttpError ? error.detail : {};

@@ -1,13 +1,24 @@
 /** The service commands as the leader performs them. Their arguments come from clients and are checked here or in the cores. */
+
+import type { Grant } from "../../../api/core/access.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
-import { readApplication, withDependencies } from "../../spec/application.ts";
+import { type Application, readApplication, withDependencies } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import {
+  assertProject,
+  deployProject,
+  forbidden,
+  hasProject,
+  projectOfImage,
+  projectOfSecret,
+  resolveGranted,
+} from "../../spec/grant.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
-import { fullName, resolveName } from "../../spec/names.ts";
+import { fullName, projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
@@ -21,10 +32,19 @@ import {
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
+import {
+  assertAllowed,
+  assertClaimsFree,
+  assertDeployAllowed,
+  assertEditAllowed,
+  assertSecretUnprotected,
+  assertUnprotected,
+  pullsFrom,
+} from "../core/confinement.ts";
 import { boundSpecs, type DeployFacts, decideDeploy, type Outcome } from "../core/deploy.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { assertPortsFree } from "../core/guards.ts";
-import type { ImageLookup } from "../core/image-choice.ts";
+import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import { runJobNow } from "../core/job.ts";
 import { withLabelRoutes } from "../core/label-routes.ts";
 import { forceDrain, isDrainedHost } from "../core/member-stops.ts";
@@ -68,7 +88,12 @@ export interface OperationPorts extends PathSearchPorts {
   readonly hasOverlay: () => Promise<boolean>;
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
-    | ((image: string, pull: PullPolicy | undefined, isDryRun: boolean) => Promise<ImageLookup>)
+    | ((
+        image: string,
+        pull: PullPolicy | undefined,
+        isDryRun: boolean,
+        access?: RegistryAccess,
+      ) => Promise<ImageLookup>)
     | undefined;
 }
 
@@ -90,15 +115,54 @@ function userName(given: unknown): string | undefined {
   return typeof given === "string" ? given.slice(0, userLengthMax) : undefined;
 }
 
+const deployerCommands = [
+  "list",
+  "status",
+  "history",
+  "explain",
+  "deploy",
+  "deployApplication",
+  "restart",
+  "scale",
+  "rollback",
+  "abort",
+  "remove",
+  "startOneOff",
+  "runJob",
+  "checkSecret",
+  "stopProject",
+  "startProject",
+  "rollbackProject",
+] as const;
+
 export class Operations {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
   /** Two applications must not both find a name free, and one deploy must not prune the files of another. */
-  readonly #queue = new SerialQueue();
+  readonly #queue: SerialQueue;
+  readonly #grant: Grant | undefined;
 
-  constructor(controller: Controller, ports: OperationPorts) {
+  constructor(controller: Controller, ports: OperationPorts, queue = new SerialQueue(), grant?: Grant) {
     this.#controller = controller;
     this.#ports = ports;
+    this.#queue = queue;
+    this.#grant = grant;
+  }
+
+  /** Runs a command of a deployer. */
+  async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
+    const command = deployerCommands.find((each) => each === operation);
+    if (!command) throw forbidden("this command needs the operator role");
+    const operations = new Operations(this.#controller, this.#ports, this.#queue, grant);
+    return Reflect.apply(operations[command], operations, args);
+  }
+
+  /** Rejects unless a deployer may write the secret. */
+  async checkSecret(name: string): Promise<null> {
+    const project = projectOfSecret(name);
+    assertProject(this.#grant, project, "a secret that is not named NAME.PROJECT");
+    assertSecretUnprotected(name, project, this.#controller.cluster.catalog);
+    return null;
   }
 
   async list(): Promise<{ services: ServiceSummary[] }> {
@@ -108,7 +172,8 @@ export class Operations {
   *#summaries(): Steps<ServiceSummary[]> {
     const summaries: ServiceSummary[] = [];
     for (const state of this.#controller.cluster.catalog.states()) {
-      summaries.push(summaryOf(state, this.#controller.cluster));
+      if (hasProject(this.#grant, projectOf(state.name)))
+        summaries.push(summaryOf(state, this.#controller.cluster));
       yield;
     }
     return summaries;
@@ -141,7 +206,8 @@ export class Operations {
     user?: unknown,
     force?: unknown,
   ): Promise<DeployResponse> {
-    if (application) return this.deployApplication(services, dryRun, policies, application, user, force);
+    if (application || this.#grant)
+      return this.deployApplication(services, dryRun, policies, application ?? {}, user, force);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
     return this.#deploy(() => specs, {
@@ -162,16 +228,21 @@ export class Operations {
     user?: unknown,
     force?: unknown,
   ): Promise<DeployResponse> {
-    const [given, application] = [checkedSpecs(services), readApplication(json)];
-    const pull = new Map(Object.entries(policies ?? {}));
+    const [given, application] = [checkedSpecs(services), this.#applicationOf(json)];
+    // With `never`, each host would run its own image of that name.
+    const pull = new Map(
+      Object.entries(policies ?? {}).filter(([, policy]) => !this.#grant || policy !== "never"),
+    );
     const images = await this.#lookUpImages(
       application.only ? withDependencies(application.only, given) : given,
       pull,
       dryRun,
+      this.#grant && application.project,
     );
     return this.#queue.run(async () => {
       const { cluster } = this.#controller;
       const unrouted = planProject(given, application, cluster);
+      if (this.#grant) assertDeployAllowed(unrouted, application, cluster.catalog);
       const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
       const plan = { ...unrouted, specs: routed.specs, notes: [...unrouted.notes, ...routed.notes] };
       const { project, provenance, orphans, notes } = plan;
@@ -197,6 +268,8 @@ export class Operations {
           dryRun,
         );
         const checked = checkedSpecs(plan.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec));
+        for (const spec of this.#grant ? specs : [])
+          assertAllowed({ spec, network: spec.network ?? "overlay" }, cluster.catalog);
         const response = await this.#deploy(() => checked, { ...how, dryRun }, secretVersions);
         return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
       };
@@ -252,6 +325,7 @@ export class Operations {
     await this.#assertSecretsKept(rollbackVersion(name, wanted, this.#controller.cluster.catalog));
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
+      if (this.#grant) assertClaimsFree(version.spec, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
       return decideRollback(version, this.#ports.serverNames(), cluster, force === true);
     }, freesSpace);
@@ -259,22 +333,26 @@ export class Operations {
   }
 
   async stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    assertProject(this.#grant, project, project);
     const { changes } = await this.#change((cluster) => decideStop(project, inOrder, cluster), freesSpace);
     return { changes };
   }
 
   async startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    assertProject(this.#grant, project, project);
     const { changes } = await this.#change((cluster) => decideStart(project, inOrder, cluster));
     return { changes };
   }
 
   async rollbackProject(project: string, force: boolean): Promise<DeployResponse> {
+    assertProject(this.#grant, project, project);
     const cancelled = await this.#change(({ catalog }) => decideProjectCancel(project, catalog), freesSpace);
     if (cancelled.changes.length > 0) return { changes: cancelled.changes };
     for (const version of previousVersions(project, this.#controller.cluster).versions)
       await this.#assertSecretsKept(version);
     const { changes, notes } = await this.#change((cluster) => {
       const { versions, notes } = previousVersions(project, cluster);
+      for (const { spec } of this.#grant ? versions : []) assertClaimsFree(spec, cluster.catalog);
       assertPortsFree(versions, this.#ports.agentPorts, cluster.catalog);
       return { ...decideProjectRollback(versions, this.#ports.serverNames(), cluster, force), notes };
     }, freesSpace);
@@ -303,7 +381,8 @@ export class Operations {
   /** Waits briefly for the records to go, so that a deploy of the same name can follow. Replicas may still be stopping. */
   async remove(given: string): Promise<{ name: string }> {
     // A repeated removal must not go on to the service of a project.
-    const name = this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
+    const name =
+      !this.#grant && this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
     await this.#queue.run(() =>
       this.#contents.pruning([name], () =>
         this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] }), freesSpace),
@@ -409,11 +488,39 @@ export class Operations {
   }
 
   get #contents(): DeployContents {
-    return new DeployContents(this.#ports.secrets, this.#controller.cluster.catalog);
+    return new DeployContents(
+      this.#ports.secrets,
+      this.#controller.cluster.catalog,
+      this.#grant !== undefined,
+    );
   }
 
   #resolve(name: string): string {
-    return resolveName(name, this.#controller.cluster.catalog.names);
+    return resolveGranted(this.#grant, name, this.#controller.cluster.catalog.names);
+  }
+
+  /** A deployer's project is always isolated, as with -p. */
+  #applicationOf(json: unknown): Application {
+    const application = readApplication(json);
+    if (!this.#grant) return application;
+    return { ...application, project: deployProject(this.#grant, application.project), explicit: true };
+  }
+
+  /** Never leaves the name to the hosts, whose podman has the images of all projects. */
+  async #lookUpInProject(image: string, project: string, dryRun: boolean): Promise<ImageLookup> {
+    const isOwn = projectOfImage(image) === project && !image.includes("@");
+    const access = pullsFrom(image, project, this.#controller.cluster.catalog) ? "login" : "anonymous";
+    const lookup = await this.#ports.lookUpImage!(
+      image,
+      isOwn ? "never" : undefined,
+      dryRun,
+      isOwn ? undefined : access,
+    );
+    if (lookup.type === "found" || lookup.type === "failed") return lookup;
+    // A dry run builds nothing.
+    if (isOwn && dryRun) return { type: "hosts", problem: null };
+    const problem = `${image} is not an image of the project; deploy with --build, or push it as localhost/${project}.project/NAME`;
+    return { type: "failed", problem };
   }
 
   async #deploy(
@@ -460,6 +567,7 @@ export class Operations {
     specs: readonly ServiceSpec[],
     pull: ReadonlyMap<string, PullPolicy>,
     dryRun: boolean,
+    confinedTo?: string,
   ): Promise<Map<string, ImageLookup>> {
     const { lookUpImage } = this.#ports;
     const [lookups, images] = [new Map<string, Promise<ImageLookup>>(), new Map<string, ImageLookup>()];
@@ -467,7 +575,13 @@ export class Operations {
       specs.map(async ({ name, container }) => {
         if (!container || !lookUpImage) return;
         const key = `${container.image} ${pull.get(name) === "never"}`;
-        if (!lookups.has(key)) lookups.set(key, lookUpImage(container.image, pull.get(name), dryRun));
+        if (!lookups.has(key))
+          lookups.set(
+            key,
+            confinedTo
+              ? this.#lookUpInProject(container.image, confinedTo, dryRun)
+              : lookUpImage(container.image, pull.get(name), dryRun),
+          );
         images.set(name, await lookups.get(key)!);
       }),
     );
@@ -486,6 +600,7 @@ export class Operations {
 
   #plan<Result>(name: string, decide: (plan: Plan) => Result, options?: WriteOptions): Promise<Result> {
     return this.#controller.change((cluster, write) => {
+      if (this.#grant) assertUnprotected(name, cluster.catalog);
       const plan = new Plan(stateOf(name, cluster.catalog), cluster, new Timeline());
       const result = decide(plan);
       if (!plan.isEmpty) write.plan(plan);
@@ -499,6 +614,7 @@ export class Operations {
   ): Promise<Result> {
     return this.#controller.change((cluster, write) => {
       const result = decide(cluster);
+      if (this.#grant) for (const edit of result.edits) assertEditAllowed(edit, this.#grant, cluster.catalog);
       for (const edit of result.edits) write.edit(edit);
       if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes, cluster);
       return result;

@@ -1,13 +1,17 @@
 /** The routes of volumes. `:id` is a volume's ID, or the name of a service or volume that has only one match. */
 import { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
-import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import { grantOf } from "../../../api/connection-user.ts";
+import { deployers, type Grant, operators, projectViewers, readsUnits } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import { flag, integer, optional, text, undescribed, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed, force } from "../../services/api/schemas.ts";
+import { assertDeletesData, assertProject, hasProject, projectOfVolume } from "../../spec/grant.ts";
+import { projectOf } from "../../spec/names.ts";
+import type { VolumeView } from "../core/views.ts";
 import type { VolumeAccess } from "../shell/access.ts";
 import * as schemas from "./schemas.ts";
 
@@ -19,7 +23,7 @@ const route = routesWith<Modules>();
 const tarType = "application/x-tar";
 
 const errors = { 404: "Not found", 409: "The current state does not allow the change" };
-const reading = { roles: viewers, permission: readsUnits };
+const reading = { roles: projectViewers, permission: readsUnits };
 const starting = { roles: operators, response: schemas.taskStart, errors };
 const to = optional(text("h2", "A host name or machine ID"));
 const dryRun = optional(flag(false, "Only report what would change"));
@@ -34,7 +38,15 @@ export const volumeRoutes = {
       ...reading,
       dashboard: {},
       ...pageOf("volumes", schemas.volume, ({ id }) => id),
-      handle: (_request, { volumes }) => volumes.leader.call("list"),
+      async handle(request, { volumes }) {
+        const grant = grantOf(request);
+        const all = (await volumes.leader.call("list")).volumes;
+        return {
+          volumes: all
+            .filter(({ id }) => hasProject(grant, projectOfVolume(id)))
+            .map((each) => viewFor(grant, each)),
+        };
+      },
     }),
     route("GET /argosy/v1/volumes/:id", {
       summary: "Get a volume and its latest task",
@@ -42,8 +54,15 @@ export const volumeRoutes = {
       query: { measure: optional(flag(false, "Measure its size first, for up to five seconds")) },
       response: schemas.volume,
       errors: { 404: errors[404] },
-      handle: ({ params, query }, { volumes }) =>
-        volumes.leader.call("status", params.id, query.measure === "true"),
+      handle: async (request, { volumes }) =>
+        viewFor(
+          grantOf(request),
+          await volumes.leader.call(
+            "status",
+            await grantedId(request, volumes),
+            request.query.measure === "true",
+          ),
+        ),
     }),
     route("POST /argosy/v1/volumes/:id/move", {
       summary: "Start moving a volume and its replica to another host",
@@ -104,6 +123,7 @@ export const volumeRoutes = {
     route("DELETE /argosy/v1/volumes/:id", {
       summary: "Start deleting a volume with its kept copies, or one kept copy",
       ...starting,
+      roles: deployers,
       query: {
         confirm: optional(text("db/data", "Must be the volume's ID. Without it, the request is a dry run.")),
         copy,
@@ -111,12 +131,15 @@ export const volumeRoutes = {
           flag(false, "Leave the directories on hosts that are down, and only drop their records"),
         ),
       },
-      handle: ({ params, query }, { volumes }) =>
-        volumes.leader.call("remove", params.id, {
+      async handle(request, { volumes }) {
+        const { query } = request;
+        assertDeletesData(grantOf(request));
+        return volumes.leader.call("remove", await grantedId(request, volumes), {
           confirm: query.confirm ?? null,
           copy: query.copy ? Number(query.copy) : null,
           forget: query.forget === "true",
-        }),
+        });
+      },
     }),
     forwardingRoute("volumes", {
       bodyLimit: 16_384,
@@ -148,6 +171,23 @@ export const uploadRoutes = {
     }),
   ],
 } satisfies RouteGroup<Modules>;
+
+async function grantedId(
+  request: { readonly params: { readonly id: string } },
+  { leader }: VolumeAccess,
+): Promise<string> {
+  const [typed, grant] = [request.params.id, grantOf(request)];
+  if (!grant) return typed;
+  assertProject(grant, projectOfVolume(typed), `the volume ID ${typed}`);
+  // The name of a service can also stand for the owner of a volume that it mounts.
+  const { id } = await leader.call("status", typed, false);
+  assertProject(grant, projectOfVolume(id), `the volume ${typed}`);
+  return id;
+}
+
+function viewFor(grant: Grant | undefined, volume: VolumeView): VolumeView {
+  return { ...volume, services: volume.services.filter((name) => hasProject(grant, projectOf(name))) };
+}
 
 function sendArchive(reply: FastifyReply, archive: Readable): FastifyReply {
   // A client that has already left would never close the stream.

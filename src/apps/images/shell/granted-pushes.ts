@@ -1,0 +1,54 @@
+/**
+ * The registry as a deployer sees it. All images share one content store and digests are no secret, so a deployer can read or refer
+ * to only the content that it has uploaded itself.
+ */
+import type { Grant } from "../../../api/core/access.ts";
+import { assertRepositoryUnprotected } from "../../services/core/confinement.ts";
+import { forbidden, hasProject, projectOfRepository } from "../../spec/grant.ts";
+import { isDigest, shortDigest } from "../../spec/image.ts";
+import { ImageError } from "../core/errors.ts";
+import { parseDocument, partsOf } from "../core/manifest.ts";
+import { digestOf } from "./content-store.ts";
+import type { Destination } from "./distribution.ts";
+import type { ImageRecords } from "./image-records.ts";
+
+/** Beyond it, the oldest upload is forgotten, and the next push sends it again. */
+const uploadsMax = 20_000;
+
+export function grantedPushes(pushes: Destination, records: ImageRecords): (grant: Grant) => Destination {
+  const uploaded = new Set<string>();
+  return (grant) => {
+    const keyOf = (digest: string): string => `${grant.projects.join()} ${digest}`;
+    const has = (digest: string): boolean => uploaded.has(keyOf(digest));
+    const add = (digest: string): void => {
+      uploaded.add(keyOf(digest));
+      if (uploaded.size > uploadsMax) uploaded.delete(uploaded.values().next().value!);
+    };
+    return {
+      authorize(repository) {
+        if (!hasProject(grant, projectOfRepository(repository)))
+          throw forbidden(
+            `name the image localhost/PROJECT.project/NAME, where PROJECT is ${grant.projects.join(" or ")}`,
+          );
+      },
+      sizeOf: async (digest) => (has(digest) ? pushes.sizeOf(digest) : null),
+      blobAdded: async (digest) => add(digest),
+      architectures: async () => (await pushes.architectures?.()) ?? [],
+      tagsOf: (repository) => pushes.tagsOf(repository),
+      findManifest: async (repository, reference) =>
+        isDigest(reference) && !has(reference) ? null : pushes.findManifest(repository, reference),
+      async putManifest(repository, reference, bytes) {
+        const missing = partsOf(parseDocument(bytes)).find(({ digest }) => !has(digest));
+        if (missing)
+          throw new ImageError(
+            "images.invalid",
+            `the manifest refers to ${shortDigest(missing.digest)}, which was not uploaded; push again`,
+          );
+        await records.sync();
+        assertRepositoryUnprotected(repository, projectOfRepository(repository), records.catalog);
+        await pushes.putManifest(repository, reference, bytes);
+        add(digestOf(bytes));
+      },
+    };
+  };
+}

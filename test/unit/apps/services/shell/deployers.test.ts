@@ -1,0 +1,175 @@
+/** What the leader lets a deployer do. */
+import { test } from "tap";
+import { targetOf } from "../../../../../src/apps/exec/core/target.ts";
+import { Catalog } from "../../../../../src/apps/services/core/catalog.ts";
+import { allowedSettings } from "../../../../../src/apps/spec/baseline.ts";
+import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant.ts";
+import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
+import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
+import { servicesWorld, spec } from "../../../../support/services-world.ts";
+
+const deniedSettings = `network=host health.probe.type=notify sharedPaths storeAccess
+  container.autoUpdate=registry container.autoUpdateIntervalMs container.privileged container.devices container.deviceRules
+  container.uidMaps container.gidMaps container.annotations
+  container.hostNamespaces=pid container.hostNamespaces=ipc container.hostNamespaces=uts container.hostNamespaces=cgroupns
+  container.remoteVolumes.type=nfs container.remoteVolumes.type=nfs4 container.remoteVolumes.type=cifs
+  container.remoteVolumes.device container.remoteVolumes.options container.remoteVolumes.target container.remoteVolumes.readOnly
+  volumes.options=shared volumes.options=rshared volumes.options=slave volumes.options=rslave`.split(/\s+/);
+
+const grant = { projects: ["shop", "pr-*"] };
+const forbidden = { code: "services.forbidden" };
+const features = ["overlay", "systemd", "podman", "containers", "images", "volumes", ...settingFeatures];
+const pin = { digest: `sha256:${"0".repeat(64)}`, source: "registry", size: 1, architectures: [] };
+const route = (host: string, more = {}) => ({ host, port: 8080, ...more });
+const data = { source: "data", target: "/data" };
+const service = (name: string, { container = {}, ...more } = {}) => ({
+  ...spec(name),
+  unit: [],
+  container: { image: "public", ...container },
+  ...more,
+});
+
+async function lookUpImage(image: string, _pull, _isDryRun, access) {
+  if (image.startsWith("localhost/")) return { type: "hosts", problem: null };
+  return image.startsWith("private") && access === "anonymous"
+    ? { type: "failed", problem: "it is private" }
+    : { type: "found", pin };
+}
+
+async function setUp(t) {
+  const world = await servicesWorld(t, { h1: { offer: { features } } }, { lookUpImage });
+  const ci = (operation: string, ...args) => world.call("confined", grant, operation, args);
+  const deploy = async (call, project: string, specs, more = {}) => {
+    await call("deploy", specs, false, {}, { project, explicit: call !== ci, ...more });
+    await world.pass();
+  };
+  return {
+    world,
+    ci,
+    deploy,
+    enter: (name: string) => targetOf(name, new Catalog(world.view.registry), grant),
+  };
+}
+
+test("every setting is either allowed or denied", async (t) => {
+  t.same([...allowedSettings.keys(), ...deniedSettings].sort(), [...new Set(declaredSettings)].sort());
+});
+
+test("patterns", async (t) => {
+  t.same(["shop", "pr-*", "*", "default", "a*b", "a.b", ""].filter(isProjectPattern), ["shop", "pr-*"]);
+  t.same(
+    ["shop", "shop2", "pr-1", "pr"].filter((name) => hasProject(grant, name)),
+    ["shop", "pr-1"],
+  );
+  t.notOk(hasProject({ projects: ["d*"] }, "default"));
+});
+
+test("a deployer reaches neither the host nor another project", async (t) => {
+  const { world, ci, deploy, enter } = await setUp(t);
+  const publish = (hostPort: number) => ({ publish: [{ hostPort, port: 8080 }] });
+  await deploy(world.call, "blog", [
+    service("web", { routes: [route("a.b.test"), route("*.c.test")], ...publish(9000) }),
+  ]);
+  world.secrets.set("key", 1);
+  for (const more of [
+    ...[
+      { privileged: true },
+      { capAdd: ["SYS_ADMIN"] },
+      { securityOptions: ["seccomp=unconfined"] },
+      { tmpfs: ["/a:dev"] },
+      { image: "traefik" },
+      { remoteVolumes: [{ type: "nfs", device: "a:/b", target: "/b" }] },
+    ].map((container) => ({ container })),
+    ...[{ source: "/etc" }, { owner: "db.other" }, { owner: "external.default" }].map((mount) => ({
+      volumes: [{ ...data, ...mount }],
+    })),
+    ...[
+      route("a.b.test", { path: "/x" }),
+      route("*.b.test"),
+      route("x.c.test"),
+      route("d.test", { basicAuth: "key" }),
+    ].map((each) => ({ routes: [each] })),
+    ...[22, 80, 443, 9000].map(publish),
+    ...["ExecStartPre", "Environment"].map((name) => ({ unit: [{ section: "Service", name, value: "a" }] })),
+    ...["shared", "x_default"].map((name) => ({ networks: [{ name }] })),
+    { network: "host" },
+    { pod: "web.other" },
+    { secrets: [{ name: "key" }] },
+  ])
+    await t.rejects(
+      deploy(ci, "shop", [service("web", more)], { sharedNetworks: ["shared"] }),
+      { ...forbidden, message: /^(?!.*blog)/ },
+      JSON.stringify(more),
+    );
+  const labelRoutes = [{ service: "web", routes: [route("a.b.test", { path: "/x" })] }];
+  await t.rejects(deploy(ci, "shop", [service("web")], { labelRoutes }), forbidden);
+  await t.rejects(deploy(ci, "shop", [spec("program")]), forbidden);
+  for (const project of ["blog", "default", undefined])
+    await t.rejects(deploy(ci, project, [service("web")]), forbidden);
+  for (const image of ["localhost/app", "localhost/shop.project/app", "private"])
+    await t.rejects(
+      ci("deploy", [service("web", { container: { image } })], false, { web: "never" }, { project: "shop" }),
+      /not an image of the project|is private/,
+    );
+  for (const command of [
+    "status",
+    "history",
+    "explain",
+    "restart",
+    "scale",
+    "rollback",
+    "abort",
+    "remove",
+    "runJob",
+  ])
+    for (const name of ["web", "web.blog"]) await t.rejects(ci(command, name), /not found in shop/, command);
+  for (const command of ["stopProject", "startProject", "rollbackProject", "rebalance", "confined"])
+    await t.rejects(ci(command, "blog"), forbidden, command);
+  t.throws(() => enter("web.blog@1"), /not found/);
+
+  await deploy(ci, "pr-1", [service("web", { routes: [route("pr-1.b.test")], ...publish(9001) })]);
+  t.same(
+    (await ci("list")).services.map(({ name, networks }) => [name, networks]),
+    [["web.pr-1", ["pr-1_default"]]],
+  );
+  t.equal(enter("web").unit, "web.pr-1@1.service");
+  await t.resolves(ci("stopProject", "pr-1"));
+});
+
+test("what an operator deployed", async (t) => {
+  const { world, ci, deploy, enter } = await setUp(t);
+  world.secrets.set("key.shop", 1);
+  const secrets = [{ name: "key" }];
+  const key = (value: string) => ({ secrets: [{ name: "key", value: btoa(value) }], replace: true });
+  await deploy(
+    world.call,
+    "shop",
+    [service("vpn", { container: { privileged: true }, volumes: [data], secrets })],
+    key("a"),
+  );
+  for (const [command, ...args] of [
+    ["restart", "vpn"],
+    ["scale", "vpn", 0],
+    ["remove", "vpn"],
+    ["startOneOff", "vpn", {}],
+    ["stopProject", "shop"],
+    ["checkSecret", "key.shop"],
+  ])
+    await t.rejects(ci(command, ...args), forbidden, command);
+  t.throws(() => enter("vpn"), forbidden);
+  for (const each of [
+    service("vpn"),
+    service("web", { volumes: [{ ...data, owner: "vpn" }] }),
+    service("web", { secrets }),
+  ])
+    await t.rejects(deploy(ci, "shop", [each], key("b")), forbidden);
+
+  const plain = (image: string) => [
+    service("vpn", { container: { image }, volumes: [data], publish: [{ hostPort: 25, port: 25 }] }),
+  ];
+  await deploy(world.call, "shop", plain("private:1"));
+  await t.rejects(ci("rollback", "vpn", 1), forbidden);
+  await t.rejects(ci("rollbackProject", "shop"), forbidden);
+  await t.resolves(deploy(ci, "shop", plain("private:2")), "the project keeps its port and its repository");
+  await t.resolves(ci("rollback", "vpn"));
+});
