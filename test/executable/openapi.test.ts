@@ -366,7 +366,7 @@ test("the OpenAPI document", { skip, timeout: 300_000 }, async (t) => {
     [],
     "each names its roles",
   );
-  t.strictSame(document.paths[`${v1}/logs/{name}`].get["x-roles"], ["admin", "operator"]);
+  t.strictSame(document.paths[`${v1}/logs/{name}`].get["x-roles"], ["admin", "operator", "deployer"]);
   t.strictSame(document.paths["/v3/kv/put"].post["x-roles"], ["admin", "application", "service"]);
   t.equal(
     new Set(operations.map(({ operationId }) => operationId)).size,
