@@ -112,7 +112,12 @@ test("a server removes a one-off replica whose host it cannot reach", async (t) 
       machineId: "m1",
       hosts: async () => hosts,
       registry: async () => ({ units: new Map([[unit, { target: "m2" }]]) }),
-      leader: { call: async (command: string) => calls.push(command) && { unit } },
+      leader: {
+        within() {
+          return this;
+        },
+        call: async (command: string) => calls.push(command) && { unit },
+      },
     });
     await t.rejects(session, error);
     t.same(calls, ["startOneOff", "audit", "stopOneOff"]);
