@@ -5,7 +5,7 @@
  * worlds, and the name called by (a symbolic link's, perhaps) is process.argv0. Run from source that is `node`, which no front has, and so
  * `agent`; whoever starts it may say another (`exec -a etcd node src/main.ts`).
  */
-import { fstatSync, writeSync } from "node:fs";
+import { fstatSync, type Stats, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { text } from "node:stream/consumers";
 import { AgentError, errnoOf, messageOf } from "./base/errors.ts";
@@ -36,7 +36,7 @@ const terminal: Terminal = {
   out: (chunk) => output.push(stdout, Buffer.from(printableLines(chunk))),
   write: (bytes) => output.push(stdout, bytes),
   document(content) {
-    const shown = fstatSync(stdout).isCharacterDevice() ? printableLines(content) : content;
+    const shown = statOf(stdout)?.isCharacterDevice() ? printableLines(content) : content;
     output.push(stdout, Buffer.from(shown));
   },
   complain: (...lines) => output.push(stderr, Buffer.from(`${lines.map(errorLine).join("\n")}\n`)),
@@ -48,18 +48,27 @@ const terminal: Terminal = {
     return (await import("./cli/secret-prompt.ts")).askSecret(prompt);
   },
   async screen() {
-    const [out, error] = [fstatSync(stdout), fstatSync(stderr)];
-    if (!out.isCharacterDevice() && !error.isCharacterDevice()) return null;
+    const [out, error] = [statOf(stdout), statOf(stderr)];
+    if (!out?.isCharacterDevice() && !error?.isCharacterDevice()) return null;
     const { isatty } = await import("node:tty");
     return {
       hasOutput: isatty(stdout),
-      hasProgress: isatty(stderr) && !out.isFIFO() && !out.isSocket(),
+      hasProgress: isatty(stderr) && !out?.isFIFO() && !out?.isSocket(),
       size: () => process.stderr,
       writeError: (chunk) => output.push(stderr, Buffer.from(chunk)),
     };
   },
   environment: originalEnvironment(),
 };
+
+/** On Windows, fstat fails for some handles that can be written to. */
+function statOf(descriptor: number): Stats | null {
+  try {
+    return fstatSync(descriptor);
+  } catch {
+    return null;
+  }
+}
 
 /** Some of etcdctl's error lines are indented by a tab. */
 function errorLine(line: string): string {

@@ -111,7 +111,16 @@ function contentOf(path: string, shown: string, uses: readonly Use[]): ArchiveEn
 }
 
 function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]): void {
+  const script = entries.find(
+    ({ type, data }) => type === "file" && /^#!.*\r\n/.test(atob(data.slice(0, 344))),
+  );
   for (const { draft, origin, volume } of uses) {
+    if (script)
+      draft
+        .at(origin)
+        .warn(
+          `${posix.join(shown, script.path)} has Windows line ends, so Linux cannot run it; save it with LF`,
+        );
     if (volume.options?.includes("noexec"))
       reject(
         `${shown} is stored with the version, and cannot be mounted with noexec; remove the option, or use an absolute host path`,
