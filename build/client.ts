@@ -98,7 +98,7 @@ async function bundleClient(outdir: string, version: string): Promise<string[]> 
     }),
     esbuild.build({
       ...common,
-      entryPoints: ["src/host/tls/x509.lazy.ts", "src/api/openapi/validator.lazy.ts"],
+      entryPoints: ["src/host/tls/x509.lazy.ts"],
       outdir,
       entryNames: "[name]",
       outExtension: { ".js": ".cjs" },
