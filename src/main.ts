@@ -83,7 +83,8 @@ function tolerateRemovedDirectory(): void {
   try {
     process.cwd();
   } catch {
-    process.chdir("/proc/self/task");
+    // The root of macOS is read-only.
+    process.chdir(process.platform === "linux" ? "/proc/self/task" : "/");
   }
 }
 
