@@ -1,16 +1,17 @@
 /**
- * The first month of an application, as docs/guide/operations.md describes it. After `agent init` on h1, every command runs on the laptop,
- * which is outside the cluster. The other hosts have only sshd, podman and the public images, and the test runs nothing on them.
+ * The first month of an application, as docs/guide/operations.md describes it. Every command runs on the laptop (laptop.ts), which is
+ * outside the cluster. The other hosts have only sshd, podman and the public images.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import tap, { test } from "tap";
 import { writeNextRelease } from "../support/next-release.ts";
-import { skipReason } from "./cluster.ts";
+import { executable, skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
+import { laptopSkipReason, setUpLaptop, withClient } from "./laptop.ts";
 import { s3SkipReason, startS3, useCheapKeysInBucket } from "./s3.ts";
-import { attempt, call, run } from "./secured-hosts.ts";
+import { call, run } from "./secured-hosts.ts";
 import { allowSsh, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
 import { clearLog, requestsOn } from "./traffic.ts";
@@ -52,7 +53,14 @@ const shellUntil = (condition: string): string =>
 
 async function missingRequirement() {
   if (!existsSync("/usr/sbin/haproxy")) return "needs /usr/sbin/haproxy (package haproxy)";
-  return sshdSkipReason ?? s3SkipReason() ?? (await skipReason()) ?? (await imagesSkipReason()) ?? false;
+  return (
+    laptopSkipReason ??
+    sshdSkipReason ??
+    s3SkipReason() ??
+    (await skipReason()) ??
+    (await imagesSkipReason()) ??
+    false
+  );
 }
 
 test("a month without a login on a host", { skip: await missingRequirement() }, async (t) => {
@@ -61,14 +69,12 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   const servers = [h1, h2, h3];
   const steps = new Steps();
 
-  const sh = (script: string, input = "") => run(laptop, script, input);
+  const attempt = (script: string, input = "") => laptop.exec(withClient(script), { input });
+  const sh = async (script: string, input = "") => (await laptop.must(withClient(script), { input })).trim();
   const json = async (words: string) => JSON.parse(await sh(`agent ${words} -o json`));
   const orders = (project = "shop") => sh(`agent exec db.${project} -- psql -Atc 'select * from orders'`);
   const fetch = (site: string, path: string, host = h2) =>
-    attempt(
-      laptop,
-      `curl -fsS -m 10 --cacert ca.pem --connect-to ::${host.ip}: https://${site}.internal${path}`,
-    );
+    attempt(`curl -fsS -m 10 --cacert ca.pem --connect-to ::${host.ip}: https://${site}.internal${path}`);
   const served = (site: string, text: string) =>
     until(`every server serves ${text} for ${site}`, async () => {
       const responses = await Promise.all(servers.map((host) => fetch(site, "/motd.txt", host)));
@@ -92,21 +98,28 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await sh(`agent exec ${name} -- ${shellUntil("pg_isready")}`);
   };
 
-  steps.setup("create the cluster, and add hosts", async (t) => {
+  steps.setup("prepare the machines", async () => {
     await installImages(lab.hosts, ["postgres", "restic"]);
     await installImages([laptop], ["app"]);
     for (const [name, text] of Object.entries(files)) laptop.write(`/root/${name}`, text);
     // No resolver listens there, so no query leaves the lab.
     for (const host of lab.hosts)
       await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.99 >/etc/resolv.conf");
-    for (const host of [h2, h3, h4]) await allowSsh(laptop, host);
+    await Promise.all([setUpLaptop(laptop), ...[...servers, h4].map((host) => allowSsh(laptop, host))]);
+  });
 
-    await run(h1, "agent init; agent credentials create ann --role admin");
-    await sh(
-      "mkdir -p .config/argosy; umask 077; cat >.config/argosy/credentials",
-      h1.read("/root/ann.credentials"),
-    );
-    for (const host of [h2, h3]) await sh(`agent machine add root@${host.ip} --role server`);
+  steps.setup("three hosts serve a built application on HTTPS after four commands", async (t) => {
+    await sh(`agent init --host root@${h1.ip} --executable ${executable}`);
+    await sh(`agent machine add root@${h2.ip} --role server`);
+    await sh(`agent machine add root@${h3.ip} --role server`);
+    t.match(await sh("agent deploy --build -p shop shop/compose.yaml"), "https://shop.internal");
+
+    await sh("agent certificate ca >ca.pem");
+    await served("shop", "open\n");
+    t.match(await attempt(`curl -km 10 https://${h1.ip}:2379`), { code: 7 }, "the API's port is closed");
+  });
+
+  steps.setup("add a worker and a webhook", async (t) => {
     await sh(`agent machine add root@${h4.ip}`);
     t.same((await json("status")).hosts.map(({ name, role }) => `${name} ${role}`).sort(), [
       "h1 server",
@@ -118,24 +131,17 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await sh(`agent alert add http://${laptop.ip}:9000/hook`);
   });
 
-  steps.setup("deploy a built application on HTTPS", async (t) => {
-    t.match(await sh("agent deploy --build -p shop shop/compose.yaml"), "https://shop.internal");
-    await sh("agent certificate ca >ca.pem");
-    await served("shop", "open\n");
-  });
-
   steps.setup("migrate", async (t) => {
     await ready("db.shop");
     const migration = await sh("agent service run web -- cat /app/migrate.sql");
     t.equal(`${migration}\n`, files["shop/migrate.sql"], "a one-off replica has the built image");
     const psql = `sh -c 'PGPASSWORD=$(cat /run/secrets/password) exec psql -h db -v ON_ERROR_STOP=1'`;
-    t.match(await attempt(laptop, `agent service run db -- ${psql}`), {
+    t.match(await attempt(`agent service run db -- ${psql}`), {
       code: 125,
       stderr: /only one writer/,
     });
     t.match(await sh(`agent service run db --no-volumes -- ${psql}`, migration), "INSERT 0 1");
     t.equal(await orders(), "anchor");
-    if ((await json("volume status db.shop/data")).host === "h4") return;
     await sh("agent volume move db.shop/data --to h4");
     await ready("db.shop");
   });
@@ -148,8 +154,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.match(await sh(session, typed), /anchor.*31 97\r\n/s);
     await sh("agent exec db -- pg_dump -Fc >dump");
     t.match(await sh("agent exec db -- pg_restore -f - <dump"), /COPY public.orders.*\nanchor/);
-    t.match(await attempt(laptop, "agent exec db -- psql -c oops"), { code: 1, stderr: /syntax error/ });
-    t.match(await attempt(laptop, "agent exec db -- oops"), { code: 127, stderr: /not found/ });
+    t.match(await attempt("agent exec db -- psql -c oops"), { code: 1, stderr: /syntax error/ });
+    t.match(await attempt("agent exec db -- oops"), { code: 127, stderr: /not found/ });
     t.match(await sh("agent exec db -u postgres -- id"), "uid=999(postgres)");
     t.match(await sh("agent exec web -- id"), "uid=1000(app)");
 
@@ -160,7 +166,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
       ${local} psql -h 127.0.0.1 -U postgres -Atc 'select * from orders'`;
     t.equal(await sh(forward), "anchor");
     const listen = `echo inside | nc -l -p 7 127.0.0.1 & ${shellUntil("netstat -ltn | grep -w 7")}; wait $!`;
-    const listener = attempt(laptop, "agent exec db -- sh >listener", listen);
+    const listener = attempt("agent exec db -- sh >listener", listen);
     await printed("listener", "LISTEN");
     const onLoopback = `agent port-forward db 7007:7 >loopback & trap "kill $!" EXIT
       ${shellUntil("grep -q Forwarding loopback")}
@@ -171,9 +177,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
 
   steps.add("a session ends with its credentials", async (t) => {
     await sh("for role in viewer operator; do agent credentials create $role --role $role; done");
-    t.match(await attempt(laptop, "agent exec db --credentials viewer.credentials -- true"), { code: 125 });
+    t.match(await attempt("agent exec db --credentials viewer.credentials -- true"), { code: 125 });
     const session = attempt(
-      laptop,
       "agent exec db --credentials operator.credentials -- sh -c 'echo $$; exec sleep 4242' >pid",
     );
     await printed("pid", "\n");
@@ -196,7 +201,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await ready("db.staging");
     await t.rejects(orders("staging"), /"orders" does not exist/);
     t.equal(await orders(), "anchor");
-    t.match(await attempt(laptop, "agent exec db -- true"), { code: 125, stderr: /db\.shop, db\.staging/ });
+    t.match(await attempt("agent exec db -- true"), { code: 125, stderr: /db\.shop, db\.staging/ });
   });
 
   steps.add("see its usage", async (t) => {
@@ -216,7 +221,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const config = "/var/lib/postgresql/data/postgresql.conf";
     // The container's end takes the command with it.
     const broken = `agent exec db.staging -- sh -c 'echo "typo = 1" >>${config} && kill -INT 1 && sleep 240'`;
-    t.match(String((await attempt(laptop, broken)).code), /^(125|137)$/);
+    t.match(String((await attempt(broken)).code), /^(125|137)$/);
     await alerted(/"firing":\[[^\]]*db\.staging/);
     t.match(await sh("agent status"), /db\.staging .*(down|crash)/);
     await sh("agent service scale db.staging 0");
@@ -251,7 +256,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   });
 
   const loss = steps.add("lose the database's host, and restore", { needs: [backup] }, async (t) => {
-    const session = attempt(laptop, "agent exec db.shop -- sh -c 'echo runs; exec sleep 4343' >session");
+    const session = attempt("agent exec db.shop -- sh -c 'echo runs; exec sleep 4343' >session");
     await printed("session", "runs");
     const before = alerts().length;
     await h4.powerOff();
