@@ -270,7 +270,7 @@ test("slots", { skip }, async (t) => {
     h1.write("/root/habits/compose.yaml", habits);
     const shell = (line) => run(h1, `set -e; cd /root/habits; ${line}`);
     await shell(
-      "agent deploy -p habits --only app; mkdir -p 'a b/c'; head -c 3M /dev/urandom >'a b/c/big'; echo text >note",
+      "agent deploy -p habits --service app; mkdir -p 'a b/c'; head -c 3M /dev/urandom >'a b/c/big'; echo text >note",
     );
     await shell("agent cp -p habits 'a b' app:/app/uploads; agent cp note app.habits:app/uploads/renamed");
     t.equal(await shell("agent service run -p habits tool"), "text");

@@ -53,7 +53,7 @@ export async function readFiles(given: Arguments, terminal: Terminal): Promise<S
     project,
     merges: given.list("compose-file").length > 0 || given.list("file").length === 0,
     profiles: given.list("profile"),
-    only: given.list("only").flatMap((names) => names.split(",")),
+    only: given.list("service").flatMap((names) => names.split(",")),
   });
 }
 

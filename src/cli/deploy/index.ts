@@ -24,7 +24,7 @@ export const deploy: Action = {
       noVariable: true,
       describe: "Compose profile to enable; can be repeated",
     },
-    only: {
+    service: {
       type: "string",
       isRepeatable: true,
       noVariable: true,
@@ -73,7 +73,7 @@ export const deploy: Action = {
     ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
     ["deploy --build compose.yaml", "Build here, send the new layers to the cluster, and roll out"],
     ["deploy -p staging -f compose.yaml -f staging.yaml", "Deploy a separate copy, with overrides"],
-    ["deploy --only web", "Deploy one service of compose.yaml, and leave the others as they are"],
+    ["deploy --service web", "Deploy one service of compose.yaml, and leave the others as they are"],
     ["deploy compose.yaml --dry-run", "Show what would change"],
   ],
   load: async () => (await import("./handler.ts")).handleDeploy,

@@ -18,7 +18,7 @@ export async function deployForRun(
 ): Promise<string | null> {
   const [name = "", project] = typed.split(".");
   const isNamed = given.list("compose-file").length > 0;
-  const deploy = given.with({ only: [name], project, detach: false, output: "text" });
+  const deploy = given.with({ service: [name], project, detach: false, output: "text" });
   const files = await readFiles(deploy, terminal).catch((error: unknown) => {
     if (error instanceof ServiceFileError)
       terminal.complain(...error.detail.problems.map((problem) => `agent: ${problem}`));
