@@ -90,3 +90,12 @@ test("a broken link does not become an empty volume", async (t) => {
       error,
     );
 });
+
+test("a file written on Windows", async (t) => {
+  const files = (source: string) => ({
+    "compose.yaml": `services:\r\n  web:\r\n    image: a\r\n    volumes: ['${source}:/x:ro']\r\n`,
+    "x/run.sh": "#!/bin/sh\r\n",
+  });
+  t.match(JSON.stringify(await read(t, files(".\\x"))), "x/run.sh has Windows line ends");
+  t.match(JSON.stringify(await read(t, files("C:\\x"))), "is a Windows path");
+});
