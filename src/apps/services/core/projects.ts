@@ -35,6 +35,7 @@ export function planProject(
   given: readonly ServiceSpec[],
   application: Application,
   cluster: Cluster,
+  isConfined = false,
 ): ProjectDeploy {
   const { catalog } = cluster;
   const project = chooseProject(given, application, cluster);
@@ -50,10 +51,12 @@ export function planProject(
     context.notes.add(
       `this file also runs in the default project; ${project} is a separate copy, without its data`,
     );
+  // For `agent service run`, the name only selects a project that exists.
+  const onlySelects = application.keepsCount && !isConfined && catalog.inProject(project).length > 0;
   // Leaving out -p once must not open a project up.
   const isolates =
     project !== defaultProject &&
-    (application.explicit ||
+    ((application.explicit && !onlySelects) ||
       catalog.inProject(project).some((name) => catalog.state(name)?.provenance?.isolates));
   const named = given.map((spec) => inProject(spec, isolates, context));
   const specs = withPorts(named, context);

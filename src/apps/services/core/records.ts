@@ -107,7 +107,7 @@ export interface ServiceState {
   /** The ID of the rollout that made that version the stable one. Earlier releases do not record it. */
   readonly changedBy?: string;
   /** The number of replicas before `agent project stop`. */
-  readonly stoppedFrom?: Target["replicas"];
+  readonly stoppedFrom?: Target["replicas"] | undefined;
   /** What the latest rollout deploys, or tried to. */
   readonly target: Target;
   readonly rollout: Rollout;

@@ -241,7 +241,7 @@ export class Operations {
     );
     return this.#queue.run(async () => {
       const { cluster } = this.#controller;
-      const unrouted = planProject(given, application, cluster);
+      const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
       if (this.#grant) assertDeployAllowed(unrouted, application, cluster.catalog);
       const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
       const plan = { ...unrouted, specs: routed.specs, notes: [...unrouted.notes, ...routed.notes] };
@@ -270,6 +270,9 @@ export class Operations {
         const checked = checkedSpecs(plan.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec));
         for (const spec of this.#grant ? specs : [])
           assertAllowed({ spec, network: spec.network ?? "overlay" }, cluster.catalog);
+        // A mount can get its owner from a service that is not selected.
+        for (const spec of this.#grant && selection ? boundSpecs(checked, how, cluster) : [])
+          if (selection?.has(spec.name)) assertAllowed({ spec, network: "overlay" }, cluster.catalog);
         const response = await this.#deploy(() => checked, { ...how, dryRun }, secretVersions);
         return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
       };

@@ -92,3 +92,31 @@ test("a route beside a published port 80 says to remove the port", async (t) => 
   });
   await t.rejects(world.deploy([web]), /remove that published port/);
 });
+
+test("a start leaves alone what a later deploy has scaled to 0", async (t) => {
+  const world = await shopWorld(t);
+  const file = (replicas) => [spec("web"), spec("worker", "good", { replicas })];
+  await world.deploy(file(2));
+  await world.change("stopProject", "shop");
+  await world.deploy(file(2));
+  await world.deploy(file(0));
+  await world.change("stopProject", "shop");
+  await world.deploy([spec("web", "good 2"), spec("worker")], { only: ["web"], keepsCount: true });
+  t.equal(await world.change("startProject", "shop"), "web");
+});
+
+test("a start adds no second writer to a volume that was handed over during the stop", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("db", "good", { volumes: data() })]);
+  await world.change("stopProject", "shop");
+  await world.deploy([spec("pg", "good", { volumes: data() })]);
+  await t.rejects(world.change("startProject", "shop"), /pg\.shop/);
+});
+
+test("naming the project of a one-off command does not isolate it", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("web")]);
+  await world.deploy([spec("web"), spec("tool")], { only: ["tool"], keepsCount: true, explicit: true });
+  await world.deploy([spec("web")]);
+  t.equal((await world.status("web")).version, 1);
+});

@@ -173,3 +173,20 @@ test("what an operator deployed", async (t) => {
   await t.resolves(deploy(ci, "shop", plain("private:2")), "the project keeps its port and its repository");
   await t.resolves(ci("rollback", "vpn"));
 });
+
+test("an empty list of networks does not end the isolation", async (t) => {
+  const { ci, deploy } = await setUp(t);
+  await deploy(ci, "shop", [service("web", { networks: [] })]);
+  t.same((await ci("list")).services[0].networks, ["shop_default"]);
+});
+
+test("a service that is not selected lends no volume of another project", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  await deploy(world.call, "blog", [service("db", { volumes: [data] })]);
+  const specs = [
+    service("lender", { volumes: [{ ...data, owner: "db.blog" }] }),
+    service("web", { volumes: [{ ...data, owner: "lender" }] }),
+  ];
+  for (const dryRun of [true, false])
+    await t.rejects(ci("deploy", specs, dryRun, {}, { project: "shop", only: ["web"] }), forbidden);
+});
