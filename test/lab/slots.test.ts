@@ -286,6 +286,11 @@ test("slots", { skip }, async (t) => {
       await shell("! agent cp app.habits:/missing note 2>&1; cat note; ls -A"),
       /No such file[^.]*\ntext\na b\n/,
     );
+    await shell("mkdir v1 real; ln -s gone v1/dangling; ln -s v1 current; ln -s real linked");
+    await shell("agent cp current/ app.habits:/app/uploads");
+    await shell("for i in 1 2; do agent cp app.habits:/app/uploads/current/. linked; done");
+    t.equal(await shell("readlink real/dangling"), "gone");
+    t.match(await shell("! agent cp '' app.habits:/app/uploads 2>&1"), "needs one local path");
     t.match(
       await shell("agent service list -p habits; agent service remove -p habits app tool"),
       /^SERVICE.*\napp.*\ntool.*\napp/,

@@ -1,10 +1,18 @@
 /** `agent cp`: sends a tar archive through an exec session. Both sides unpack it apart first, so a broken transfer changes nothing. */
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { createReadStream, createWriteStream, lstatSync, rmSync, statSync } from "node:fs";
+import {
+  createReadStream,
+  createWriteStream,
+  lstatSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  unlinkSync,
+} from "node:fs";
 import { cp, mkdir, mkdtemp, rename } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { basename, dirname, join, posix, resolve } from "node:path";
+import { basename, dirname, join, posix, resolve, sep } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { Stream } from "../../apps/exec/core/protocol.ts";
 import { receive, Sender } from "../../apps/exec/shell/streams.ts";
@@ -24,9 +32,9 @@ type Remote = (command: readonly string[], streams: { input?: Readable; output?:
 const errorCharactersMax = 2000;
 const notFoundStatus = 127;
 
-/** $1 is the destination, and $2 the name in the archive. */
+/** $1 is the destination, $2 the name in the archive, and $3 the source's name as typed. */
 const unpackScript = `set -e
-if [ -d "$1" ]; then parent=$1 target=$1/$2; else parent=$(dirname "$1") target=$1; fi
+if [ -d "$1" ]; then parent=$1 target=$1/$3; else parent=$(dirname "$1") target=$1; fi
 stage=$(mktemp -d "$parent/.agent-cp.XXXXXX")
 trap 'rm -rf "$stage"' EXIT
 trap 'exit 1' HUP TERM
@@ -36,8 +44,8 @@ if [ -d "$target" ]; then cp -RPf "$stage/$2/." "$target"; else mv -f "$stage/$2
 export const handleCopy: Handler = async (given, terminal) => {
   const [source, destination] = [given.text("source"), given.text("destination")];
   const [from, to] = [remotePath(source), remotePath(destination)];
-  if (Boolean(from) === Boolean(to) || [source, destination].includes("-"))
-    throw usageError("agent cp needs one local path, and one of the form SERVICE:/PATH");
+  if (Boolean(from) === Boolean(to) || [source, destination].some((word) => word === "" || word === "-"))
+    throw usageError("agent cp needs one local path, such as ./FILE, and one of the form SERVICE:/PATH");
   const { service, path } = (from ?? to)!;
   const remote: Remote = (command, streams) =>
     run(given.with({ service, command, "no-tty": true }), terminal, streams);
@@ -57,15 +65,16 @@ function remotePath(word: string): { service: string; path: string } | null {
   return service && !isDrive ? { service, path: `/${path!.replace(/^\/+/, "")}` } : null;
 }
 
-/** A path that ends in `/.` stands for the contents of the directory. */
+/** A path that ends in `/.` stands for the contents of the directory. One that ends in `/` follows a symbolic link. */
 async function upload(source: string, destination: string, remote: Remote): Promise<void> {
-  const path = resolve(source);
+  const path = source.endsWith("/") || source.endsWith(sep) ? realpathSync(source) : resolve(source);
   lstatSync(path);
   const [parent, name] = basename(source) === "." ? [path, "."] : [dirname(path), basename(path)];
   await inTemporaryDirectory(tmpdir(), (stage) => {
     tar(["-cf", "archive", "-C", parent, `./${name}`], stage);
     const script = name === "." ? `mkdir -p "$1"\n${unpackScript}` : unpackScript;
-    return remote(["sh", "-c", script, "sh", destination, name], {
+    const typedName = name === "." ? name : basename(resolve(source));
+    return remote(["sh", "-c", script, "sh", destination, name, typedName], {
       input: createReadStream(join(stage, "archive")),
     });
   });
@@ -75,9 +84,12 @@ async function upload(source: string, destination: string, remote: Remote): Prom
 async function download(source: string, destination: string, remote: Remote): Promise<void> {
   const path = posix.resolve(source);
   const isContents = path === "/" || source.endsWith("/.");
-  const [parent, name] = isContents ? [path, "."] : [posix.dirname(path), posix.basename(path)];
+  const [parent, name] =
+    isContents || source.endsWith("/") ? [path, "."] : [posix.dirname(path), posix.basename(path)];
   const isDirectory = statSync(destination, { throwIfNoEntry: false })?.isDirectory();
-  const target = isDirectory ? join(destination, name) : destination;
+  const target = isDirectory
+    ? join(realpathSync(destination), isContents ? "." : posix.basename(path))
+    : destination;
   await inTemporaryDirectory(isDirectory ? destination : dirname(destination), async (stage) => {
     const output = createWriteStream(join(stage, "archive"));
     const closed = once(output, "close");
@@ -94,9 +106,17 @@ async function download(source: string, destination: string, remote: Remote): Pr
         recursive: true,
         verbatimSymlinks: true,
         preserveTimestamps: true,
-        filter: isPlain,
+        filter: (from, to) => {
+          // Node's cp cannot replace a link that dangles or leads to a directory.
+          if (isLink(from) && isLink(to)) unlinkSync(to);
+          return isPlain(from);
+        },
       });
   });
+}
+
+function isLink(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ?? false;
 }
 
 function isPlain(path: string): boolean {
