@@ -125,7 +125,23 @@ test("examples", { skip }, async (t) => {
     t.notMatch(seen, /shop|notes|blog/);
     for (const command of ["logs site.shop", "logs shop", "exec -n site.shop -- true"])
       await t.rejects(as("previews", `agent ${command}`), /not found in pr-\*/, command);
+    // No driver has the major number 60. The link makes the volume a copy of the image's /dev.
+    h1.write(
+      "/root/ci/devices.yaml",
+      "services: {disk: {build: devices, command: sleep 600, volumes: [d:/d]}}\nvolumes: {d: {}}\n",
+    );
+    await shell("mkdir ci/devices");
+    h1.write("/root/ci/devices/Dockerfile", "FROM localhost/box\nADD root.tar /\n");
+    for (const files of ["mknod disk b 60 0", "mkdir dev; mknod dev/disk b 60 0; ln -s dev d"]) {
+      await shell(`cd $(mktemp -d); ${files}; tar -cf /root/ci/devices/root.tar *`);
+      await t.rejects(
+        as("previews", "agent deploy -p pr-7 --build devices.yaml"),
+        /the image has device files/,
+        files,
+      );
+    }
     await runJob("cleanup", "previews");
+    await as("previews", "agent image remove pr-7.project/pr-7-disk:latest");
     t.notMatch(await shell(lists.join("\n")), "pr-7");
   });
 

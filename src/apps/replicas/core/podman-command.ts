@@ -341,7 +341,10 @@ function shell(script: string, ...words: readonly string[]): string {
   return `sh -c ${[script, ...words].map(argument).join(" ")}`;
 }
 
-function hasOwnCgroup({ driver, disablesCgroups }: RenderHost): boolean {
+export function hasOwnCgroup({
+  driver,
+  disablesCgroups,
+}: Pick<RenderHost, "driver" | "disablesCgroups">): boolean {
   return driver === "systemd" && !disablesCgroups;
 }
 

@@ -7,6 +7,7 @@ import { isImageId, localNamesOf } from "../../spec/image.ts";
 import { imageCheckOf } from "../core/image-check.ts";
 import { type LaunchFacts, mountPoints, type ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
+import { checkImageDevices } from "./image-devices.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
 import { imageSourceOf, localImage } from "./images.ts";
@@ -70,14 +71,14 @@ export async function fetchImage(
   const declared = Object.keys(found.Config?.Volumes ?? {});
   const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
   const stored = await storedConfig(found).catch(() => null);
+  const volumes = [
+    ...new Set([...uncoveredPaths(paths, mountPoints(settings)), ...(settings.container.scratchPaths ?? [])]),
+  ];
+  const refusal = await checkImageDevices(unit, { id: found.Id, volumes }, host);
+  if (refusal) return refusal;
   return {
     image: exact === image ? null : exact,
-    imageVolumes: [
-      ...new Set([
-        ...uncoveredPaths(paths, mountPoints(settings)),
-        ...(settings.container.scratchPaths ?? []),
-      ]),
-    ].map((path) => imageVolumeOf(name, path, host)),
+    imageVolumes: volumes.map((path) => imageVolumeOf(name, path, host)),
     imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };
 }

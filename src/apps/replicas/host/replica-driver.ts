@@ -53,6 +53,7 @@ export class ReplicaDriver implements UnitDriver {
       commands,
       inspector: new HostInspector(options, commands),
       inspections: new Map(),
+      checkedImages: new Map(),
       records: new Records(join(options.dataDir, "replicas"), { isDurable: false }),
       jobs: new Records(join(options.dataDir, "replicas", "jobs"), { isDurable: true }),
       podSteps: new SerialQueue(),

@@ -97,6 +97,8 @@ export interface ReplicaHost extends ReplicaHostOptions, ReplicaHostModules {
   readonly jobs: Records<JobRecord>;
   /** Image pulls under way, each resolving to its failure or null. */
   readonly pulls: Map<string, Promise<Failure | null>>;
+  /** By service: the image and mount points that last passed `checkImageDevices`. */
+  readonly checkedImages: Map<string, string>;
   /** Changes to namespaces, by pod. */
   readonly podSteps: SerialQueue;
   readonly stateChanged: (unit: string, state: SystemdState) => void;
