@@ -79,7 +79,8 @@ function isWritable(path: string): boolean {
 }
 
 function namedByVariable(environment: Terminal["environment"]): string | undefined {
-  if (environment.AGENT_CREDENTIALS_DATA) return variablePath;
+  // A missing CI secret is empty, and must not fall back to other credentials.
+  if (environment.AGENT_CREDENTIALS_DATA !== undefined) return variablePath;
   return environment.AGENT_CONTEXT ? existingContext(environment.AGENT_CONTEXT, environment) : undefined;
 }
 

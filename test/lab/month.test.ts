@@ -307,5 +307,15 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     }
   });
 
+  steps.add("reset a server over ssh", async (t) => {
+    t.match(await attempt(`agent machine remove h3 --reset --host root@${h2.ip}`), {
+      code: 1,
+      stderr: /does not run the agent of h3/,
+    });
+    t.match(await sh("agent machine remove h3 --reset"), /Removed h3 from .*, and reset it/);
+    t.notOk((await json("status")).hosts.some(({ name }) => name === "h3"));
+    t.not((await h3.exec("systemctl is-active argosy")).code, 0);
+  });
+
   await steps.run(t);
 });

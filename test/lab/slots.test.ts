@@ -274,6 +274,12 @@ test("slots", { skip }, async (t) => {
     );
     await shell("agent cp -p habits 'a b' app:/app/uploads; agent cp note app.habits:app/uploads/renamed");
     t.equal(await shell("agent service run -p habits tool"), "text");
+    h1.write("/root/other/compose.yaml", "services: { tool: { image: localhost/none, profiles: [a] } }\n");
+    t.equal(
+      await shell("cd ../other; agent service run tool.habits"),
+      "text",
+      "a full name ignores the file",
+    );
     t.match(await shell("agent project stop habits; agent project list"), /habits .* stopped/);
     t.equal(JSON.parse(await shell("agent project start habits -o json")).changes.length, 1);
     t.equal(

@@ -24,7 +24,8 @@ export const handleRun: Handler = (given, terminal) =>
     const name = serviceOf(given);
     const found = await client.find("GET /argosy/v1/services/:name", { params: { name } });
     const isIdle = !found?.version || found.status === "stopped";
-    const usesFile = isIdle || given.list("compose-file").length > 0;
+    const namesDeployed = found?.version && given.text("service").includes(".");
+    const usesFile = (isIdle && !namesDeployed) || given.list("compose-file").length > 0;
     if (!usesFile && given.flag("build"))
       throw usageError("--build needs the service's file; name it with -f");
     const service =

@@ -32,7 +32,9 @@ export async function resetOverSsh(
   await using shell = await openShell(destination, given, terminal);
   const ports = installPorts(shell, given, terminal);
   const { machineId, serviceExecutable, dataDir } = await checkHost(destination, ports);
-  if (machineId !== host.machineId || !serviceExecutable)
+  // A cloned machine in another cluster can have the same ID.
+  const { code } = await shell.run(`grep -qwF ${quoted(host.address)} /proc/net/fib_trie`);
+  if (machineId !== host.machineId || code !== 0 || !serviceExecutable)
     throw failure(
       `${destination} does not run the agent of ${name}; pass its login with --host, or omit --reset. Nothing was changed`,
     );

@@ -69,6 +69,7 @@ test("the choice of a cluster", async (t) => {
   t.equal(chosen(), b);
   t.equal(chosen({ AGENT_CONTEXT: "default" }), a);
   t.equal(chosen({ AGENT_CREDENTIALS_DATA: fileOf(c) }), c);
+  t.throws(() => chosen({ AGENT_CREDENTIALS_DATA: "" }), /must hold a credentials file/);
   t.throws(() => chosen({ AGENT_CONTEXT: "../credentials" }), /not a context name/);
   selectContext("removed", home);
   t.throws(() => chosen(), /no context named removed/);

@@ -51,6 +51,7 @@ async function launchUntil(t: Test, phase: LaunchPhase) {
         words.includes("inspect") ? inspect() : { status: 0, output: "" },
     },
     inspections: new Map(),
+    checkedImages: new Map(),
     inspector: { passesOutput: async () => true },
     fetchSecrets: fake("secrets", new Map([["key", Buffer.from("x")]])),
     overlay: Promise.resolve(overlay),
