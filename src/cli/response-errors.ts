@@ -53,7 +53,7 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
 ];
 
 /** Their errors about a request are printed without the endpoint. */
-const serviceRoutes = /\/v1\/(services|deploys|rebalance|upgrade|events|volume|images|registries)/;
+const serviceRoutes = /\/v1\/(services|projects|deploys|rebalance|upgrade|events|volume|images|registries)/;
 
 export function errorOf(
   { status, text }: Answer,
@@ -80,10 +80,11 @@ export function errorOf(
   }
   // The peer port's form (peer/http-answer.ts).
   if (typeof error === "string" && (status === 404 || status === 400)) return notAClientPort(endpoint);
-  const { message, reason, at }: ErrorBody = (typeof error === "object" && error) || {};
+  const { code, message, reason, at }: ErrorBody = (typeof error === "object" && error) || {};
   const said = typeof message === "string" && message !== "" ? withVersionAdvice(message) : null;
-  if (said !== null && serviceRoutes.test(key) && [400, 404, 409].includes(status))
-    return new CliError(said, { code: "cli.refused", status, at });
+  const isAboutRequest =
+    code === "services.forbidden" || (serviceRoutes.test(key) && [400, 404, 409].includes(status));
+  if (said !== null && isAboutRequest) return new CliError(said, { code: "cli.refused", status, at });
   const more = said === storeAway ? "; run agent status to find the cause" : "";
   const identity = reason === "certificate" ? null : identityProblem(status, user, access);
   const problem = identity ?? `returned an error: ${said ?? `HTTP status ${status}`}${more}`;

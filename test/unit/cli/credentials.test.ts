@@ -2,6 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "tap";
+import { errorOf } from "../../../src/cli/response-errors.ts";
 import { SecretLine } from "../../../src/cli/secret-prompt.ts";
 import { call } from "./fake-terminal.ts";
 
@@ -55,6 +56,20 @@ test("every command says who asks, and why it was refused", async (t) => {
     denied.err,
     /denied permission to user ann; grant the permission, or use a user with the root role$/m,
   );
+});
+
+test("a deployer sees why a request was denied, and for which field", async (t) => {
+  const [message, at] = [
+    "permission denied: web.shop uses network=host",
+    { service: "web.shop", field: "network" },
+  ];
+  const text = JSON.stringify({ error: { code: "services.forbidden", message, at } });
+  const error = errorOf(
+    { status: 403, text },
+    { key: "POST /argosy/v1/deploys", endpoint: "https://h1:2379", user: undefined, access: "credentials" },
+  );
+  t.equal(error.message, message);
+  t.match(error.detail, { at });
 });
 
 test("the password: on the line, in the environment, or asked for", async (t) => {
