@@ -35,7 +35,9 @@ const notFoundStatus = 127;
 /** $1 is the destination, $2 the name in the archive, and $3 the source's name as typed. */
 const unpackScript = `set -e
 if [ -d "$1" ]; then parent=$1 target=$1/$3; else parent=$(dirname "$1") target=$1; fi
-stage=$(mktemp -d "$parent/.agent-cp.XXXXXX")
+[ -d "$parent" ] || { echo "there is no directory $parent" >&2; exit 1; }
+stage=$(mktemp -d "$parent/.agent-cp.XXXXXX" 2>&1) ||
+  { echo "cannot write to $parent: \${stage##*: }; choose another directory, or another user with -u" >&2; exit 1; }
 trap 'rm -rf "$stage"' EXIT
 trap 'exit 1' HUP TERM
 tar -xof - -C "$stage"
