@@ -3,6 +3,7 @@
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
 import type { PullPolicy } from "../../spec/image.ts";
+import { fullName, projectOf } from "../../spec/names.ts";
 import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
 import { failingReason } from "./bad-release.ts";
@@ -389,10 +390,13 @@ function runAlike(running: Version, next: Version): boolean {
 function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: DeployFacts): number {
   const version = secretVersions.get(secret);
   if (version !== undefined) return version;
+  // A secret without the project's suffix would work too, but would lock the project's deployers out.
+  const project = projectOf(spec.name);
+  const own = secret.endsWith(`.${project}`) ? secret : fullName(secret, project);
   throw invalid(
     spec,
     "secrets",
-    `${spec.name} uses the secret ${secret}, which does not exist; run agent secret create ${secret}`,
+    `${spec.name} uses the secret ${secret}, which does not exist; run agent secret create ${own}`,
   );
 }
 

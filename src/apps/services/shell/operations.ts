@@ -160,7 +160,7 @@ export class Operations {
   /** Rejects unless a deployer may write the secret. */
   async checkSecret(name: string): Promise<null> {
     const project = projectOfSecret(name);
-    assertProject(this.#grant, project, "a secret that is not named NAME.PROJECT");
+    assertProject(this.#grant, project, `the secret ${name}, read as NAME.PROJECT,`);
     assertSecretUnprotected(name, project, this.#controller.cluster.catalog);
     return null;
   }

@@ -55,6 +55,15 @@ test("every setting is either allowed or denied", async (t) => {
   t.same([...allowedSettings.keys(), ...deniedSettings].sort(), [...new Set(declaredSettings)].sort());
 });
 
+test("the advice for a missing secret leaves the project open to its deployers", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  const specs = [service("web", { secrets: [{ name: "key" }] })];
+  await t.rejects(deploy(world.call, "shop", specs), /run agent secret create key\.shop$/);
+  await world.store.set("key.shop", Buffer.from("a"));
+  await deploy(world.call, "shop", specs);
+  await t.resolves(deploy(ci, "shop", specs));
+});
+
 test("patterns", async (t) => {
   t.same(["shop", "pr-*", "*", "default", "a*b", "a.b", ""].filter(isProjectPattern), ["shop", "pr-*"]);
   t.same(
