@@ -4,7 +4,7 @@ import { getRawAsset, isSea } from "node:sea";
 import type { FastifyRequest } from "fastify";
 import { projectViewers, viewers } from "./core/access.ts";
 import type { Access } from "./gateway/access.ts";
-import { choice, list, nullable, optional, text, view } from "./openapi/schema.ts";
+import { choice, flag, list, nullable, optional, text, view } from "./openapi/schema.ts";
 import { type RouteGroup, routesWith } from "./route.ts";
 
 export interface Caller {
@@ -13,6 +13,7 @@ export interface Caller {
   readonly role: "admin" | "operator" | "viewer" | "deployer";
   /** Only for a deployer. */
   readonly projects?: readonly string[];
+  readonly deleteData?: boolean;
   /** The prefixes of the keys that the role may read. The empty one is all keys. */
   readonly keyPrefixes: readonly string[];
 }
@@ -113,6 +114,7 @@ export const callerRoutes = {
         user: nullable(text("alice", "Null unless the cluster was created by `agent init`")),
         role: choice("admin", "operator", "viewer", "deployer"),
         projects: optional(list(text("pr-*"), "The projects of a deployer")),
+        deleteData: optional(flag(false, "The deployer may delete volumes and secrets")),
         keyPrefixes: list(text(""), "The keys that the caller may read; the empty prefix is all keys"),
       }),
       handle: (request, { describeCaller }) => describeCaller(request),

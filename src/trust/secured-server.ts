@@ -170,7 +170,14 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         const user = callerOf(request);
         const role = kindOf(user) as Caller["role"];
         const grant = grantOf(request);
-        if (grant) return { user, role, projects: grant.projects, keyPrefixes: [] };
+        if (grant)
+          return {
+            user,
+            role,
+            projects: grant.projects,
+            deleteData: grant.deleteData === true,
+            keyPrefixes: [],
+          };
         return { user, role, keyPrefixes: role === "admin" ? [""] : clusterPrefixes };
       };
       const removeHost = (removed: string, force: boolean): Promise<void> =>

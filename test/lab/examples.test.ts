@@ -140,6 +140,8 @@ test("examples", { skip }, async (t) => {
         files,
       );
     }
+    await t.rejects(as("ci", "agent project remove shop --volumes --confirm shop"), /--delete-data/);
+    t.match(await as("ci", "agent service list"), "site.shop");
     await runJob("cleanup", "previews");
     await as("previews", "agent image remove pr-7.project/pr-7-disk:latest");
     t.notMatch(await shell(lists.join("\n")), "pr-7");

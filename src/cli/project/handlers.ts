@@ -1,8 +1,10 @@
 /** `agent project list`, `status` and `remove`. A project has no record of its own: it is the services and volumes with its name. */
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
+import { assertDeletesData } from "../../apps/spec/grant.ts";
 import { defaultProject, projectOf } from "../../apps/spec/names.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
+import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -97,8 +99,11 @@ export const handleRemove: Handler = async (given, terminal) => {
     ),
     ...secrets.map((secret) => `the secret ${secret}`),
   ];
-  if (deletes && lost.length > 0)
+  if (deletes && lost.length > 0) {
+    // The server would refuse only after the services are gone.
+    assertDeletesData(await ownGrant(client));
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
+  }
   const { code, removed } = await removeServices(
     services.map((service) => service.name),
     client,
