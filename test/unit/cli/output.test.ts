@@ -21,6 +21,7 @@ const withoutJson = {
   "machine ssh": "the output of the user's command",
   "unit journal": "the output of journalctl, which gets -o, including json",
   completion: "a script for the shell",
+  cp: "nothing, like cp",
 };
 
 function actions(group: Group, path = ""): [string, Action][] {
