@@ -185,7 +185,7 @@ test("services", { skip }, async (t) => {
     for (const host of [h1, h2])
       await until(`${host.name} has no trace of web`, async () => {
         const traces = `podman ps -aq; find /run/argosy-replicas ${dataDir}/replicas -name 'web@*'
-          grep -rl argosy-web /var/lib/cni/networks; grep argosy-replicas/web@ /proc/mounts; pgrep -x httpd; true`;
+          grep -rl argosy-web /var/lib/cni; grep argosy-replicas/web@ /proc/mounts; pgrep -x httpd; true`;
         return (await run(host, `set +e; ${traces}`)) === "";
       });
   });
@@ -297,6 +297,8 @@ test("services", { skip }, async (t) => {
     "replicas come back after a reboot, and a job does not start again",
     { needs: [program, volumes, jobs] },
     async (t) => {
+      const addressOfStore = async () => (await statusOf("store")).replicas[0].address;
+      const address = await addressOfStore();
       await h2.powerOff();
       await h2.boot();
       await until(
@@ -308,6 +310,7 @@ test("services", { skip }, async (t) => {
         `${storedText}\n${storedText}`,
         "the volume kept its data",
       );
+      t.equal(await until("store has an address", addressOfStore), address, "the replica kept its address");
       const { runs } = await statusWhen("long", "has ended", ({ runs }) => runs[0].state !== "running");
       t.same([runs.map(({ state }) => state), h2.read("/var/long")], [["failed"], "ran\n"]);
       // A slow reboot leaves spares for a while.

@@ -18,7 +18,7 @@ import { Nft } from "../host/nft/nft.ts";
 import { probeNetwork } from "../host/probe.ts";
 import { hasTable, removeServiceRoute } from "../host/service-routing.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
-import { replicaAddressDirectory } from "./cni/attacher.ts";
+import { replicaAddressPaths } from "./cni/attacher.ts";
 import { natDirectory } from "./cni/open.ts";
 import { leftovers } from "./leftovers.ts";
 
@@ -59,7 +59,7 @@ export async function removeOverlay(
   } finally {
     await kernel.close();
   }
-  for (const path of [natDirectory(cniSocket), replicaAddressDirectory, runDirectory])
+  for (const path of [natDirectory(cniSocket), ...Object.values(replicaAddressPaths), runDirectory])
     await rm(path, { recursive: true, force: true });
   return "removed";
 }

@@ -1,5 +1,6 @@
 /** Attaches the agent's own network namespaces to the overlay, by calling the CNI plugin in this process. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { dirname } from "node:path";
 import { watchPath } from "../../../host/watch-path.ts";
 import { type AddressText, baseOf } from "../../core/address.ts";
 import { replicaNetwork } from "../../core/cni/bridge-network.ts";
@@ -7,7 +8,23 @@ import { problemOf } from "../../core/cni/reply.ts";
 import { parseSubnetFacts, type SubnetFacts } from "../../core/cni/subnet-facts.ts";
 import type { CniPlugin } from "./plugin.ts";
 
-export const replicaAddressDirectory = `/var/lib/cni/networks/${replicaNetwork}`;
+/**
+ * Other CNI networks look for addresses in use at `link`. podman's tmpfiles.d entry empties its parent at every boot, so the files are kept
+ * elsewhere. Otherwise, replicas would come back with each other's addresses, which other hosts and clients still have.
+ */
+export const replicaAddressPaths: Readonly<Record<"link" | "directory", string>> = {
+  link: `/var/lib/cni/networks/${replicaNetwork}`,
+  directory: `/var/lib/cni/${replicaNetwork}`,
+};
+
+/** A directory that an earlier release has created in place of the link stays in use. */
+function linkAddressDirectory(): void {
+  const { link, directory } = replicaAddressPaths;
+  if (existsSync(link)) return;
+  for (const path of [directory, dirname(link)]) mkdirSync(path, { recursive: true, mode: 0o755 });
+  // The link may have existed without its target.
+  if (!existsSync(link)) symlinkSync(directory, link);
+}
 
 export interface OverlayAddresses extends SubnetFacts {
   /** This host's address in each of its subnets, IPv4 first. They exist on the bridge once the cluster has a service. */
@@ -69,6 +86,7 @@ export class OverlayAttacher {
   }
 
   async #call(command: string, id: string, netns: string, config: object): Promise<string> {
+    linkAddressDirectory();
     const { exitCode, output } = await this.#plugin.answer({
       environment: { CNI_COMMAND: command, CNI_CONTAINERID: id, CNI_NETNS: netns, CNI_IFNAME: "eth0" },
       input: JSON.stringify({ cniVersion: "1.0.0", name: replicaNetwork, type: "argosy", ...config }),
