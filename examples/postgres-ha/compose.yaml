@@ -1,6 +1,8 @@
 services:
   db:
     build: ./image
+    # As process 1, Patroni 3.0.2 can deadlock when a child exits: https://github.com/patroni/patroni/pull/3413
+    init: true
     environment:
       POSTGRES_USER: app
       PATRONI_NAME: db-{{.Task.Slot}}

@@ -10,7 +10,7 @@ import { type Host, type Lab, until } from "./hosts.ts";
 import type { ImageName } from "./image-recipes.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { createTable } from "./rows.ts";
-import { call, run } from "./secured-hosts.ts";
+import { attempt, call, run } from "./secured-hosts.ts";
 
 const guide = readFileSync(new URL("../../docs/guide/high-availability.md", import.meta.url), "utf8");
 const examples = dirname(fileURLToPath(new URL("../../examples/README.md", import.meta.url)));
@@ -54,6 +54,13 @@ export function longestPause(all: readonly number[], since: number): Pause {
   const times = [since, ...all.filter((time) => time > since)];
   const pauses = times.slice(1).map((endedAt, index) => ({ ms: endedAt - times[index]!, endedAt }));
   return pauses.sort((a, b) => b.ms - a.ms)[0]!;
+}
+
+/** Of the lines that differ only in their numbers, the last. */
+function distinctLines(log: string): string[] {
+  const lines = log.split("\n").filter((line) => /^\S/.test(line));
+  const groups = Map.groupBy(lines.toReversed(), (line) => line.replaceAll(/\d+/g, ""));
+  return [...groups.values()].map(([line]) => line!.slice(0, 200)).toReversed();
 }
 
 export class FailoverCluster {
@@ -150,9 +157,11 @@ export class FailoverCluster {
       ({ name }) => members.find((each) => each.host === name)!.slot,
     );
     if (from !== to) {
-      await this.shell(
+      const output = await this.shell(
         `agent exec -n db.shop -- entrypoint patronictl switchover --force --leader db-${from} --candidate db-${to}`,
       );
+      // patronictl exits with 0 after a refusal too.
+      assert.match(output, /Successfully switched over/);
       await until(`${host.name} has the primary`, async () => (await this.primary()) === host, polling);
     }
     const statusOf = (server: Host) => call(server, "/v3/maintenance/status", {});
@@ -183,6 +192,18 @@ export class FailoverCluster {
     await until("both standbys are synchronous", isSynchronous, polling);
     await this.holder();
     await this.writes();
+  }
+
+  /** The state of the database and the end of each server's journal. */
+  async describe(): Promise<string> {
+    const status = await attempt(this.server, "timeout 30 agent service status db.shop 2>&1 | tail -n 4");
+    const sections = [status.stdout];
+    for (const host of this.servers.filter(({ on }) => on))
+      for (const unit of ["argosy", "db.shop@*"]) {
+        const { stdout } = await host.exec(["journalctl", "--output=cat", "--lines=2000", `--unit=${unit}`]);
+        sections.push(`${host.name} ${unit}:`, ...distinctLines(stdout).slice(-14));
+      }
+    return sections.join("\n");
   }
 
   acknowledged(): { row: number; at: number }[] {

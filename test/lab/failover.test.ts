@@ -47,6 +47,15 @@ test("failover", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
     await cluster.deploy();
   });
 
+  steps.add("Patroni notices that a member has a new address", async (t) => {
+    const script = `import socket, patroni.dcs.etcd3
+resolver = patroni.dcs.etcd.DnsCachingResolver()
+for address in "old", "new":
+    socket.getaddrinfo = lambda *_: address
+    print(resolver.resolve("db-1", 8008))`;
+    t.equal(await cluster.shell(`agent exec -n db.shop -- python3 -c '${script}'`), "old\nnew");
+  });
+
   steps.add("a dump of another database loads", async (t) => {
     await cluster.shell(`agent exec -n db -- psql -c 'CREATE USER notes' -c 'CREATE DATABASE notes OWNER notes' \
       -c '\\c notes notes' -c 'CREATE TABLE notes AS SELECT 42'`);
@@ -130,4 +139,5 @@ test("failover", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
   });
 
   await steps.run(t);
+  if (!t.passing()) console.error(await cluster.describe());
 });
