@@ -72,6 +72,7 @@ export class OverlayAttacher {
     netns: string,
     { routed = false, routes = [] }: { routed?: boolean; routes?: readonly string[] } = {},
   ): Promise<string[]> {
+    linkAddressDirectory();
     await this.#call("ADD", id, netns, { type: "loopback" });
     const output = await this.#call("ADD", id, netns, {
       routed,
@@ -82,11 +83,11 @@ export class OverlayAttacher {
 
   /** Succeeds also if the namespace is gone or was never attached. */
   async detach(id: string, netns: string): Promise<void> {
+    if (existsSync(replicaAddressPaths.directory)) linkAddressDirectory();
     await this.#call("DEL", id, netns, {});
   }
 
   async #call(command: string, id: string, netns: string, config: object): Promise<string> {
-    linkAddressDirectory();
     const { exitCode, output } = await this.#plugin.answer({
       environment: { CNI_COMMAND: command, CNI_CONTAINERID: id, CNI_NETNS: netns, CNI_IFNAME: "eth0" },
       input: JSON.stringify({ cniVersion: "1.0.0", name: replicaNetwork, type: "argosy", ...config }),
