@@ -128,7 +128,7 @@ test("examples", { skip }, async (t) => {
     // No driver has the major number 60. The link makes the volume a copy of the image's /dev.
     h1.write(
       "/root/ci/devices.yaml",
-      "services: {disk: {build: devices, command: sleep 600, volumes: [d:/d]}}\nvolumes: {d: {}}\n",
+      "services: {disk: {build: devices, command: sleep 600, stop_signal: SIGKILL, x-argosy: {HealthyFor: 200ms, DrainFor: 0}, volumes: [d:/d]}}\nvolumes: {d: {}}\n",
     );
     await shell("mkdir ci/devices");
     h1.write("/root/ci/devices/Dockerfile", "FROM localhost/box\nADD root.tar /\n");
@@ -140,10 +140,18 @@ test("examples", { skip }, async (t) => {
         files,
       );
     }
+    await shell(`cd ci; agent service remove disk.pr-7; agent deploy -p pr-7 --build devices.yaml`);
+    t.equal(
+      await shell("agent exec -n disk -- sh -c 'echo /d/di*'"),
+      "/d/disk",
+      "an operator's image may have them",
+    );
+    await t.rejects(as("previews", "agent exec -n disk -- true"), /cannot enter .* has device files/);
     await t.rejects(as("ci", "agent project remove shop --volumes --confirm shop"), /--delete-data/);
     t.match(await as("ci", "agent service list"), "site.shop");
     await runJob("cleanup", "previews");
     await as("previews", "agent image remove pr-7.project/pr-7-disk:latest");
+    await shell("agent image remove pr-7-disk:latest");
     t.notMatch(await shell(lists.join("\n")), "pr-7");
   });
 

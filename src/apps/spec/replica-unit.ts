@@ -43,6 +43,8 @@ export interface ReplicaSettings
   readonly routePorts?: readonly number[];
   /** See Version.runtime. */
   readonly runtime?: 2;
+  /** See Version.confined. */
+  readonly confined?: true;
   /** A job that succeeds as soon as the image is on the host. */
   readonly pullOnly?: true;
   /** A job whose main process only waits, while a session runs a command in it. */

@@ -46,6 +46,8 @@ export interface CommandStart {
   readonly user?: string | undefined;
   readonly directory?: string | undefined;
   readonly withoutVolumes?: boolean | undefined;
+  /** Set by the server if the client is a deployer. */
+  readonly confined?: boolean | undefined;
 }
 
 export type Start = CommandStart | { readonly type: "connect"; readonly port: number };

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { findInit } from "../../replicas/host/host-facts.ts";
 import type { LocalReplica, LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { forbidden } from "../../spec/grant.ts";
 import { type CommandStart, type Message, type Start, sessionLimits } from "../core/protocol.ts";
 import type { Link } from "../shell/link.ts";
 import { type CommandHost, runCommand } from "./command.ts";
@@ -80,6 +81,8 @@ async function run(
   ready: Ready,
   host: SessionHost,
 ): Promise<boolean> {
+  const failure = start.confined && (await replica.checkDevices());
+  if (failure) throw forbidden(`a deployer cannot enter ${ready.replica}: ${failure.problem}`);
   const status = await runCommand(link, { unit: replica.unit, start, ready }, host);
   if (status === null) return link.ended.aborted;
   if (status === killedStatus) await delay(stopReportMs);

@@ -41,13 +41,14 @@ export async function serveClient(
   link: Link,
   {
     name,
-    start,
+    start: requested,
     chosen,
     grant,
   }: { grant: Grant | undefined; name: string; start: Start; chosen: (unit: string) => void },
   modules: GatewayModules,
 ): Promise<void> {
   const { leader } = modules;
+  const start = { ...requested, confined: grant !== undefined };
   if (start.type !== "run") {
     const target = targetOf(name, new Catalog(await modules.registry()), grant);
     chosen(target.unit);

@@ -1,5 +1,7 @@
 /** Without a device cgroup, a device file in an image opens that device of the host, such as its disk. */
 import { join } from "node:path";
+import { projectOfImage } from "../../spec/grant.ts";
+import { defaultProject } from "../../spec/names.ts";
 import { hasOwnCgroup } from "../core/podman-command.ts";
 import { mountPoints, type ReplicaUnit } from "../core/unit.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
@@ -10,13 +12,17 @@ const searchTimeoutMs = 300_000;
 /** Up to 100 lines of mode and numbers, for null, zero, full, random, urandom and tty, which every container has. */
 const harmless = /^(c\S+ (1:[35789]|5:0)\n){0,100}$/;
 
-/** Checks the containers that a deployer can have started: unprivileged ones in isolated projects. */
+/** A deployer can have chosen the image, or pushed it under the name that an operator deploys. */
+export function hasUntrustedImage({ settings: { confined, container } }: ReplicaUnit): boolean {
+  return confined === true || projectOfImage(container?.image ?? "") !== defaultProject;
+}
+
 export async function checkImageDevices(
   { settings }: ReplicaUnit,
   image: { readonly id: string; readonly volumes: readonly string[] },
   { commands, driver, checkedImages }: ReplicaHost,
 ): Promise<Failure | null> {
-  if (!settings.project || !settings.networks || settings.container?.privileged) return null;
+  if (settings.container?.privileged) return null;
   if (hasOwnCgroup({ driver, disablesCgroups: await podmanDisablesCgroups() })) return null;
   const targets = [...mountPoints(settings).map(({ target }) => target), ...image.volumes];
   const key = JSON.stringify([image.id, targets]);

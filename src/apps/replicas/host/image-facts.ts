@@ -7,7 +7,7 @@ import { isImageId, localNamesOf } from "../../spec/image.ts";
 import { imageCheckOf } from "../core/image-check.ts";
 import { type LaunchFacts, mountPoints, type ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
-import { checkImageDevices } from "./image-devices.ts";
+import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
 import { imageSourceOf, localImage } from "./images.ts";
@@ -74,7 +74,7 @@ export async function fetchImage(
   const volumes = [
     ...new Set([...uncoveredPaths(paths, mountPoints(settings)), ...(settings.container.scratchPaths ?? [])]),
   ];
-  const refusal = await checkImageDevices(unit, { id: found.Id, volumes }, host);
+  const refusal = hasUntrustedImage(unit) && (await checkImageDevices(unit, { id: found.Id, volumes }, host));
   if (refusal) return refusal;
   return {
     image: exact === image ? null : exact,

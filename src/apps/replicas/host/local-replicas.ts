@@ -16,6 +16,8 @@ export interface LocalReplica {
   readonly isReady: boolean;
   /** Stops and launches it again, unless it is stopped or has finished. */
   relaunch(): void;
+  /** Why a deployer may not enter its container, if there is a reason on this host. */
+  checkDevices(): Promise<{ readonly problem: string } | null>;
   /** Stops a one-off replica for good. */
   end(): void;
   /** Holds back the agent's health checks and restarts until the returned function is called. An order to stop still applies. */

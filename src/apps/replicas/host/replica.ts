@@ -12,6 +12,7 @@ import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
 import { configuresNetwork, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
+import { checkImageDevices } from "./image-devices.ts";
 import { Launch } from "./launch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
 import { rememberDisks } from "./mounts.ts";
@@ -95,6 +96,17 @@ export class Replica implements LocalReplica {
     if (this.#monitor.isStopped || this.#monitor.result) return;
     this.#monitor.finish({ health: "succeeded" });
     this.#advance();
+  }
+
+  async checkDevices(): Promise<Failure | null> {
+    const { image, imageVolumes = [] } = this.#resources.record;
+    const id = image ?? this.#unit.settings.container?.image;
+    if (!id) return null;
+    return checkImageDevices(
+      this.#unit,
+      { id, volumes: imageVolumes.map(({ target }) => target) },
+      this.#host,
+    );
   }
 
   get hasExecCheck(): boolean {

@@ -53,6 +53,7 @@ import type { Edit } from "./writes.ts";
 export interface DeployFacts extends Files {
   readonly cause: string;
   readonly user?: string | undefined;
+  readonly isDeployer?: boolean;
   /** The current version of each secret that exists. */
   readonly secretVersions: ReadonlyMap<string, number>;
   readonly hasOverlay: boolean;
@@ -320,6 +321,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     createdAt: wallMs,
     cause: facts.cause,
     ...(facts.user && { deployedBy: facts.user }),
+    ...((facts.isDeployer || running?.confined) && { confined: true }),
     spec,
     network: spec.network ?? (keepsNetwork ? running.network : facts.hasOverlay ? "overlay" : "host"),
     secretVersions: Object.fromEntries(
@@ -367,7 +369,11 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     runAlike(running, version) &&
     !needsNewUnits(before!, running, version, cluster)
   )
-    return { ...change, version: { ...version, unitsOf: unitVersionOf(running) }, action: "update" };
+    return {
+      ...change,
+      version: { ...version, unitsOf: unitVersionOf(running), confined: running.confined },
+      action: "update",
+    };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
   return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
 }

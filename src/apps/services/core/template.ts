@@ -96,6 +96,7 @@ function replicaOptions(
       ...(mayComplete && { mayComplete }),
       ...(spec.primary && !oneOff && { primary: spec.primary }),
       ...(spec.storeAccess && { storeAccess: true }),
+      ...(version.confined && { confined: true }),
       ...(pullOnly && { mode: "job", pullOnly }),
       ...(oneOff && { mode: "job", oneOff: true }),
     }),

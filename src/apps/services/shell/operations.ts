@@ -554,6 +554,7 @@ export class Operations {
     await searchVolumes(bound(), cluster, this.#ports);
     const facts = {
       ...how,
+      isDeployer: this.#grant !== undefined,
       secretVersions,
       hasOverlay,
       lacksClusterKey: this.#ports.lacksClusterKey,

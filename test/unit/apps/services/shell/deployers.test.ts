@@ -4,6 +4,7 @@ import { targetOf } from "../../../../../src/apps/exec/core/target.ts";
 import { Catalog } from "../../../../../src/apps/services/core/catalog.ts";
 import { allowedSettings } from "../../../../../src/apps/spec/baseline.ts";
 import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant.ts";
+import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
@@ -62,6 +63,19 @@ test("the advice for a missing secret leaves the project open to its deployers",
   await world.store.set("key.shop", Buffer.from("a"));
   await deploy(world.call, "shop", specs);
   await t.resolves(deploy(ci, "shop", specs));
+});
+
+test("hosts distrust the image of a service once a deployer has deployed it", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  const confined = () =>
+    [...world.view.registry.units.values()].map(({ content }) => settingsOf(content.options).confined);
+  await deploy(world.call, "shop", [service("web")]);
+  t.strictSame(confined(), [undefined]);
+  await deploy(ci, "shop", [service("web", { container: { image: "other" } })]);
+  t.strictSame(confined(), [true]);
+  await world.call("restart", "web.shop");
+  await world.pass();
+  t.strictSame(confined(), [true], "an operator's restart keeps the deployer's image");
 });
 
 test("patterns", async (t) => {
