@@ -86,16 +86,17 @@ export function usersOf(volume: VolumeName & Pick<Volume, "services">, catalog: 
   return states.filter((state) => catalog.specsInUse(state).some((spec) => mounts(spec, volume)));
 }
 
-/** Those of them that have, or should have, a replica on this instance. Scaling down leaves the later instances unused. */
+/** Those of them that have, or should have, a replica on this instance. Scaling down leaves the later instances unused; stopping a project does not. */
 export function activeUsersOf(volume: Volume, catalog: Catalog): ServiceState[] {
   const isHere = ({ target }: { readonly target: string | null }): boolean => target === volume.machine;
   return usersOf(volume, catalog).filter((state) => {
     const isWanted = catalog.specsInUse(state).some((spec) => {
       const mount = spec.volumes.find((each) => isSameName(nameOfMount(spec.name, each), volume));
-      return mount && volume.slot <= (sharingOf(mount) === "shared" ? 1 : Math.max(1, Number(spec.replicas)));
+      const replicas = Math.max(1, Number(spec.replicas || state.stoppedFrom || 0));
+      return mount && volume.slot <= (sharingOf(mount) === "shared" ? 1 : replicas);
     });
     if (state.removing) return false;
-    return isWanted || catalog.replicasOf(state.name).some(isHere);
+    return isWanted || state.stoppedFrom === "all" || catalog.replicasOf(state.name).some(isHere);
   });
 }
 

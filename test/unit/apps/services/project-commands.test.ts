@@ -1,6 +1,8 @@
 /** Deploys of a part of a file, and the commands for a whole project, under the real controller. */
 import { test } from "tap";
-import { databaseWorld } from "../../../support/database-world.ts";
+import { Catalog } from "../../../../src/apps/services/core/catalog.ts";
+import { activeUsersOf } from "../../../../src/apps/volumes/core/groups.ts";
+import { databaseWorld, db } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";
 
 const data = (owner) => [{ source: "data", target: "/data", ...(owner && { owner }) }];
@@ -103,6 +105,24 @@ test("a start leaves alone what a later deploy has scaled to 0", async (t) => {
   await world.change("stopProject", "shop");
   await world.deploy([spec("web", "good 2"), spec("worker")], { only: ["web"], keepsCount: true });
   t.equal(await world.change("startProject", "shop"), "web");
+});
+
+test("the volumes of a stopped project stay in use", async (t) => {
+  const world = await shopWorld(t);
+  const inUse = () => {
+    const catalog = new Catalog(world.view.registry);
+    return catalog.allVolumes().filter((volume) => activeUsersOf(volume, catalog).length > 0).length;
+  };
+  const file = (replicas) => [
+    db("good", { replicas, primary: undefined }),
+    spec("edge", "good", { replicas: "all", volumes: [{ source: "cache", target: "/cache" }] }),
+  ];
+  await world.deploy(file(3));
+  t.equal(inUse(), 6);
+  await world.deploy(file(2));
+  t.equal(inUse(), 5);
+  await world.change("stopProject", "shop");
+  t.equal(inUse(), 5);
 });
 
 test("a start adds no second writer to a volume that was handed over during the stop", async (t) => {
