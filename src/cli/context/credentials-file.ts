@@ -57,6 +57,8 @@ export function readCredentials(path: string, environment: Environment = {}): Cr
   }
   if (text.includes("\0"))
     throw unusable("is not plain text, perhaps UTF-16; copy the original file unchanged");
+  if (/\r[^\r\n]/.test(text))
+    throw unusable("has lines that end in CR alone; copy the original file unchanged");
   const endpoints = fieldOf(text, "endpoints");
   if (!endpoints && path === variablePath)
     throw unusable("must hold a credentials file's content, with its line breaks or as base64");

@@ -56,6 +56,10 @@ test("credentials in a variable", async (t) => {
   const text = fileOf(a);
   for (const value of [text.trim(), btoa(text), text.replaceAll("\n", "\r\n"), text.replaceAll("\n", "\\n")])
     t.equal(readCredentials(variablePath, { AGENT_CREDENTIALS_DATA: value }).endpoints, a);
+  t.throws(
+    () => readCredentials(variablePath, { AGENT_CREDENTIALS_DATA: text.replaceAll("\n", "\r") }),
+    /CR alone/,
+  );
   for (const value of [text, btoa(text)]) t.throws(() => readCredentials(value), /^[^#]*take a path/);
 });
 
