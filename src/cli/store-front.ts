@@ -1,14 +1,18 @@
 /** The store commands under the agent's name (store-commands.ts). */
 
 import { nearest } from "../base/nearest.ts";
+import { Arguments } from "./command.ts";
 import type { Command } from "./compat/etcdctl/command.ts";
 import { rootCommand } from "./compat/etcdctl/commands.ts";
 import { type Caller, runLine } from "./compat/etcdctl/front.ts";
 import { withoutLoss } from "./compat/etcdctl/words.ts";
+import { clusterText } from "./context/contexts.ts";
 import { identityProblem } from "./response-errors.ts";
 import { storeLine } from "./store-commands.ts";
 import { agentFlags, withAgentEnvironment } from "./store-flags.ts";
 import type { Front } from "./terminal.ts";
+
+const deleting: readonly string[] = ["del", "delete", "remove", "revoke", "compaction"];
 
 const agent: Caller = {
   root: { ...rootCommand, name: "agent" },
@@ -26,6 +30,14 @@ const agent: Caller = {
     const names = commands.map(({ name }) => name);
     const near = nearest(word.toLowerCase(), names);
     terminal.complain(`${nameOf(path)}: unknown command "${word}"${near ? `; did you mean ${near}?` : ""}`);
+  },
+  announce({ name }, connection, terminal) {
+    if (!deleting.includes(name)) return;
+    const given = new Arguments({
+      endpoint: connection.get("endpoints"),
+      credentials: connection.get("credentials"),
+    });
+    terminal.complain(`Using ${clusterText(given, terminal.environment)}`);
   },
   advise({ code }, terminal) {
     if (code === "auth.user-empty")

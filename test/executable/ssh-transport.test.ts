@@ -48,6 +48,7 @@ test("credentials with an ssh route", { skip: notBuilt, timeout: 120_000 }, asyn
     code: 1,
     stderr: /Using the cluster shop .*\n.*only server/,
   });
+  t.match(await agent("del none"), { stdout: /^0\s*$/, stderr: /^Using the cluster shop / });
 
   const watch = spawn("env", [...laptop.slice(1), builtExecutable, "watch", "a", "--rev=1"]);
   t.teardown(() => void watch.kill());

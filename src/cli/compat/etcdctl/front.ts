@@ -26,6 +26,8 @@ export interface Caller {
   refuse(error: FlagError, path: readonly Command[], terminal: Terminal): Promise<number>;
   /** Says what to do about a refusal of the servers, before it is shown in etcd's words. */
   advise?(error: KvError, terminal: Terminal): void;
+  /** Called before a command runs with credentials that no flag has named. */
+  announce?(command: Command, connection: Parsed["values"], terminal: Terminal): void;
   /** Reports a word that is not a command of the group at `path`. etcdctl only prints the group's help. */
   warnUnknown?(word: string, group: Group, path: readonly Command[], terminal: Terminal): void;
 }
@@ -97,6 +99,8 @@ async function run(
     if (debugs(parsed)) for (const setting of settingsOf(parsed)) terminal.complain(setting);
     const handle = await command.load();
     const connected = command.isOffline ? parsed : withDefaultConnection(parsed, terminal.environment);
+    if (connected.values.get("credentials") !== parsed.values.get("credentials"))
+      caller.announce?.(command, connected.values, terminal);
     return (await handle({ given: new Given(line.flags, connected), terminal })) ?? 0;
   } catch (error) {
     if (error instanceof CtlError) {
