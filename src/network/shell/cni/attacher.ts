@@ -83,8 +83,9 @@ export class OverlayAttacher {
 
   /** Succeeds also if the namespace is gone or was never attached. */
   async detach(id: string, netns: string): Promise<void> {
-    if (existsSync(replicaAddressPaths.directory)) linkAddressDirectory();
-    await this.#call("DEL", id, netns, {});
+    const { link, directory } = replicaAddressPaths;
+    // The link is missing after a boot, and a full disk may have no space for it.
+    await this.#call("DEL", id, netns, { ipam: { dataDir: dirname(existsSync(link) ? link : directory) } });
   }
 
   async #call(command: string, id: string, netns: string, config: object): Promise<string> {
