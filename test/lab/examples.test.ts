@@ -132,7 +132,7 @@ test("examples", { skip }, async (t) => {
     );
     await shell("mkdir ci/devices");
     h1.write("/root/ci/devices/Dockerfile", "FROM localhost/box\nADD root.tar /\n");
-    for (const files of ["mknod disk b 60 0", "mkdir dev; mknod dev/disk b 60 0; ln -s dev d"]) {
+    for (const files of ["mkdir dev; mknod dev/disk b 60 0; ln -s dev d", "mkdir d; mknod d/disk b 60 0"]) {
       await shell(`cd $(mktemp -d); ${files}; tar -cf /root/ci/devices/root.tar *`);
       await t.rejects(
         as("previews", "agent deploy -p pr-7 --build devices.yaml"),
@@ -141,12 +141,12 @@ test("examples", { skip }, async (t) => {
       );
     }
     await shell(`cd ci; agent service remove disk.pr-7; agent deploy -p pr-7 --build devices.yaml`);
-    t.equal(
-      await shell("agent exec -n disk -- sh -c 'echo /d/di*'"),
-      "/d/disk",
-      "an operator's image may have them",
-    );
     await t.rejects(as("previews", "agent exec -n disk -- true"), /cannot enter .* has device files/);
+    const open = "agent exec -n disk -- cat /d/disk";
+    await t.rejects(shell(open), /No such device/, "an operator's image may have device files");
+    h1.write("/root/ci/devices/Dockerfile", "FROM localhost/box\nENV CLEAN=1\n");
+    await as("previews", "agent deploy -p pr-7 --build devices.yaml");
+    await t.rejects(as("previews", open), /Permission denied/, "the copy in the volume is useless");
     await t.rejects(as("ci", "agent project remove shop --volumes --confirm shop"), /--delete-data/);
     t.match(await as("ci", "agent service list"), "site.shop");
     await runJob("cleanup", "previews");

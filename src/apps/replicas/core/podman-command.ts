@@ -281,6 +281,8 @@ function mountArguments(
     mountPoints(settings).some((volume) => volume.target === target)
       ? []
       : [mount(source, target, container.readOnly ? "ro,z" : "rw,z")];
+  // An operator's image or archive may have left device files in a volume.
+  const nodev = settings.confined && !container.privileged ? ",nodev" : "";
   // The files keep the container's own IDs, so they stay valid when the next start gets another range.
   const idmap = mapsUsers(container) ? ",idmap" : "";
   // A tmpfs supports idmap only since Linux 6.3, and a secret that all users can read does not need it.
@@ -308,14 +310,16 @@ function mountArguments(
       // Relabeling for SELinux can lock the host's programs out, so a host path has to ask for it.
       const relabel = isNamedVolume(volume) ? "shared" : (volume.relabel ?? "none");
       const options = (volume.readOnly ? "ro" : "rw") + { shared: ",z", private: ",Z", none: "" }[relabel];
+      const own = (volume.options ?? []).filter((option) => option !== "nocopy");
       return mount(
         volumePathOf(settings.service, volume),
         volume.target,
-        [options, ...(volume.options ?? []).filter((option) => option !== "nocopy")].join() +
+        [options, ...own].join() +
+          (isNamedVolume(volume) && !own.includes("nodev") ? nodev : "") +
           (isNamedVolume(volume) && !volume.options?.includes("U") ? idmap : ""),
       );
     }),
-    ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, `rw,z${idmap}`)),
+    ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, `rw,z${nodev}${idmap}`)),
   ];
 }
 

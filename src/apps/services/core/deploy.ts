@@ -316,12 +316,13 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
       `${name} cannot be isolated, because this cluster has no overlay network; set one up with agent net config`,
     );
   const keepsNetwork = !needsOverlay && running && running.spec.network === spec.network;
+  const isConfined = facts.isDeployer || catalog.version(name, before?.versions.at(-1))?.confined;
   const unpinned: Version = {
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,
     cause: facts.cause,
     ...(facts.user && { deployedBy: facts.user }),
-    ...((facts.isDeployer || running?.confined) && { confined: true }),
+    ...(isConfined && { confined: true }),
     spec,
     network: spec.network ?? (keepsNetwork ? running.network : facts.hasOverlay ? "overlay" : "host"),
     secretVersions: Object.fromEntries(
@@ -371,7 +372,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   )
     return {
       ...change,
-      version: { ...version, unitsOf: unitVersionOf(running), confined: running.confined },
+      version: { ...version, unitsOf: unitVersionOf(running) },
       action: "update",
     };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };

@@ -76,6 +76,10 @@ test("hosts distrust the image of a service once a deployer has deployed it", as
   await world.call("restart", "web.shop");
   await world.pass();
   t.strictSame(confined(), [true], "an operator's restart keeps the deployer's image");
+  await ci("rollback", "web.shop", 1);
+  await world.pass();
+  await deploy(world.call, "shop", [service("web", { container: { image: "other" } })]);
+  t.strictSame(confined(), [true], "also after a rollback");
 });
 
 test("patterns", async (t) => {
