@@ -15,7 +15,7 @@ postgresql:
   use_unix_socket: true
   use_pg_rewind: true
   remove_data_directory_on_rewind_failure: true
-  basebackup: { checkpoint: fast }
+  create_replica_methods: [copy-database]
   pg_hba:
     - local all all trust
     - host all all all scram-sha-256

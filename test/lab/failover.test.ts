@@ -56,6 +56,16 @@ for address in "old", "new":
     t.equal(await cluster.shell(`agent exec -n db.shop -- python3 -c '${script}'`), "old\nnew");
   });
 
+  steps.add("a member discards an interrupted copy of the database", async (t) => {
+    const script = `mkdir -p /tmp/copy/data.partial/base; export PGPASSWORD=$(cat /run/secrets/db-admin-password)
+      copy-database --datadir=/tmp/copy/data --connstring="host=localhost user=replicator"
+      ls -d /tmp/copy/* /tmp/copy/*/global/pg_control; rm -r /tmp/copy`;
+    t.equal(
+      await cluster.shell(`agent exec -n db.shop -- sh -ec '${script}'`),
+      "/tmp/copy/data\n/tmp/copy/data/global/pg_control",
+    );
+  });
+
   steps.add("a dump of another database loads", async (t) => {
     await cluster.shell(`agent exec -n db -- psql -c 'CREATE USER notes' -c 'CREATE DATABASE notes OWNER notes' \
       -c '\\c notes notes' -c 'CREATE TABLE notes AS SELECT 42'`);

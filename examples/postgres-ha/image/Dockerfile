@@ -6,7 +6,7 @@ RUN useradd --system --uid 999 --user-group --home-dir /var/lib/postgresql postg
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/15
 COPY leader-lock.py no-dns-cache.py /usr/local/src/
 RUN cat /usr/local/src/*.py >>/usr/lib/python3/dist-packages/patroni/dcs/etcd3.py
-COPY --chmod=755 entrypoint create-database /usr/local/bin/
+COPY --chmod=755 entrypoint create-database copy-database /usr/local/bin/
 ENV PATH=/usr/lib/postgresql/15/bin:$PATH PATRONICTL_CONFIG_FILE=/etc/patroni.yml
 USER postgres
 ENTRYPOINT ["entrypoint"]
