@@ -61,7 +61,11 @@ export function decideStop(project: string, inOrder: boolean, cluster: Cluster):
     (state) => state.stable && deployedSpec(state.name, cluster).replicas !== 0 && !runsOnce(state, cluster),
   );
   const next = firstOf(running, (one, other) => inOrder && dependsOn(other, one, cluster.catalog));
-  return merged(next.map((state) => scaleTo({ ...state, stoppedFrom: state.stable!.replicas }, 0, cluster)));
+  const { edits, changes } = merged(
+    next.map((state) => scaleTo({ ...state, stoppedFrom: state.stable!.replicas }, 0, cluster)),
+  );
+  // Unlike scaling down, a stop leaves no volume unused.
+  return { edits, changes: changes.map(({ data: _data, ...change }) => change) };
 }
 
 /** With `inOrder`, only the services that depend on no stopped one. Jobs skip the ticks that they have missed. */

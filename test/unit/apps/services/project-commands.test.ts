@@ -121,7 +121,8 @@ test("the volumes of a stopped project stay in use", async (t) => {
   t.equal(inUse(), 6);
   await world.deploy(file(2));
   t.equal(inUse(), 5);
-  await world.change("stopProject", "shop");
+  t.notMatch(JSON.stringify(await world.call("stopProject", "shop")), "unused");
+  await world.pass(4000);
   t.equal(inUse(), 5);
 });
 
