@@ -141,6 +141,8 @@ test("a dump that its reader did not take is a failure", { skip: notBuilt }, asy
   t.teardown(() => Promise.all([agent.close(), server[Symbol.asyncDispose]()]));
   const dump = `${builtExecutable} backup dump db/data --endpoint http://127.0.0.1:${server.address().port}`;
   t.match(await agent.shell(`${dump} | wc -c`), { code: 0, stdout: "3000000" });
+  backups.unshift({ ...backups[0], kind: "files", time: 60_000 });
+  t.match(await agent.shell(`${dump} | wc -c`), { code: 0, stderr: /newer.*--at 1970-01-01T00:01:00Z/ });
   t.match(await agent.shell(`${dump} | head -c 1`), { code: 1, stderr: /cannot write the dump/ });
   sendDump = (response) => {
     const timer = setInterval(() => response.write("row\n"), 20);

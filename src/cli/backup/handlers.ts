@@ -1,6 +1,6 @@
 /** The `agent backup` commands, `agent volume backup`, and `agent volume restore` from a backup. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { backupOf } from "../../apps/backup/core/snapshots.ts";
+import { backupOf, isoTime } from "../../apps/backup/core/snapshots.ts";
 import type { BackupStatus, JobView } from "../../apps/backup/core/views.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
@@ -122,6 +122,11 @@ export const handleDump: Handler = async (given, terminal) => {
   terminal.complain(
     `${id}: using the backup of ${timeText(backup.time)} (snapshot ${backup.snapshot.slice(0, 8)})`,
   );
+  const newest = backupOf(id, backups, at);
+  if (newest.time > backup.time)
+    terminal.complain(
+      `agent: warning: the backup of ${timeText(newest.time)} is newer, and holds the volume's files; to use it instead, run agent volume restore ${id} --at ${isoTime(newest.time)}`,
+    );
   const response = await client.download("GET /argosy/v1/backup/dumps/:snapshot", {
     params: { snapshot: backup.snapshot },
   });
