@@ -370,11 +370,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     runAlike(running, version) &&
     !needsNewUnits(before!, running, version, cluster)
   )
-    return {
-      ...change,
-      version: { ...version, unitsOf: unitVersionOf(running) },
-      action: "update",
-    };
+    return { ...change, version: { ...version, unitsOf: unitVersionOf(running) }, action: "update" };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
   return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
 }
