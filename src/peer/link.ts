@@ -101,12 +101,15 @@ export class PeerLink {
     return this.#connected?.url ?? this.#urls[0];
   }
 
-  /** Other addresses of the same peer; a connection that stands is kept if its address may still be right. */
+  /**
+   * The addresses for the next connection. An established one is kept, as in etcd: the peer listens at its old address until it restarts,
+   * and may still owe the response to the call that changed the address.
+   */
   setUrls(urls: readonly string[]): void {
     if (urls.join(" ") === this.#urls.join(" ")) return;
     this.#urls = urls;
     this.#attempt = 0;
-    this.#dialed?.close("the peer's addresses changed");
+    if (this.#connected === null) this.#dialed?.close("the peer's addresses changed");
   }
 
   send(message: Message): void {

@@ -43,6 +43,18 @@ test("a follower that is asked to remove the leader answers", async (t) => {
   t.equal((await remove(followers[0]!, leader)).members.length, 2);
 });
 
+test("a follower that is asked to change the leader's address responds, and stays connected", async (t) => {
+  const cluster = await startCluster(3);
+  t.teardown(() => cluster.close());
+  const { leader, followers } = await rolesOf(cluster);
+  const ID = serverOf(leader).identity.memberId;
+  for (const peerURLs of [["http://127.0.0.1:8"], [leader.peerUrl]]) {
+    const { members } = await serverOf(followers[0]!).admin.call("MemberUpdate", { ID, peerURLs });
+    t.strictSame(members.find((member) => member.ID === ID)?.peerURLs, peerURLs);
+    await serverOf(leader).kv.put({ key: Buffer.from("k"), value: Buffer.from("v") });
+  }
+});
+
 test("a leader that is asked to remove itself answers", async (t) => {
   const cluster = await startCluster(2, loose);
   t.teardown(() => cluster.close());

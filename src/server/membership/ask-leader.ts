@@ -12,6 +12,7 @@ export interface AskLeaderModules {
   readonly self: MemberId;
   readonly timeoutMs: number;
   readonly leader: () => MemberId | null;
+  readonly isConnected: (member: MemberId) => boolean;
   /** Resolves when this member has a leader and all that was acknowledged before. */
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
   /** Answers here; takes and gives what `call` does, but for the envelope of the answer (peer-calls.ts). */
@@ -41,7 +42,9 @@ export async function askLeader<Name extends AdminRpc>(
   };
   const body = codecs.request.encode(request as Parameters<typeof codecs.request.encode>[0]);
   const payload = encodeForwarded(options.caller, body);
-  if (modules.leader() === null) await modules.barrier(options.signal);
+  // The known leader may be dead, or not dialed yet. Unlike the request, a barrier is repeated until it reaches a leader.
+  const known = modules.leader();
+  if (known === null || !modules.isConnected(known)) await modules.barrier(options.signal);
   const leader = modules.leader();
   if (leader === null) throw new KvError("kv.no-leader");
   if (leader === modules.self) return codecs.response.decode(await modules.answer(name, payload));

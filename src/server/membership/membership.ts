@@ -179,6 +179,7 @@ export class Membership {
         self,
         timeoutMs,
         leader: () => shell.leader,
+        isConnected: (member) => member === self || transport.isReady(member),
         barrier: (signal) => kv.barrier(signal),
         answer: (rpc: AdminRpc, forwarded) => this.#leader.answer(rpc, forwarded),
         call: (to, method, payload, signal) => transport.call(to, method, payload, signal),

@@ -167,6 +167,19 @@ test("addresses can change, and peers can go", async (t) => {
   t.equal(one.transport.active().size, 0);
 });
 
+test("a change of address keeps open calls, and applies to the next connection", async (t) => {
+  const response = Promise.withResolvers<Uint8Array>();
+  const [one, two] = await pair(t, {}, { call: () => response.promise });
+  const moved = await startMember(2n);
+  t.teardown(() => moved.transport.close());
+  const open = one.transport.call(two.id, "update", Buffer.alloc(0));
+  one.transport.setPeers(new Map([[two.id, [moved.url]]]));
+  response.resolve(Buffer.from("updated"));
+  t.equal(String(await open), "updated");
+  await two.transport.close();
+  await until(() => one.unreachable.length > 0 && connected(one, moved));
+});
+
 /** Writes raw bytes to a member and returns what it answers until it closes. */
 async function raw(member: TestMember, ...parts: (Buffer | string)[]): Promise<string> {
   const socket = createConnection({ host: "127.0.0.1", port: member.port });
