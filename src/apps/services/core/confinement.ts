@@ -16,6 +16,7 @@ import { type Route, routeId } from "../../spec/route.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
+import { invalid } from "./guards.ts";
 import { type ProjectDeploy, selectionOf } from "./projects.ts";
 import type { Version } from "./records.ts";
 import { ingressPortOf, otherVersions } from "./routes.ts";
@@ -173,4 +174,28 @@ export function assertClaimsFree(
     if (isTheirs && !own.some(isMember))
       throw refusal("networks", `join the network ${name}: it may belong to another project; rename it`);
   }
+}
+
+/**
+ * For every role. The network `back` of shop_x has the same name as `x_back` of shop, so a deployer of shop could wait there for an
+ * operator to deploy shop_x.
+ */
+export function assertNetworksFree(versions: readonly Version[], catalog: Catalog): void {
+  const deployed = versions.some(({ spec }) => spec.networks) ? otherVersions([], catalog) : [];
+  for (const { spec } of versions)
+    for (const { name } of spec.networks ?? []) {
+      const isNamedAfter = (service: ServiceSpec): boolean => name.startsWith(`${projectOf(service.name)}_`);
+      const members = deployed.filter((each) => each.spec.networks?.some((other) => other.name === name));
+      const hasJoined = members.some((each) => projectOf(each.spec.name) === projectOf(spec.name));
+      if (
+        isNamedAfter(spec) &&
+        !hasJoined &&
+        members.some((each) => each.confined && isNamedAfter(each.spec))
+      )
+        throw invalid(
+          spec,
+          "networks",
+          `${spec.name} cannot join the network ${name}: a deployer uses that name in another project; rename the network`,
+        );
+    }
 }

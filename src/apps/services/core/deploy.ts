@@ -8,6 +8,7 @@ import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.ts";
 import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
+import { assertNetworksFree } from "./confinement.ts";
 import { outagesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
 import {
@@ -104,17 +105,10 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
     placement,
   );
   const pruned = facts.application?.prune ? facts.orphans : [];
-  assertPortsFree(
-    changed.map(({ version }) => version),
-    facts.agentPorts,
-    cluster.catalog,
-    pruned,
-  );
-  assertRoutesFree(
-    changed.map(({ version }) => version),
-    cluster.catalog,
-    pruned,
-  );
+  const versions = changed.map(({ version }) => version);
+  assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
+  assertRoutesFree(versions, cluster.catalog, pruned);
+  assertNetworksFree(versions, cluster.catalog);
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
     const { before, version, replicas, action } = draft;

@@ -207,6 +207,24 @@ test("an empty list of networks does not end the isolation", async (t) => {
   t.same((await ci("list")).services[0].networks, ["shop_default"]);
 });
 
+test("a deployer cannot wait on a network that another project will use", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  const on = (name: string) => [service("web", { networks: [{ name }] })];
+  const taken = /cannot join the network shop_x_back: a deployer uses that name/;
+  await deploy(world.call, "shop_x", on("back"));
+  await t.rejects(deploy(ci, "shop", on("x_back")), forbidden);
+  await deploy(world.call, "shop_x", on("front"));
+  await deploy(ci, "shop", on("x_back"));
+  await t.rejects(deploy(world.call, "shop_x", on("back")), taken);
+  await t.rejects(world.call("rollback", "web.shop_x", 1), taken);
+  await t.rejects(world.call("rollbackProject", "shop_x"), taken);
+  await t.resolves(
+    deploy(world.call, "blog", on("shop_x_back"), { sharedNetworks: ["shop_x_back"] }),
+    "an operator can join it as an external network",
+  );
+  await t.resolves(ci("restart", "web"), "the deployer keeps it");
+});
+
 test("a service that is not selected lends no volume of another project", async (t) => {
   const { world, ci, deploy } = await setUp(t);
   await deploy(world.call, "blog", [service("db", { volumes: [data] })]);
