@@ -67,8 +67,11 @@ const choices: ReadonlySet<string> = new Set(
   declaredSettings.flatMap((setting) => /^(.+)=/.exec(setting)?.[1] ?? []),
 );
 
+/** Support for `Version.confined`. A leader without it would omit the flag from units, and a host would ignore it. */
+export const confinedFeature: string = settingFeature("confined");
+
 /** The entries that this release adds to `HostOffer.features`. */
-export const settingFeatures: readonly string[] = addedSettings.map(settingFeature);
+export const settingFeatures: readonly string[] = [...addedSettings.map(settingFeature), confinedFeature];
 
 /** Every plan of a service asks for them, and a spec never changes. */
 const newerSettings = new WeakMap<ServiceSpec, readonly string[]>();

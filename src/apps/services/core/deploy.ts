@@ -310,7 +310,8 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
       `${name} cannot be isolated, because this cluster has no overlay network; set one up with agent net config`,
     );
   const keepsNetwork = !needsOverlay && running && running.spec.network === spec.network;
-  const isConfined = facts.isDeployer || catalog.version(name, before?.versions.at(-1))?.confined;
+  const isConfined =
+    facts.isDeployer || before?.versions.some((each) => catalog.version(name, each)?.confined);
   const unpinned: Version = {
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,
@@ -364,9 +365,14 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     runAlike(running, version) &&
     !needsNewUnits(before!, running, version, cluster)
   )
-    return { ...change, version: { ...version, unitsOf: unitVersionOf(running) }, action: "update" };
+    return { ...change, version: withUnitsOf(running, version), action: "update" };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
   return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
+}
+
+/** Versions that share units must agree on `confined`, or a replica could fail its check long after the rollout. */
+function withUnitsOf(running: Version, { confined: _confined, ...next }: Version): Version {
+  return { ...next, ...(running.confined && { confined: true }), unitsOf: unitVersionOf(running) };
 }
 
 /** A corrected route cannot reuse replicas that wait for the wrong port, or whose failed requests count against them. */

@@ -32,7 +32,6 @@ export function keepProtection(plan: Plan): void {
     createdAt: cluster.wallMs,
     cause: `version ${stable.version} with the route protection of version ${failed.version}`,
     ...(failed.deployedBy && { deployedBy: failed.deployedBy }),
-    ...(failed.confined && { confined: true }),
     spec,
     secretVersions: Object.fromEntries(pins),
     unitsOf: unitVersionOf(stable),

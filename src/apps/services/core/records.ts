@@ -37,7 +37,7 @@ export interface Version extends Writer {
   readonly cause: string;
   /** The user whose command created it. Only clusters created by `agent init` record it. */
   readonly deployedBy?: string;
-  /** A deployer has deployed the service, so hosts do not trust its image. Later versions inherit this, because they may keep the image. */
+  /** A deployer has deployed the service, so hosts do not trust its image. Later versions with new units inherit this, because they may keep the image. */
   readonly confined?: true;
   readonly spec: ServiceSpec;
   /** `spec.network` with the cluster's default applied. */

@@ -13,7 +13,7 @@ import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-fil
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { keepsData, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { oneOffFeature, replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
-import { newerSettingsOf } from "../../spec/settings.ts";
+import { confinedFeature, newerSettingsOf } from "../../spec/settings.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 
@@ -125,6 +125,7 @@ export function needsOf(version: Version): ReplicaNeeds {
           : []),
       ...(network === "overlay" ? ["overlay"] : []),
       ...newerSettingsOf(spec).map(settingFeature),
+      ...(version.confined ? [confinedFeature] : []),
       ...(spec.constraints ?? []),
       // A host of an earlier release would look for the name in a registry.
       ...(image?.source === "pushed" ? [imagesFeature] : []),

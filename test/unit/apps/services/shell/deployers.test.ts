@@ -5,7 +5,7 @@ import { Catalog } from "../../../../../src/apps/services/core/catalog.ts";
 import { allowedSettings } from "../../../../../src/apps/spec/baseline.ts";
 import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant.ts";
 import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
+import { confinedFeature, settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
@@ -37,8 +37,8 @@ async function lookUpImage(image: string, _pull, _isDryRun, access) {
     : { type: "found", pin };
 }
 
-async function setUp(t) {
-  const world = await servicesWorld(t, { h1: { offer: { features } } }, { lookUpImage });
+async function setUp(t, hosts = {}) {
+  const world = await servicesWorld(t, { h1: { offer: { features } }, ...hosts }, { lookUpImage });
   const ci = (operation: string, ...args) => world.call("confined", grant, operation, args);
   const deploy = async (call, project: string, specs, more = {}) => {
     await call("deploy", specs, false, {}, { project, explicit: call !== ci, ...more });
@@ -80,6 +80,41 @@ test("hosts distrust the image of a service once a deployer has deployed it", as
   await world.pass();
   await deploy(world.call, "shop", [service("web", { container: { image: "other" } })]);
   t.strictSame(confined(), [true], "also after a rollback");
+});
+
+test("versions that keep an operator's replicas also keep the trust in their image", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  const web = (options, container = {}) => [
+    service("web", { routes: [route("a.test", options)], container }),
+  ];
+  const assertTrusted = async (version: number) => {
+    await ci("scale", "web", version);
+    await world.pass();
+    t.equal(new Catalog(world.view.registry).state("web.shop").stable.version, version);
+    t.strictSame(
+      [...world.view.registry.units.values()].map(({ content }) => settingsOf(content.options).confined),
+      Array(version).fill(undefined),
+    );
+  };
+  await deploy(world.call, "shop", web({}));
+  await deploy(ci, "shop", web({ allow: ["10.0.0.0/8"] }));
+  await assertTrusted(2);
+  world.faults.set("h1", { health: "unhealthy", restarts: 3, problem: "the image has device files" });
+  await deploy(ci, "shop", web({ allow: ["10.1.0.0/16"] }, { image: "other" }));
+  world.faults.clear();
+  await world.pass();
+  await assertTrusted(4);
+});
+
+test("a deployer's service needs upgraded servers, and runs only on upgraded hosts", async (t) => {
+  const old = { offer: { features: features.filter((each) => each !== confinedFeature) } };
+  const specs = [service("web", { replicas: 2 })];
+  const server = await setUp(t, { h1: old });
+  await t.rejects(server.deploy(server.ci, "shop", specs), /h1 runs a release without .*; upgrade it/);
+  await t.resolves(server.deploy(server.world.call, "shop", specs), "an operator's does not");
+  const { ci, deploy } = await setUp(t, { h2: old });
+  await deploy(ci, "shop", specs);
+  t.match((await ci("status", "web")).replicas, [{ host: "h1" }, { host: "h1" }]);
 });
 
 test("patterns", async (t) => {
