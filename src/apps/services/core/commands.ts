@@ -5,7 +5,6 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
-import { assertNetworksFree } from "./confinement.ts";
 import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
@@ -190,7 +189,6 @@ export function decideRollback(
   const data = compareData({ ...version, spec }, { placement, specs: [spec], isRollback: true });
   const report = { ...data, warnings: [...data.warnings, ...protectionWarnings(running, version)] };
   assertRoutesFree([version], cluster.catalog);
-  assertNetworksFree([version], cluster.catalog);
   const replaces = !running || unitVersionOf(running) !== unitVersionOf(version);
   const skipped = replaces ? skippedMembers(before, { changed: [name], force }, cluster) : undefined;
   if (replaces) {

@@ -170,32 +170,47 @@ export function assertClaimsFree(
     const isMember = (each: Version): boolean =>
       each.spec.networks?.some((other) => other.name === name) === true;
     const isTheirs =
-      name.slice(projectOf(spec.name).length + 1).endsWith("_default") || foreign.some(isMember);
+      name.slice(projectOf(spec.name).length + 1).endsWith("_default") ||
+      foreign.some(isMember) ||
+      claimsOn(name, projectOf(spec.name), catalog).foreign;
     if (isTheirs && !own.some(isMember))
       throw refusal("networks", `join the network ${name}: it may belong to another project; rename it`);
   }
 }
 
 /**
- * For every role. The network `back` of shop_x has the same name as `x_back` of shop, so a deployer of shop could wait there for an
- * operator to deploy shop_x.
+ * The versions that have `network` under their project's prefix: `back` of shop_x has the same name as `x_back` of shop. All kept versions
+ * count, because a rollback or a one-off replica can start them.
  */
-export function assertNetworksFree(versions: readonly Version[], catalog: Catalog): void {
-  const deployed = versions.some(({ spec }) => spec.networks) ? otherVersions([], catalog) : [];
-  for (const { spec } of versions)
-    for (const { name } of spec.networks ?? []) {
-      const isNamedAfter = (service: ServiceSpec): boolean => name.startsWith(`${projectOf(service.name)}_`);
-      const members = deployed.filter((each) => each.spec.networks?.some((other) => other.name === name));
-      const hasJoined = members.some((each) => projectOf(each.spec.name) === projectOf(spec.name));
-      if (
-        isNamedAfter(spec) &&
-        !hasJoined &&
-        members.some((each) => each.confined && isNamedAfter(each.spec))
-      )
-        throw invalid(
-          spec,
-          "networks",
-          `${spec.name} cannot join the network ${name}: a deployer uses that name in another project; rename the network`,
-        );
-    }
+function claimsOn(
+  network: string,
+  project: string,
+  catalog: Catalog,
+): { own?: Version[]; foreign?: Version[] } {
+  const claims = catalog
+    .states()
+    .filter(({ name }) => network.startsWith(`${projectOf(name)}_`))
+    .flatMap(({ name, versions }) => versions.flatMap((each) => catalog.version(name, each) ?? []))
+    .filter(({ spec }) => spec.networks?.some(({ name }) => name === network));
+  return Object.groupBy(claims, ({ spec }) => (projectOf(spec.name) === project ? "own" : "foreign"));
+}
+
+/** For every role: a deployer must not be able to wait on a network that an operator's project will take for its own. */
+export function assertNetworksFree(
+  specs: readonly ServiceSpec[],
+  shared: readonly string[],
+  catalog: Catalog,
+): void {
+  const users = new Map(specs.flatMap((spec) => (spec.networks ?? []).map(({ name }) => [name, spec])));
+  for (const [name, spec] of users) {
+    const project = projectOf(spec.name);
+    if (shared.includes(name) || !name.startsWith(`${project}_`)) continue;
+    const { own, foreign } = claimsOn(name, project, catalog);
+    if (!own && foreign?.some(({ confined }) => confined))
+      throw invalid(
+        spec,
+        "networks",
+        `${spec.name} cannot have the network ${name}: a deployer uses that name in another project; rename it, or declare it external to share it`,
+      );
+  }
 }

@@ -108,7 +108,11 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
   const versions = changed.map(({ version }) => version);
   assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
   assertRoutesFree(versions, cluster.catalog, pruned);
-  assertNetworksFree(versions, cluster.catalog);
+  assertNetworksFree(
+    versions.map(({ spec }) => spec),
+    facts.application?.sharedNetworks ?? [],
+    cluster.catalog,
+  );
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
     const { before, version, replicas, action } = draft;

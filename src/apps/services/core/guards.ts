@@ -62,7 +62,8 @@ export function assertReplaceable(version: Version, cluster: Cluster): void {
   const [replicas, needs] = [replicasOf(name, cluster), needsOf(version)];
   const trial = { units: [trialUnit(version, 0)], without: replicas.map((replica) => replica.name) };
   for (const { machine, condition } of replicas.filter((replica) => replica.version !== version.version)) {
-    const missing = featureObstacle(needs, cluster.table.machines.get(machine ?? "")?.report.machine.offer);
+    const offer = cluster.table.machines.get(machine ?? "")?.report.machine.offer;
+    const missing = featureObstacle(needs, offer) ?? settingObstacle(needs, offer);
     if (!missing || condition === "gone") continue;
     if (wanted !== "all" && cluster.engine.tryPlacing(trial)[0]!.machine !== null) return;
     throw conflict(`cannot replace the replica of ${name} on ${hostName(machine!, cluster)}: ${missing}`);

@@ -112,9 +112,11 @@ test("a deployer's service needs upgraded servers, and runs only on upgraded hos
   const server = await setUp(t, { h1: old });
   await t.rejects(server.deploy(server.ci, "shop", specs), /h1 runs a release without .*; upgrade it/);
   await t.resolves(server.deploy(server.world.call, "shop", specs), "an operator's does not");
-  const { ci, deploy } = await setUp(t, { h2: old });
+  const { world, ci, deploy } = await setUp(t, { h2: old });
   await deploy(ci, "shop", specs);
   t.match((await ci("status", "web")).replicas, [{ host: "h1" }, { host: "h1" }]);
+  await deploy(world.call, "pr-1", [service("all", { replicas: "all" })]);
+  await t.rejects(ci("restart", "all.pr-1"), /cannot replace the replica of all.pr-1 on h2: .*upgrade it/);
 });
 
 test("patterns", async (t) => {
@@ -245,18 +247,23 @@ test("an empty list of networks does not end the isolation", async (t) => {
 test("a deployer cannot wait on a network that another project will use", async (t) => {
   const { world, ci, deploy } = await setUp(t);
   const on = (name: string) => [service("web", { networks: [{ name }] })];
-  const taken = /cannot join the network shop_x_back: a deployer uses that name/;
-  await deploy(world.call, "shop_x", on("back"));
-  await t.rejects(deploy(ci, "shop", on("x_back")), forbidden);
+  const taken = /cannot have the network shop_x_back: a deployer uses that name/;
+  await deploy(world.call, "shop_x", on("old"));
   await deploy(world.call, "shop_x", on("front"));
+  for (const name of ["x_old", "x_front"]) await t.rejects(deploy(ci, "shop", on(name)), forbidden, name);
+  world.faults.set("h1", { health: "unhealthy", restarts: 3, problem: "exited with status 1" });
+  await deploy(ci, "shop", on("x_back"));
+  world.faults.clear();
+  await t.rejects(deploy(world.call, "shop_x", on("back")), taken, "a failed version can run as a one-off");
   await deploy(ci, "shop", on("x_back"));
   await t.rejects(deploy(world.call, "shop_x", on("back")), taken);
-  await t.rejects(world.call("rollback", "web.shop_x", 1), taken);
-  await t.rejects(world.call("rollbackProject", "shop_x"), taken);
-  await t.resolves(
-    deploy(world.call, "blog", on("shop_x_back"), { sharedNetworks: ["shop_x_back"] }),
-    "an operator can join it as an external network",
-  );
+  await deploy(ci, "shop", on("other"));
+  await t.rejects(deploy(world.call, "shop_x", on("back")), taken, "an earlier version may still run");
+  await deploy(ci, "shop", on("x_back"));
+  for (const project of ["shop_x", "blog"]) {
+    await deploy(world.call, project, on("shop_x_back"), { sharedNetworks: ["shop_x_back"] });
+    await t.resolves(world.call("restart", `web.${project}`), `${project} can use it as an external network`);
+  }
   await t.resolves(ci("restart", "web"), "the deployer keeps it");
 });
 
