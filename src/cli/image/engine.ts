@@ -5,6 +5,7 @@ import { text } from "node:stream/consumers";
 import type { Build } from "../../apps/formats/draft.ts";
 import { Commands } from "../../host/command/commands.ts";
 import { failure } from "../errors.ts";
+import { OutputQueue } from "../output-queue.ts";
 
 export type Engine = "podman" | "docker";
 
@@ -29,8 +30,10 @@ export function installedEngines(chosen: string | undefined): [Engine, ...Engine
 }
 
 /** Resolves with its error output if it fails. */
-export async function failureOf(child: ChildProcess): Promise<string | null> {
-  const errors = child.stderr ? text(child.stderr) : "";
+export async function failureOf(
+  child: ChildProcess,
+  errors: Promise<string> | string = child.stderr ? text(child.stderr) : "",
+): Promise<string | null> {
   const [status] = await once(child, "close").catch((error: Error) =>
     Promise.reject(failure(`cannot run ${child.spawnfile} (${error.message})`)),
   );
@@ -86,6 +89,29 @@ async function pullFlag(engine: Engine): Promise<string> {
   return / 3\./.test((await query(engine, ["--version"])).output) ? "--pull-always" : "--pull=always";
 }
 
+/** podman's cache lookup fails if any image is removed meanwhile, as the agent on a cluster host does (containers/buildah#5674). */
+const cacheRace = /^Error: .*(checking if cached image exists|layer not known)/m;
+const buildAttemptsMax = 3;
+const errorTailLength = 8192;
+
+async function runBuild(engine: Engine, args: readonly string[]): Promise<string | null> {
+  const output = new OutputQueue(() => {});
+  for (let attempt = 1; ; attempt++) {
+    const child = spawn(engine, args, { stdio: ["ignore", 2, engine === "podman" ? "pipe" : 2] });
+    let tail = "";
+    const relay = async (): Promise<void> => {
+      for await (const chunk of child.stderr ?? []) {
+        tail = (tail + chunk).slice(-errorTailLength);
+        output.push(2, chunk);
+        await output.flushed();
+      }
+    };
+    const [problem] = await Promise.all([failureOf(child, ""), relay()]);
+    if (problem === null || attempt === buildAttemptsMax || !cacheRace.test(tail)) return problem;
+    output.push(2, Buffer.from("podman's build cache changed during the build; building again\n"));
+  }
+}
+
 /** The builder's output goes to standard error. */
 export async function buildImage(engine: Engine, image: string, build: Build): Promise<void> {
   const { context, dockerfile, target, network, args, labels } = build;
@@ -104,7 +130,7 @@ export async function buildImage(engine: Engine, image: string, build: Build): P
     ...Object.entries(args).map(([name, value]) => `--build-arg=${name}=${value}`),
     ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
   ];
-  const problem = await failureOf(spawn(engine, [...words, context], { stdio: ["ignore", 2, 2] }));
+  const problem = await runBuild(engine, [...words, context]);
   if (problem === null) return;
   const advice = isForeign ? `; RUN steps for ${platform} need emulation, such as qemu-user-static` : "";
   throw failure(`${engine} failed to build ${image} (${problem})${advice}; nothing was deployed`);
