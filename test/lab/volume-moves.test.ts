@@ -120,7 +120,7 @@ test("volume moves", { skip }, async (t) => {
   cluster.step("the leader is killed during the last pass of a move", async (t) => {
     const victim = await leader();
     const outcome = await interruptMove("finishing", () => killAgent(victim));
-    t.match(outcome, { code: 0, stderr: "starting the move of db/data again", host: "h3" });
+    t.match(outcome, { code: 0, stderr: "starting the move of db/data again", host: "h3" }, outcome.stderr);
     await cluster.allAreUp();
   });
 

@@ -154,6 +154,13 @@ export class MachineTable {
     return this.joined?.ids?.has(machine) === false;
   }
 
+  /** Whether a running machine may not have reported to this engine yet. Without host records, that holds for the whole first TTL. */
+  awaitsFirstReports(now: Instant): boolean {
+    if (now >= this.#since + this.#ttlMs) return false;
+    const ids = this.joined?.ids;
+    return !ids || [...ids].some((id) => !this.descriptionOf(id));
+  }
+
   /** For how many milliseconds each machine that should report has not. `named`: the machines that the registry names. */
   silences(named: Iterable<string>, now: Instant): Map<string, number> {
     const silences = new Map<string, number>();

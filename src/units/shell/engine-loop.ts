@@ -128,7 +128,7 @@ export class EngineLoop {
     this.#begun = this.#begin();
   }
 
-  /** Resolves when all machines that have units have reported, or had the time to: only then is it known what runs. */
+  /** Resolves when all joined hosts and all machines with units have reported, or had the time to: only then is the cluster known. */
   get informed(): Promise<void> {
     return this.#introductions.promise;
   }
@@ -249,12 +249,13 @@ export class EngineLoop {
     this.#work();
   }
 
-  #lookWhoIsMissing({ table: { machines }, placesFrom }: Running): void {
+  #lookWhoIsMissing({ table, placesFrom }: Running): void {
     const { clock, view } = this.#modules;
     if (this.#isInformed || view.registry.revision === 0) return;
     // Any machine may have those, so all get their time to report.
     if (view.registry.globalUnits.size > 0 && clock.now() < placesFrom) return;
-    for (const machine of view.registry.machinesWithUnits) if (!machines.has(machine)) return;
+    for (const machine of view.registry.machinesWithUnits) if (!table.machines.has(machine)) return;
+    if (table.joined && table.awaitsFirstReports(clock.now())) return;
     this.#isInformed = true;
     this.#introductions.resolve();
   }

@@ -170,10 +170,8 @@ function isLate(id: string, { table, now }: Cluster): boolean {
   return (isStarting || table.conditionOf(id, now) === "suspect") && !table.isRemoved(id);
 }
 
-function hostError(error: ServiceError, machines: readonly string[], cluster: Cluster): ServiceError {
-  return machines.some((id) => isLate(id, cluster))
-    ? new LateHostError(error.detail.code, error.message)
-    : error;
+function hostError(error: ServiceError, mayPass: boolean): ServiceError {
+  return mayPass ? new LateHostError(error.detail.code, error.message) : error;
 }
 
 /** Throws unless the host can work on its volumes now. */
@@ -185,7 +183,7 @@ export function assertReachable(
 ): void {
   if (cluster.table.isRemoved(machine)) throw conflict(`${host} was removed from the cluster; ${advice}`);
   if (!isLive(machine, cluster))
-    throw hostError(conflict(`${host} is down or not responding; ${advice}`), [machine], cluster);
+    throw hostError(conflict(`${host} is down or not responding; ${advice}`), isLate(machine, cluster));
   if (!followsRecords(machine, cluster))
     throw conflict(`${host} runs a release without volume commands, or does not run as root; upgrade it`);
 }
@@ -237,8 +235,7 @@ export function machineNamed(text: string, cluster: Cluster): string {
     : "is not a running host; run agent machine list";
   throw hostError(
     new ServiceError("services.invalid", `${JSON.stringify(text)} ${problem}`),
-    [text],
-    cluster,
+    cluster.table.awaitsFirstReports(cluster.now),
   );
 }
 
@@ -264,7 +261,11 @@ export function targetFor(volumes: readonly Volume[], to: string | undefined, cl
   }
   const subject = volumes[0] ? volumeId(volumes[0]) : "the volume";
   const reasons = obstacles.slice(0, 4).join("; ") || "there is no other host";
-  throw hostError(conflict(`no host can take ${subject} (${reasons})`), candidates, cluster);
+  const mayGainHosts = to === undefined && table.awaitsFirstReports(cluster.now);
+  throw hostError(
+    conflict(`no host can take ${subject} (${reasons})`),
+    mayGainHosts || candidates.some((id) => isLate(id, cluster)),
+  );
 }
 
 /** For data that replaces the volumes: their own host while it is up. */

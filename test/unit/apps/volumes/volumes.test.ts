@@ -666,6 +666,30 @@ test("a command waits for a host that is late with its report", async (t) => {
   await t.rejects(world.volume("move", "db/data", { to: "h3" }), /h3: down or not responding/);
 });
 
+for (const hasHostRecords of [false, true])
+  for (const request of [{ to: "second" }, {}])
+    test(`a move to ${request.to ?? "any host"} waits for its first report to a new leader (host records: ${hasHostRecords})`, async (t) => {
+      const machines = { h1: { offer }, h2: { offer, name: "second" } };
+      const world = await servicesWorld(t, machines, { hasHostRecords });
+      await world.deploy(db());
+      world.muted.add("h2");
+      await world.replaceLeader(2000);
+      const move = world.volumes().move("db/data", request);
+      await Promise.race([move, world.pass(1000)]);
+      world.muted.clear();
+      await Promise.all([move, world.pass(8000)]);
+      isOn(t, world, "h2", []);
+      await t.rejects(world.volume("move", "db/data", { to: "typo" }), /"typo" is not a running host/);
+    });
+
+test("a new leader gives a joined host without units time to report before it takes commands", async (t) => {
+  const world = await servicesWorld(t, hosts, { hasHostRecords: true });
+  await world.replaceLeader(50);
+  const known = world.controller().ready.then(() => [...world.cluster().table.machines.keys()].sort());
+  await world.pass(2000);
+  t.strictSame(await known, ["h1", "h2", "h3"]);
+});
+
 test("a command waits for a host whose agent has not opened the overlay yet", async (t) => {
   const world = await worldWithDb(t);
   await world.addHost("h4", { offer: { features: offer.features.filter((each) => each !== "overlay") } });
