@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
 import { isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
+import { fits } from "./slots/placement.ts";
 import { hostPortsOf, needsOf, publishedPortsOf, stopsFirst, trialUnit } from "./template.ts";
 
 /** The default ports of the vxlan and udp backends. */
@@ -65,6 +66,7 @@ export function assertReplaceable(version: Version, cluster: Cluster): void {
     const offer = cluster.table.machines.get(machine ?? "")?.report.machine.offer;
     const missing = featureObstacle(needs, offer) ?? settingObstacle(needs, offer);
     if (!missing || condition === "gone") continue;
+    if (wanted === "all" && fits(version.spec, machine!, cluster) === false) continue;
     if (wanted !== "all" && cluster.engine.tryPlacing(trial)[0]!.machine !== null) return;
     throw conflict(`cannot replace the replica of ${name} on ${hostName(machine!, cluster)}: ${missing}`);
   }

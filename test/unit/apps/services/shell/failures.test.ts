@@ -166,6 +166,9 @@ test("an update does not stop a replica that cannot be replaced", async (t) => {
   await t.rejects(world.deploy(each("good 2")), /each on h1: the disk is full/);
   await world.deploy(web("good 2"));
   t.same(["web", "each"].map(world.hostsOf), ["h2", "h1 h2"]);
+  const unit = [{ section: "X-Fleet", name: "MachineID", value: "h2" }];
+  await world.deploy(spec("each", "good 2", { replicas: "all", unit }));
+  t.equal(world.hostsOf("each"), "h2", "a host that the new version excludes needs no replacement");
 });
 
 test("a rollback does not either, but it cancels a rollout", async (t) => {
