@@ -265,6 +265,12 @@ export async function servicesWorld(
       engine = startEngine();
       await pass(waitMs);
     },
+    /** Returns when the new leader takes commands. The host's reports arrive again a second later. */
+    async replaceLeaderWithLateHost(id) {
+      muted.add(id);
+      await this.replaceLeader(2000);
+      clock.at(Instant(clock.now() + 1000), () => muted.delete(id));
+    },
     clock,
     controller: () => controller,
     cluster: () => controller.cluster,

@@ -234,6 +234,7 @@ export class BackupRun {
 
   /** A volume that never had a healthy replica may have no directory, and then needs no backup. */
   async #withDirectories(volumes: readonly Volume[]): Promise<readonly Volume[]> {
+    await this.#leader.volumes.controller.awaitLateHosts();
     const { cluster, signal, modules } = this.#leader.volumes;
     const { machine, host } = volumes[0]!;
     const obstacle = this.#obstacle(volumes);

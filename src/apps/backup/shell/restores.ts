@@ -1,7 +1,9 @@
 /** Starts the tasks that restore volumes. A job ends when they are recorded, and clients follow them like any other task. */
 
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import type { Cluster } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
+import { conflict } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { groupOf, isLive } from "../../volumes/core/groups.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
@@ -24,7 +26,9 @@ export class Restores {
   }
 
   one(id: string, request: RestoreRequest, job: Job): Promise<void> {
-    return this.#withBackups(job, (start) => start(id, request));
+    return this.#withBackups(job, (start, backups) =>
+      start((cluster) => planRestore(id, request, backups, cluster)),
+    );
   }
 
   /** Every volume whose host is not live, or whose directory is missing. */
@@ -33,7 +37,7 @@ export class Restores {
     const { catalog } = leader.cluster;
     return this.#withBackups(job, async (start, backups) => {
       const hasBackup = (volume: Volume): boolean => backups.some((each) => each.volume === volumeId(volume));
-      const lost = await this.#lostVolumes((volume) => volume.hasData || hasBackup(volume));
+      const { lost, down } = await this.#lostVolumes((volume) => volume.hasData || hasBackup(volume));
       const tried = new Set<string>();
       // Those with a backup come first, because their tasks take the rest of their group along.
       for (const volume of [...lost.filter(hasBackup), ...lost.filter((each) => !hasBackup(each))]) {
@@ -50,7 +54,14 @@ export class Restores {
         const isLost = (each: Volume): boolean =>
           !each.hasData || lost.some((other) => volumeId(other) === volumeId(each));
         const only = isLive(volume.machine, leader.cluster) && !groupOf(volume, catalog).every(isLost);
-        const problem = await jobs.attempt(() => start(id, { at, only }));
+        const plan = (cluster: Cluster): RestorePlan => {
+          if (down.has(volume.machine) && isLive(volume.machine, cluster))
+            throw conflict(
+              `${id} was not restored, because ${volume.host} responds again; see agent volume status ${id}`,
+            );
+          return planRestore(id, { at, only }, backups, cluster);
+        };
+        const problem = await jobs.attempt(() => start(plan));
         if (problem !== null) job.problems.push(problem.includes(id) ? problem : `${id}: ${problem}`);
         tried.add(id);
       }
@@ -58,12 +69,17 @@ export class Restores {
     });
   }
 
-  async #lostVolumes(needsDirectory: (volume: Volume) => boolean): Promise<Volume[]> {
+  /** `down` are the machines whose volumes count as lost without a search. */
+  async #lostVolumes(
+    needsDirectory: (volume: Volume) => boolean,
+  ): Promise<{ lost: Volume[]; down: Set<string> }> {
+    await this.#leader.volumes.controller.awaitLateHosts();
     const { cluster, signal, modules } = this.#leader.volumes;
     const lost: Volume[] = [];
     const idle = cluster.catalog.allVolumes().filter(({ task }) => !isRunning(task));
+    const down = new Set(idle.map(({ machine }) => machine).filter((machine) => !isLive(machine, cluster)));
     for (const [machine, volumes] of Map.groupBy(idle, (volume) => volume.machine)) {
-      if (!isLive(machine, cluster)) lost.push(...volumes);
+      if (down.has(machine)) lost.push(...volumes);
       else if (followsRecords(machine, cluster)) {
         const found = await modules.hosts.survey(machine, null, signal);
         // A volume that was started empty on purpose gets its directory with its first replica.
@@ -80,13 +96,13 @@ export class Restores {
         );
       }
     }
-    return lost;
+    return { lost, down };
   }
 
   #withBackups(
     job: Job,
     work: (
-      start: (id: string, request: RestoreRequest) => Promise<void>,
+      start: (decide: (cluster: Cluster) => RestorePlan) => Promise<void>,
       backups: readonly Backup[],
     ) => Promise<void>,
   ): Promise<void> {
@@ -95,10 +111,10 @@ export class Restores {
       job.begin("listing the backups");
       const repository = await this.#leader.open();
       const backups = backupsOf(await repository.restic(leader.signal).snapshots());
-      await work(async (id, request) => {
+      await work(async (decide) => {
         let plan!: RestorePlan;
         const task = await leader.replace(
-          { kind: "restore", choose: ({ cluster }) => (plan = planRestore(id, request, backups, cluster)) },
+          { kind: "restore", choose: ({ cluster }) => (plan = decide(cluster)) },
           (running) => this.#leader.reading(() => this.#fill(plan, repository, running)),
         );
         job.tasks.push(task);

@@ -5,6 +5,7 @@
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
+import { sleep } from "../../../base/sleep.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
@@ -32,6 +33,8 @@ export type WriteOptions = Pick<CallOptions, "onFullDisk">;
 /** For a command that an operator needs to free disk space. */
 export const freesSpace: WriteOptions = { onFullDisk: "command" };
 
+/** A worker may need several seconds to notice that its server is lost, and to find the next leader. */
+const lateReportMs = { max: 7000, poll: 100 } as const;
 const sliceMs = 4;
 const writesMax = 16;
 const retryMs = { refused: 50, failed: 1000 } as const;
@@ -95,6 +98,18 @@ export class Controller implements EngineCompanion {
     const { clock } = this.#modules;
     const { engine, table } = this.#context;
     return { catalog: this.#catalog, engine, table, now: clock.now(), wallMs: Math.floor(clock.wallMs()) };
+  }
+
+  /** Waits for hosts that have only just fallen silent, or have not found this leader yet. Call it before deciding without their data. */
+  async awaitLateHosts(): Promise<void> {
+    const { clock } = this.#modules;
+    const withVolumes = this.#catalog.allVolumes().map(({ machine }) => machine);
+    const end = clock.now() + lateReportMs.max;
+    while (clock.now() < end && !this.isClosed) {
+      const silences = [...this.#context.table.silences(withVolumes, clock.now()).values()];
+      if (silences.every((ms) => ms >= lateReportMs.max)) return;
+      await sleep(clock, lateReportMs.poll);
+    }
   }
 
   registryChanged(delta: RegistryDelta): void {

@@ -18,6 +18,7 @@ import {
   resolveGranted,
 } from "../../spec/grant.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
+import { keepsData } from "../../spec/mounts.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
@@ -544,6 +545,7 @@ export class Operations {
     >,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
+    if (specsOf(this.#controller.cluster).some(keepsData)) await this.#controller.awaitLateHosts();
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];
     const hasOverlay =

@@ -131,8 +131,13 @@ export class VolumeLeader {
   }
 
   /** Starts a task that gives the volumes other data. `fill` returns those whose staged directory it has filled; the rest start empty. */
-  replace(request: TaskRequest, fill: (task: RunningTask) => Promise<readonly Volume[]>): Promise<TaskStart> {
+  async replace(
+    request: TaskRequest,
+    fill: (task: RunningTask) => Promise<readonly Volume[]>,
+  ): Promise<TaskStart> {
     const { hosts } = this.modules;
+    // The other kinds give up on a host that does not respond.
+    if (request.kind !== "move") await this.controller.awaitLateHosts();
     return this.start(request, async (task) => {
       const { volumes, signal } = task;
       const { kind } = request;

@@ -10,6 +10,7 @@ import { BackupOperations } from "../../../../src/apps/backup/shell/operations.t
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
 import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { sleep } from "../../../../src/base/sleep.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { newClusterKey } from "../../../../src/trust/host/ca.ts";
 import { useCheapKeys } from "../../../support/restic-key.ts";
@@ -172,6 +173,27 @@ test("an imported volume is backed up although its host has not renamed it yet",
   await done(backups.setUp(setup));
   const job = await done(backups.backUp("db/a"));
   t.strictSame([job.problems, job.backups.map(({ volume }) => volume)], [[], ["db/a"]]);
+});
+
+test("restoring all volumes leaves those of a host that returns", options, async (t) => {
+  const { world, lead, done, setup } = await clusterOf(t, await initializedRestic(t));
+  await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+  await world.deploy(spec("other", "good", { volumes: [mount("a")] }));
+  const backups = lead();
+  await done(backups.setUp(setup));
+  t.strictSame((await done(backups.run())).problems, []);
+
+  world.muted.add("h1");
+  await world.pass(8000);
+  const { survey } = world.volumeHosts;
+  world.volumeHosts.survey = async (...args) => {
+    world.muted.clear();
+    await sleep(world.clock, 3000);
+    return survey(...args);
+  };
+  const { tasks, problems } = await done(backups.restoreAll({}));
+  t.strictSame(tasks, [], "it returned while the other hosts were searched");
+  t.match(problems, [/db\/a was not restored, because h1 responds again/]);
 });
 
 const statesOf = async (backups) => (await backups.status()).subjects.map(({ state }) => state).join();

@@ -672,12 +672,9 @@ for (const hasHostRecords of [false, true])
       const machines = { h1: { offer }, h2: { offer, name: "second" } };
       const world = await servicesWorld(t, machines, { hasHostRecords });
       await world.deploy(db());
-      world.muted.add("h2");
-      await world.replaceLeader(2000);
-      const move = world.volumes().move("db/data", request);
-      await Promise.race([move, world.pass(1000)]);
-      world.muted.clear();
-      await Promise.all([move, world.pass(8000)]);
+      await world.replaceLeaderWithLateHost("h2");
+      await world.volume("move", "db/data", request);
+      await world.pass();
       isOn(t, world, "h2", []);
       await t.rejects(world.volume("move", "db/data", { to: "typo" }), /"typo" is not a running host/);
     });
@@ -688,6 +685,22 @@ test("a new leader gives a joined host without units time to report before it ta
   const known = world.controller().ready.then(() => [...world.cluster().table.machines.keys()].sort());
   await world.pass(2000);
   t.strictSame(await known, ["h1", "h2", "h3"]);
+});
+
+test("a reset does not give up on the other volumes of a host that is late for a new leader", async (t) => {
+  const world = await worldWithDb(t, db("good", { volumes: [mount("data"), mount("cache")] }));
+  await world.replaceLeaderWithLateHost("h1");
+  t.match(await world.volume("reset", "db/cache", {}), { volumes: { length: 1 }, host: "h1" });
+  await world.pass();
+  isOn(t, world, "h1");
+});
+
+test("a deploy finds the files of a host that is late for a new leader", async (t) => {
+  const world = await servicesWorld(t, hosts, { hasHostRecords: true });
+  world.disks.disk("h3", { owner: "db", name: "/srv/a" }).active = { rows: ["row"] };
+  await world.replaceLeaderWithLateHost("h3");
+  await world.deploy(db("good", { volumes: [mount("/srv/a")] }));
+  isOn(t, world, "h3");
 });
 
 test("a command waits for a host whose agent has not opened the overlay yet", async (t) => {
