@@ -6,6 +6,7 @@ import { invalid } from "./guards.ts";
 import type { ImageRequest } from "./image-choice.ts";
 import { type Cluster, eligibleHosts } from "./observe.ts";
 import type { Version } from "./records.ts";
+import { fits } from "./slots/placement.ts";
 
 export interface BuildChoice {
   readonly builds: readonly Build[] | undefined;
@@ -22,9 +23,11 @@ const namedHostsMax = 5;
 export function machinesFor(version: Version, cluster: Cluster): string[] {
   const { spec } = version;
   const present = cluster.catalog.replicasOf(spec.name).flatMap(({ target }) => target ?? []);
-  return keepsData(spec) && present.length > 0 && present.length === spec.replicas
-    ? present
-    : eligibleHosts(version, cluster);
+  if (keepsData(spec) && present.length > 0 && present.length === spec.replicas) return present;
+  const eligible = eligibleHosts(version, cluster);
+  if (eligible.length > 0) return eligible;
+  // The replicas start once one of these is available again, for example after a drain.
+  return [...cluster.table.machines.keys()].filter((id) => fits(spec, id, cluster));
 }
 
 /** Takes the newest build of each architecture. Throws `services.invalid` if the replicas need hosts that have another. */

@@ -1,8 +1,9 @@
 /** Which image a deploy takes. The rules are those of docs/reference/images.md. */
 import { test } from "tap";
-import { chooseBuilds } from "../../../../../src/apps/services/core/build-choice.ts";
+import { chooseBuilds, machinesFor } from "../../../../../src/apps/services/core/build-choice.ts";
 import { chooseImage } from "../../../../../src/apps/services/core/image-choice.ts";
 import { defaultSpec } from "../../../../../src/apps/spec/spec.ts";
+import { servicesWorld } from "../../../../support/services-world.ts";
 import { container } from "../../replicas/sample.ts";
 
 const pinOf = (letter: string, source = "registry") => ({ digest: `sha256:${letter.repeat(64)}`, source });
@@ -137,5 +138,18 @@ test("the build of an image that only the hosts have", async (t) => {
       result = `error ${error.message}`;
     }
     t.match(result, expected, name);
+  }
+});
+
+test("the builds of drained hosts count only if there is no other host", async (t) => {
+  const world = await servicesWorld(t, { h1: {}, h2: {} });
+  const version = { version: 1, spec: defaultSpec("web"), network: "overlay" };
+  for (const [host, expected] of [
+    ["h1", ["h2"]],
+    ["h2", ["h1", "h2"]],
+  ]) {
+    await world.drain(host);
+    await world.pass();
+    t.strictSame(machinesFor(version, world.cluster()).sort(), expected);
   }
 });
