@@ -53,11 +53,12 @@ export class Restores {
         // The other volumes of a replica may have their data, and must not go back in time unasked.
         const isLost = (each: Volume): boolean =>
           !each.hasData || lost.some((other) => volumeId(other) === volumeId(each));
-        const only = isLive(volume.machine, leader.cluster) && !groupOf(volume, catalog).every(isLost);
+        const wasLive = !down.has(volume.machine);
+        const only = wasLive && !groupOf(volume, catalog).every(isLost);
         const plan = (cluster: Cluster): RestorePlan => {
-          if (down.has(volume.machine) && isLive(volume.machine, cluster))
+          if (isLive(volume.machine, cluster) !== wasLive)
             throw conflict(
-              `${id} was not restored, because ${volume.host} responds again; see agent volume status ${id}`,
+              `${id} was not restored, because ${volume.host} ${wasLive ? "stopped responding" : "responds again"}; see agent volume status ${id}`,
             );
           return planRestore(id, { at, only }, backups, cluster);
         };

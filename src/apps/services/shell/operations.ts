@@ -211,6 +211,7 @@ export class Operations {
       return this.deployApplication(services, dryRun, policies, application ?? {}, user, force);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
+    if (specs.some(keepsData)) await this.#controller.awaitLateHosts();
     return this.#deploy(() => specs, {
       cause: "deploy",
       user: userName(user),
@@ -234,6 +235,7 @@ export class Operations {
     const pull = new Map(
       Object.entries(policies ?? {}).filter(([, policy]) => !this.#grant || policy !== "never"),
     );
+    if (given.some(keepsData)) await this.#controller.awaitLateHosts();
     const images = await this.#lookUpImages(
       application.only ? withDependencies(application.only, given) : given,
       pull,
@@ -545,7 +547,6 @@ export class Operations {
     >,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
-    if (specsOf(this.#controller.cluster).some(keepsData)) await this.#controller.awaitLateHosts();
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];
     const hasOverlay =
