@@ -12,7 +12,7 @@ import { HostFiles } from "../trust/host/host-files.ts";
 import { securedFlags } from "../trust/host/run-flags.ts";
 import { failure, usageError } from "./errors.ts";
 import type { DoctorOptions, DoctorPorts, Invocation } from "./ports.ts";
-import { processIds } from "./proc.ts";
+import { commandLineOf, processIds } from "./proc.ts";
 
 export interface LocalAgent {
   readonly state: "running" | "stopped" | "new";
@@ -95,7 +95,7 @@ function* agentProcesses(): Generator<Invocation & { readonly pid: number }> {
   const namespaces = (pid: number | "self"): string =>
     ["net", "pid"].map((kind) => readlinkSync(`/proc/${pid}/ns/${kind}`)).join();
   for (const pid of processIds()) {
-    const [program = "", ...rest] = readOrEmpty(`/proc/${pid}/cmdline`).split("\0").slice(0, -1);
+    const [program = "", ...rest] = commandLineOf(pid);
     const isSource = basename(program) === "node" && rest[0]?.endsWith("src/main.ts");
     const [command, ...words] = isSource ? rest.slice(1) : rest;
     if (command !== "run" || !(isSource || /^(agent|argosy)\b/.test(basename(program)))) continue;
@@ -105,7 +105,7 @@ function* agentProcesses(): Generator<Invocation & { readonly pid: number }> {
       const environment = Object.fromEntries(variables.map((each) => each.split(/=(.*)/s, 2)));
       yield { pid, words, environment, directory: readlinkSync(`/proc/${pid}/cwd`) };
     } catch (error) {
-      if (existsSync(`/proc/${pid}`)) throw failure(`cannot inspect process ${pid} (${messageOf(error)})`);
+      if (commandLineOf(pid).length > 0) throw failure(`cannot inspect process ${pid} (${messageOf(error)})`);
     }
   }
 }

@@ -6,6 +6,17 @@ export function processIds(): number[] {
   return readdirSync("/proc").map(Number).filter(Number.isInteger);
 }
 
+/** PF_FORKNOEXEC */
+const forkedFlag = 0x40;
+
+/** Empty for a process between fork and exec, which still shows the command line of its parent. */
+export function commandLineOf(pid: number): string[] {
+  // Read first, because the kernel clears the flag only after it has replaced the command line.
+  const stat = readOrEmpty(`/proc/${pid}/stat`);
+  const flags = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[6]);
+  return flags & forkedFlag ? [] : readOrEmpty(`/proc/${pid}/cmdline`).split("\0").slice(0, -1);
+}
+
 /** The sockets that listen on a TCP port, named as in /proc/PID/fd. */
 export function listenersOn(port: number): Set<string> {
   const rows = (readOrEmpty("/proc/net/tcp") + readOrEmpty("/proc/net/tcp6")).split("\n");

@@ -60,7 +60,7 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
       await isHealthy(host);
       // The doctor takes its targets from this file, which is written a second after a change.
       await prints(t, host, `grep -o '"replicas":.{' ${dataDir}/dns/zones.json | wc -l`, /^2\n/);
-      t.match((await attempt(host, "agent doctor")).stdout, passed);
+      t.match((await attempt(host, "agent doctor 2>&1")).stdout, passed);
     }
   }
 
@@ -110,12 +110,12 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
   steps.add("the doctor finds blocked DNS, and its fix works", async (t) => {
     await run(ufw, "ufw delete allow from 10.5.0.0/16 to 10.5.0.0/16 port 53");
     t.match(
-      (await attempt(ufw, "agent doctor")).stdout,
+      (await attempt(ufw, "agent doctor 2>&1")).stdout,
       /FAILED +replicas .* UDP and TCP port 53\n.*agent net firewall --apply/,
     );
     t.match(await run(ufw, "agent net firewall --ingress"), "ufw allow 443/tcp");
     await run(ufw, "agent net firewall --apply");
-    t.match((await attempt(ufw, "agent doctor")).stdout, /passed +replicas .* reaches DNS/);
+    t.match((await attempt(ufw, "agent doctor 2>&1")).stdout, /passed +replicas .* reaches DNS/);
   });
 
   steps.add("a worker that joins is warned of a custom firewall and an old podman", async (t) => {
