@@ -97,6 +97,8 @@ function total(counts: readonly number[]): number {
 export interface Activity {
   readonly pid: number;
   readonly responses: number;
+  /** True if this version is known to add only one to `eresp` when a server closes without a response. */
+  readonly countsErrorsOnce: boolean;
 }
 
 /** From `show info` and the frontends' `show stat`. */
@@ -105,6 +107,7 @@ export function parseActivity(output: string): Activity {
   return {
     pid: Number(/^Pid: (\d+)/m.exec(output)?.[1] ?? 0),
     responses: total(frontends.flatMap((line) => responsesIn(line.split(",")))),
+    countsErrorsOnce: /^Version: 2\.6\./m.test(output),
   };
 }
 

@@ -46,7 +46,7 @@ export class Meter {
         });
     }
     [this.#activity, this.#totals] = [activity, totals];
-    return withoutDoubleCounts(added);
+    return withoutDoubleCounts(added, activity.countsErrorsOnce ? 0 : 1 / 2);
   }
 
   async #readTotals(before: Readings): Promise<Readings> {
@@ -74,14 +74,18 @@ export class Meter {
 
 /**
  * HAProxy 3.0 and 3.2 count two response errors if a server closes without a response. The client gets one 502, so the errors of a
- * backend's servers are scaled down to its responses with 502 to 504.
+ * backend's servers are scaled down to its responses with 502 to 504. That number is an estimate, because `definiteFailures` is read
+ * after the other counts, so no more than `shareMax` of the errors are dropped.
  */
-function withoutDoubleCounts(added: Readings): Tallies {
+function withoutDoubleCounts(added: Readings, shareMax: number): Tallies {
   const tallies = new Map<string, RequestTally>();
   for (const [backend, rows] of Map.groupBy(added, ([key]) => key.split("/")[0]!)) {
     const { failures, definiteFailures } = added.get(backend) ?? none;
     const errors = rows.reduce((sum, [, { responseErrors }]) => sum + responseErrors, 0);
-    const excessShare = Math.min(1 / 2, Math.max(0, 1 - (failures - definiteFailures) / Math.max(1, errors)));
+    const excessShare = Math.min(
+      shareMax,
+      Math.max(0, 1 - (failures - definiteFailures) / Math.max(1, errors)),
+    );
     for (const [key, { responseErrors, ...tally }] of rows) {
       const excess = Math.floor(Math.min(responseErrors, tally.failures, tally.requests) * excessShare);
       tallies.set(key, { ...tally, requests: tally.requests - excess, failures: tally.failures - excess });
