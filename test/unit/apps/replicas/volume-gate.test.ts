@@ -148,8 +148,8 @@ test("of two replicas that launch at once, one runs", async (t) => {
   await until("the other starts", () => host.manager.starts === 2);
 });
 
-test("a directory that had data is never created again", async (t) => {
-  for (const isNamed of [true, false]) {
+for (const isNamed of [true, false])
+  test(`a ${isNamed ? "named volume" : "host path"} that had data is never created again`, async (t) => {
     const cluster = clusterOf();
     const host = hostOf(t, cluster);
     const source = isNamed ? "data" : `${host.root}/db/data`;
@@ -163,8 +163,7 @@ test("a directory that had data is never created again", async (t) => {
     await until("it starts empty", () => host.manager.starts === 1);
     t.equal(statSync(`${host.root}/db/data`).mode & 0o777, 0o755);
     await host.driver.close();
-  }
-});
+  });
 
 test("a suspended replica is not restarted for its health checks", async (t) => {
   const host = hostOf(t);
