@@ -26,6 +26,8 @@ export interface JobRecord {
 export class Records<Value> {
   readonly #directory: string;
   readonly #isDurable: boolean;
+  readonly #writes = new Set<Promise<void>>();
+  #isClosed = false;
 
   constructor(directory: string, { isDurable }: { isDurable: boolean }) {
     this.#directory = directory;
@@ -44,6 +46,19 @@ export class Records<Value> {
   }
 
   async write(unit: string, value: Value): Promise<void> {
+    if (this.#isClosed) throw new Error("the agent is stopping");
+    const write = this.#replace(unit, value);
+    this.#writes.add(write);
+    await write.finally(() => this.#writes.delete(write));
+  }
+
+  /** Waits for the writes that have begun, such as the result of a job, and rejects later ones. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#writes);
+  }
+
+  async #replace(unit: string, value: Value): Promise<void> {
     const path = join(this.#directory, unit);
     const created = await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const file = await open(`${path}.new`, "w", 0o600);

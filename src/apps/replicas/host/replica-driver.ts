@@ -129,12 +129,12 @@ export class ReplicaDriver implements UnitDriver {
     return this.#inner.arm(until);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     for (const replica of this.#replicas.values()) replica.close();
     this.#stopCollecting();
     this.#closed.abort();
     this.#host.local.forget(this.#replicas);
-    return this.#inner.close();
+    await Promise.all([this.#inner.close(), this.#host.records.close(), this.#host.jobs.close()]);
   }
 
   /** Null for a plain unit. The code for replicas is loaded with the first one. */
