@@ -6,7 +6,10 @@ import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
 
-/** Also finds machines that are gone but still have units and, with `withDown`, hosts that are down. Throws `cli.failed` unless exactly one fits. */
+/**
+ * Also finds hosts that do not report, and machines that are gone but still have units. Of two with one name, the one that reports is meant,
+ * unless `withDown` is set. Throws `cli.failed` unless exactly one fits.
+ */
 export async function findMachine(
   word: string,
   client: ApiClient,
@@ -20,7 +23,7 @@ export async function findMachine(
   ]);
   if (ids.has(word)) return word;
   const listed = await namedMachines(client, withDown);
-  if (withDown) for (const { id } of listed) ids.add(id);
+  for (const { id } of listed) ids.add(id);
   const named = [...hostsNamed(word, listed, ({ name }) => name), ...listed.filter(({ ip }) => ip === word)];
   // A name such as "db" may be the beginning of another machine's id, too. Neither wins.
   const fitting = new Set([...named.map(({ id }) => id), ...[...ids].filter((id) => id.startsWith(word))]);
@@ -41,6 +44,11 @@ async function namedMachines(
   const status = await client.optional("GET /argosy/v1/status");
   if (status === null) return [];
   const { machines, hosts = [] } = status;
-  const down = hosts.filter(({ state, machineId }) => withDown && state === "down" && machineId !== "");
-  return [...machines, ...down.map(({ machineId, name, address }) => ({ id: machineId, name, ip: address }))];
+  const others = hosts.filter(
+    ({ machineId, name }) => machineId !== "" && (withDown || !machines.some((each) => each.name === name)),
+  );
+  return [
+    ...machines,
+    ...others.map(({ machineId, name, address }) => ({ id: machineId, name, ip: address })),
+  ];
 }

@@ -1,9 +1,12 @@
 /** A server's requests to the hosts of its cluster. */
 import { AgentError } from "../../base/errors.ts";
 import { MemberId } from "../../base/ids.ts";
+import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { readText, send } from "../../host/agent-client.ts";
 import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
+import { hostDownMs } from "../../trust/core/messages.ts";
 import type { HostAddress, Security } from "../../trust/security.ts";
 import type { MachineView } from "../../units/core/service.ts";
 import type { Cluster, Response } from "../core/cluster.ts";
@@ -11,10 +14,12 @@ import { type Action, parseReport } from "../core/records.ts";
 
 export interface HostsModules {
   readonly server: Server;
+  readonly clock: Clock;
   readonly security: Pick<Security, "hostAddresses" | "status">;
   machines(): Promise<readonly MachineView[]>;
 }
 
+const pollMs = 250;
 const requestsMax = 32;
 /** For its first report, an agent reads its whole executable, which takes long on a busy host or a slow disk. */
 const timeoutMs = { usual: 10_000, first: 60_000 } as const;
@@ -33,6 +38,7 @@ export async function observe(
     const mayBeSlow = isFirst && !down.some(({ name }) => name === host.name);
     responses.set(host.name, await call(host, mayBeSlow ? timeoutMs.first : timeoutMs.usual));
   });
+  if (isFirst) await awaitCheckIns(modules, responses);
   const { hosts } = await security.status();
   const machines = await modules.machines().catch((error: unknown) => {
     if (error instanceof AgentError) return [];
@@ -55,6 +61,17 @@ export async function observe(
       .map(({ name }) => name),
     hasAlarm: alarms.length > 0,
   };
+}
+
+/** A host that responds, but that the leader does not list as up, may still be looking for a new leader. */
+async function awaitCheckIns(
+  { security, clock }: HostsModules,
+  responses: Cluster["responses"],
+): Promise<void> {
+  for (const end = clock.now() + hostDownMs; clock.now() < end; await sleep(clock, pollMs)) {
+    const { hosts } = await security.status();
+    if (hosts.every(({ name, state }) => state === "up" || responses.get(name) === "unreachable")) return;
+  }
 }
 
 /** The outcome shows in the hosts' later reports. */

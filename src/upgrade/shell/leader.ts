@@ -1,6 +1,6 @@
 /** Performs the steps of core/plan.ts while this server leads. */
 import { messageOf } from "../../base/errors.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
+import type { Logger } from "../../base/ports.ts";
 import { replaceFile } from "../../host/replace-file.ts";
 import { KvError } from "../../store/kv.ts";
 import { hostsToAsk, nextStep, progressOf, type Step, stop } from "../core/plan.ts";
@@ -13,7 +13,6 @@ export interface LeaderModules extends HostsModules {
   readonly name: string;
   readonly dataDir: string;
   readonly signal: AbortSignal;
-  readonly clock: Clock;
   readonly logger: Logger;
 }
 

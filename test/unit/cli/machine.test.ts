@@ -2,6 +2,7 @@
 import { test } from "tap";
 import { FakeFleet } from "./fake-fleet.ts";
 import { call } from "./fake-terminal.ts";
+import { scripted } from "./scripted.ts";
 
 const id = "0123456789abcdef0123456789abcdef";
 
@@ -43,4 +44,22 @@ test("a machine goes by its name and its address, unless another fits, too", asy
   fleet.named.push({ id: "eeee", name: "H1", ip: "10.0.0.3" });
   t.match(await machine("drain h1 -o json"), { code: 0, out: id }, "unless it tells two hosts apart");
   t.match(await machine("metadata 10.0.0.1 disk=hdd -o json"), { code: 0, out: id });
+});
+
+test("a host that does not report goes by its name too, unless one that reports has that name", async (t) => {
+  const status = {
+    machines: [{ id, name: "h1", ip: "10.0.0.1" }],
+    hosts: [
+      { machineId: "aaaa", name: "h1", address: "10.0.0.9", state: "down" },
+      { machineId: "bbbb", name: "late", address: "10.0.0.2", state: "unknown" },
+    ],
+  };
+  const agent = await scripted(t, {
+    "/machines": [[200, { machines: [{ id }] }]],
+    "/units": [[200, { units: [] }]],
+    "/status": [[200, status]],
+  });
+  t.match(await agent("machine drain late h1"), { code: 0, out: "Machine late is draining" });
+  t.match(agent.changes, ["/bbbb/metadata/argosy.draining", `/${id}/metadata/argosy.draining`]);
+  t.match(await agent("machine forget h1"), { code: 1, err: "ambiguous" });
 });

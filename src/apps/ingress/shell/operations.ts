@@ -90,6 +90,7 @@ export class IngressOperations {
   async configure(changes: object, reset: boolean): Promise<IngressSettings> {
     const changed = (): IngressSettings =>
       readIngressSettings({ ...(reset ? {} : this.#settings()), ...changes });
+    await this.#controller.awaitLateHosts();
     const settings = changed();
     const { catalog, table } = this.#controller.cluster;
     const hasHost = [...table.machines.values()].some(({ report }) =>

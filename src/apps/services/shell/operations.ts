@@ -116,6 +116,11 @@ function userName(given: unknown): string | undefined {
   return typeof given === "string" ? given.slice(0, userLengthMax) : undefined;
 }
 
+/** Whether a missing host would change what the deploy decides, rather than only delay a replica. */
+function dependsOnHosts(spec: ServiceSpec): boolean {
+  return keepsData(spec) || spec.replicas === "all";
+}
+
 const deployerCommands = [
   "list",
   "status",
@@ -211,7 +216,7 @@ export class Operations {
       return this.deployApplication(services, dryRun, policies, application ?? {}, user, force);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
-    if (specs.some(keepsData)) await this.#controller.awaitLateHosts();
+    if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     return this.#deploy(() => specs, {
       cause: "deploy",
       user: userName(user),
@@ -235,7 +240,7 @@ export class Operations {
     const pull = new Map(
       Object.entries(policies ?? {}).filter(([, policy]) => !this.#grant || policy !== "never"),
     );
-    if (given.some(keepsData)) await this.#controller.awaitLateHosts();
+    if (given.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     const images = await this.#lookUpImages(
       application.only ? withDependencies(application.only, given) : given,
       pull,

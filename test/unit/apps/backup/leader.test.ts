@@ -175,6 +175,22 @@ test("an imported volume is backed up although its host has not renamed it yet",
   t.strictSame([job.problems, job.backups.map(({ volume }) => volume)], [[], ["db/a"]]);
 });
 
+test("a backup waits for a host that is late for a new leader", options, async (t) => {
+  const { world, lead, done, setup } = await clusterOf(t, await initializedRestic(t));
+  await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+  await done(lead().setUp(setup));
+  world.muted.add("h1");
+  await world.replaceLeader(2000);
+  // restic takes real time, so the cluster's clock stands still until the backup has reached the host's turn.
+  const controller = world.controller();
+  const waits = t.capture(controller, "awaitLateHosts", controller.awaitLateHosts);
+  const job = await lead().backUp("db/a");
+  await until("the backup waits or ends", () => waits().length > 0 || job.isDone);
+  world.muted.clear();
+  await done(job);
+  t.strictSame([job.problems, job.backups.map(({ volume }) => volume)], [[], ["db/a"]]);
+});
+
 test("restoring all volumes leaves those of a host that returns", options, async (t) => {
   const { world, lead, done, setup } = await clusterOf(t, await initializedRestic(t));
   await world.deploy(spec("db", "good", { volumes: [mount("a")] }));

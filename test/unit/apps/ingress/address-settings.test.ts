@@ -2,6 +2,7 @@
 import { test } from "tap";
 import { IngressOperations } from "../../../../src/apps/ingress/shell/operations.ts";
 import { addressFormat, ingressAddressKey, ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
+import { servicesWorld } from "../../../support/services-world.ts";
 
 const address = "10.0.0.100";
 
@@ -23,7 +24,7 @@ function world(features = [addressFormat]) {
   const record = (key, value) =>
     value ? records.set(key, { value: JSON.stringify(value) }) : records.delete(key);
   const operations = new IngressOperations(
-    { cluster, change: async (decide) => decide(cluster, { record }) },
+    { cluster, awaitLateHosts: async () => {}, change: async (decide) => decide(cluster, { record }) },
     {
       secrets: { currentVersions: async () => new Map() },
       statusOf: async (id) => (id === "old" ? {} : { addressCheck: { isInSubnet: id === "edge" } }),
@@ -62,4 +63,20 @@ test("settings that could not work are refused", async (t) => {
   ])
     await t.rejects(set({ address: bad }), /unicast IPv4 address/);
   t.equal(records.size, 0);
+});
+
+test("the only host with the wanted metadata may be late for a new leader", async (t) => {
+  const cluster = await servicesWorld(
+    t,
+    { h1: {}, h2: { metadata: { role: "edge" } } },
+    { hasHostRecords: true },
+  );
+  await cluster.replaceLeaderWithLateHost("h2");
+  const secrets = { currentVersions: async () => new Map() };
+  const operations = new IngressOperations(cluster.controller(), { secrets });
+  const [settings] = await Promise.all([
+    operations.configure({ hosts: ["role=edge"] }, false),
+    cluster.pass(8000),
+  ]);
+  t.same(settings, { hosts: ["role=edge"] });
 });

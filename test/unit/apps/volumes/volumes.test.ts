@@ -703,6 +703,16 @@ test("a deploy finds the files of a host that is late for a new leader", async (
   isOn(t, world, "h3");
 });
 
+test("Replicas=all waits for its only eligible host to find a new leader", async (t) => {
+  const machines = { ...hosts, h3: { offer, metadata: { role: "edge" } } };
+  const world = await servicesWorld(t, machines, { hasHostRecords: true });
+  await world.replaceLeaderWithLateHost("h3");
+  await world.deploy(
+    spec("edge", "good", { replicas: "all", unit: [fleet("MachineMetadata", "role=edge")] }),
+  );
+  t.equal(world.hostsOf("edge"), "h3");
+});
+
 test("a command waits for a host whose agent has not opened the overlay yet", async (t) => {
   const world = await worldWithDb(t);
   await world.addHost("h4", { offer: { features: offer.features.filter((each) => each !== "overlay") } });
