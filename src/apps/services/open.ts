@@ -9,9 +9,9 @@ import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
+import type { OperationPorts } from "./shell/deploys.ts";
 import { EventFeed } from "./shell/event-feed.ts";
 import { LeaderAccess } from "./shell/leader-access.ts";
-import type { OperationPorts } from "./shell/operations.ts";
 
 interface Context extends AgentContext {
   readonly units: UnitsModule;

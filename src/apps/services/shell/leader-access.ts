@@ -6,8 +6,9 @@ import type { EngineCompanion, EngineContext } from "../../../units/shell/engine
 import type { Catalog } from "../core/catalog.ts";
 import type { Cluster } from "../core/observe.ts";
 import { Controller, type ControllerModules } from "./controller.ts";
+import type { OperationPorts } from "./deploys.ts";
 import { type ForwardingModules, LeaderCommands } from "./leader-commands.ts";
-import { type OperationPorts, Operations } from "./operations.ts";
+import { Operations } from "./operations.ts";
 
 export type LeaderAccessModules = OperationPorts & ControllerModules & ForwardingModules;
 

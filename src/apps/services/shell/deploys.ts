@@ -1,0 +1,273 @@
+/** A deploy on the leader: gathers images, secrets and the hosts' files, and writes what core/deploy.ts decides. */
+
+import type { Grant } from "../../../api/core/access.ts";
+import type { Clock } from "../../../base/ports.ts";
+import type { SerialQueue } from "../../../base/serial-queue.ts";
+import { type Application, readApplication, withDependencies } from "../../spec/application.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { deployProject, projectOfImage } from "../../spec/grant.ts";
+import type { PullPolicy } from "../../spec/image.ts";
+import { keepsData } from "../../spec/mounts.ts";
+import { fullName } from "../../spec/names.ts";
+import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
+import { checkedSpecs } from "../../spec/validate.ts";
+import { assertAllowed, assertDeployAllowed, pullsFrom } from "../core/confinement.ts";
+import { boundSpecs, type DeployFacts, decideDeploy } from "../core/deploy.ts";
+import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
+import { withLabelRoutes } from "../core/label-routes.ts";
+import type { Cluster } from "../core/observe.ts";
+import { planProject, selectionOf } from "../core/projects.ts";
+import type { DeployResponse } from "../core/views.ts";
+import type { Controller } from "./controller.ts";
+import { DeployContents, type SecretStore } from "./deploy-contents.ts";
+import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
+import { writeOutcome } from "./write-outcome.ts";
+
+export interface OperationPorts extends PathSearchPorts {
+  readonly clock: Clock;
+  readonly agentPorts: readonly number[];
+  readonly serverNames: () => readonly string[];
+  /** Absent names do not exist. Rejects in a cluster without secrets. */
+  readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
+  readonly secrets: SecretStore;
+  readonly lacksClusterKey?: boolean;
+  readonly hasSecret: (name: string, version: number) => Promise<boolean>;
+  /** Whether an overlay network is configured, even if no host has joined it yet. */
+  readonly hasOverlay: () => Promise<boolean>;
+  /** Without it, no version is pinned to an image. */
+  readonly lookUpImage?:
+    | ((
+        image: string,
+        pull: PullPolicy | undefined,
+        isDryRun: boolean,
+        access?: RegistryAccess,
+      ) => Promise<ImageLookup>)
+    | undefined;
+}
+
+const userLengthMax = 128;
+
+/** An agent of an earlier release forwards no user. */
+export function userName(given: unknown): string | undefined {
+  return typeof given === "string" ? given.slice(0, userLengthMax) : undefined;
+}
+
+/** Whether a missing host would change what the deploy decides, rather than only delay a replica. */
+function dependsOnHosts(spec: ServiceSpec): boolean {
+  return keepsData(spec) || spec.replicas === "all";
+}
+
+export class Deploys {
+  readonly #controller: Controller;
+  readonly #ports: OperationPorts;
+  readonly #queue: SerialQueue;
+  readonly #grant: Grant | undefined;
+
+  constructor(controller: Controller, ports: OperationPorts, queue: SerialQueue, grant: Grant | undefined) {
+    this.#controller = controller;
+    this.#ports = ports;
+    this.#queue = queue;
+    this.#grant = grant;
+  }
+
+  async deploy(
+    services: unknown,
+    dryRun: boolean,
+    policies?: Readonly<Record<string, PullPolicy>>,
+    application?: unknown,
+    user?: unknown,
+    force?: unknown,
+  ): Promise<DeployResponse> {
+    if (application || this.#grant)
+      return this.deployApplication(services, dryRun, policies, application ?? {}, user, force);
+    const specs = checkedSpecs(services);
+    const pull = new Map(Object.entries(policies ?? {}));
+    if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
+    return this.apply(() => specs, {
+      cause: "deploy",
+      user: userName(user),
+      skipsDownMembers: force === true,
+      dryRun,
+      pull,
+      images: await this.#lookUpImages(specs, pull, dryRun),
+    });
+  }
+
+  async deployApplication(
+    services: unknown,
+    dryRun: boolean,
+    policies?: Readonly<Record<string, PullPolicy>>,
+    json?: unknown,
+    user?: unknown,
+    force?: unknown,
+  ): Promise<DeployResponse> {
+    const [given, application] = [checkedSpecs(services), this.#applicationOf(json)];
+    // With `never`, each host would run its own image of that name.
+    const pull = new Map(
+      Object.entries(policies ?? {}).filter(([, policy]) => !this.#grant || policy !== "never"),
+    );
+    if (given.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
+    const images = await this.#lookUpImages(
+      application.only ? withDependencies(application.only, given) : given,
+      pull,
+      dryRun,
+      this.#grant && application.project,
+    );
+    return this.#queue.run(async () => {
+      const { cluster } = this.#controller;
+      const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
+      if (this.#grant) assertDeployAllowed(unrouted, application, cluster.catalog);
+      const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
+      const plan = { ...unrouted, specs: routed.specs, notes: [...unrouted.notes, ...routed.notes] };
+      const { project, provenance, orphans, notes } = plan;
+      const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
+        new Map([...map].map(([name, value]) => [fullName(name, project), value]));
+      const selection = selectionOf(plan, application, cluster.catalog);
+      const selected = plan.specs.filter(({ name }) => selection?.has(name) ?? true);
+      const how = {
+        selection,
+        cause: "deploy",
+        user: userName(user),
+        skipsDownMembers: force === true,
+        pull: renamed(pull),
+        images: renamed(images),
+        provenance,
+        application,
+        orphans,
+      };
+      const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
+        const { specs, secretVersions } = await this.contents.store(
+          { ...plan, specs: selected },
+          application,
+          dryRun,
+        );
+        const checked = checkedSpecs(plan.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec));
+        for (const spec of this.#grant ? specs : [])
+          assertAllowed({ spec, network: spec.network ?? "overlay" }, cluster.catalog);
+        // A mount can get its owner from a service that is not selected.
+        for (const spec of this.#grant && selection ? boundSpecs(checked, how, cluster) : [])
+          if (selection?.has(spec.name)) assertAllowed({ spec, network: "overlay" }, cluster.catalog);
+        const response = await this.apply(() => checked, { ...how, dryRun }, secretVersions);
+        return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
+      };
+      if (dryRun) return deploy(true);
+      // A deploy that is refused must not change a secret.
+      if (application.secrets.length + application.contents.length > 0) await deploy(true);
+      return this.contents.pruning(
+        plan.specs.map(({ name }) => name),
+        () => deploy(false),
+      );
+    });
+  }
+
+  get contents(): DeployContents {
+    return new DeployContents(
+      this.#ports.secrets,
+      this.#controller.cluster.catalog,
+      this.#grant !== undefined,
+    );
+  }
+
+  /** A deployer's project is always isolated, as with -p. */
+  #applicationOf(json: unknown): Application {
+    const application = readApplication(json);
+    if (!this.#grant) return application;
+    return { ...application, project: deployProject(this.#grant, application.project), explicit: true };
+  }
+
+  /** Never leaves the name to the hosts, whose podman has the images of all projects. */
+  async #lookUpInProject(image: string, project: string, dryRun: boolean): Promise<ImageLookup> {
+    const isOwn = projectOfImage(image) === project && !image.includes("@");
+    const access = pullsFrom(image, project, this.#controller.cluster.catalog) ? "login" : "anonymous";
+    const lookup = await this.#ports.lookUpImage!(
+      image,
+      isOwn ? "never" : undefined,
+      dryRun,
+      isOwn ? undefined : access,
+    );
+    if (lookup.type === "found" || lookup.type === "failed") return lookup;
+    // A dry run builds nothing.
+    if (isOwn && dryRun) return { type: "hosts", problem: null };
+    const problem = `${image} is not an image of the project; deploy with --build, or push it as localhost/${project}.project/NAME`;
+    return { type: "failed", problem };
+  }
+
+  /** Deploys specs that are already checked. */
+  async apply(
+    specsOf: (cluster: Cluster) => readonly ServiceSpec[],
+    how: Pick<
+      DeployFacts,
+      | "cause"
+      | "user"
+      | "force"
+      | "skipsDownMembers"
+      | "selection"
+      | "dryRun"
+      | "images"
+      | "pull"
+      | "provenance"
+      | "application"
+      | "orphans"
+    >,
+    ownSecrets: ReadonlyMap<string, number> = new Map(),
+  ): Promise<DeployResponse> {
+    const { cluster } = this.#controller;
+    const machines = [...cluster.table.machines.values()];
+    const hasOverlay =
+      machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
+      (await this.#ports.hasOverlay());
+    const secretVersions = new Map([...(await this.#secretVersions(specsOf(cluster))), ...ownSecrets]);
+    const bound = (): readonly ServiceSpec[] => boundSpecs(specsOf(cluster), how, cluster);
+    await searchVolumes(bound(), cluster, this.#ports);
+    const facts = {
+      ...how,
+      isDeployer: this.#grant !== undefined,
+      secretVersions,
+      hasOverlay,
+      lacksClusterKey: this.#ports.lacksClusterKey,
+      paths: await searchPaths(bound(), cluster, this.#ports),
+      agentPorts: this.#ports.agentPorts,
+      serverNames: this.#ports.serverNames(),
+    };
+    const { changes } = await writeOutcome(this.#controller, this.#grant, (now) =>
+      decideDeploy(specsOf(now), facts, now),
+    );
+    return { changes };
+  }
+
+  /** Once per name, so that the services of one deploy get the same image. */
+  async #lookUpImages(
+    specs: readonly ServiceSpec[],
+    pull: ReadonlyMap<string, PullPolicy>,
+    dryRun: boolean,
+    confinedTo?: string,
+  ): Promise<Map<string, ImageLookup>> {
+    const { lookUpImage } = this.#ports;
+    const [lookups, images] = [new Map<string, Promise<ImageLookup>>(), new Map<string, ImageLookup>()];
+    await Promise.all(
+      specs.map(async ({ name, container }) => {
+        if (!container || !lookUpImage) return;
+        const key = `${container.image} ${pull.get(name) === "never"}`;
+        if (!lookups.has(key))
+          lookups.set(
+            key,
+            confinedTo
+              ? this.#lookUpInProject(container.image, confinedTo, dryRun)
+              : lookUpImage(container.image, pull.get(name), dryRun),
+          );
+        images.set(name, await lookups.get(key)!);
+      }),
+    );
+    return images;
+  }
+
+  async #secretVersions(specs: readonly ServiceSpec[]): Promise<ReadonlyMap<string, number>> {
+    const names = [...new Set(specs.flatMap(secretNamesOf))];
+    if (names.length === 0) return new Map();
+    return this.#ports.secretVersions(names).catch((error: unknown) => {
+      if (!(error instanceof ServiceError)) throw error;
+      const service = specs.find((spec) => secretNamesOf(spec).length > 0)!.name;
+      throw new ServiceError(error.detail.code, error.message, { service, field: "secrets" });
+    });
+  }
+}
