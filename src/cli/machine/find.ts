@@ -7,8 +7,8 @@ import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
 
 /**
- * Also finds hosts that do not report, and machines that are gone but still have units. Of two with one name, the one that reports is meant,
- * unless `withDown` is set. Throws `cli.failed` unless exactly one fits.
+ * Also finds hosts that do not report, and machines that are gone but still have units. A host that does not report
+ * counts only if no other fits, unless `withDown` is set. Throws `cli.failed` unless exactly one fits.
  */
 export async function findMachine(
   word: string,
@@ -22,11 +22,15 @@ export async function findMachine(
     ...units.flatMap(({ machineID }) => machineID ?? []),
   ]);
   if (ids.has(word)) return word;
-  const listed = await namedMachines(client, withDown);
-  for (const { id } of listed) ids.add(id);
-  const named = [...hostsNamed(word, listed, ({ name }) => name), ...listed.filter(({ ip }) => ip === word)];
-  // A name such as "db" may be the beginning of another machine's id, too. Neither wins.
-  const fitting = new Set([...named.map(({ id }) => id), ...[...ids].filter((id) => id.startsWith(word))]);
+  // An endpoint that serves only fleet's API has no status, and so no names.
+  const status = await client.optional("GET /argosy/v1/status");
+  const reporting = status?.machines ?? [];
+  const hosts = (status?.hosts ?? [])
+    .filter(({ machineId }) => machineId !== "")
+    .map(({ machineId, name, address }) => ({ id: machineId, name, ip: address }));
+  let fitting = matches(word, reporting, [...ids]);
+  if (withDown || fitting.size === 0)
+    fitting = matches(word, [...reporting, ...hosts], [...ids, ...hosts.map(({ id }) => id)]);
   const [first] = fitting;
   // An empty word is a script's variable without a value, not the beginning of all.
   if (first === undefined || word === "")
@@ -36,19 +40,12 @@ export async function findMachine(
   return first;
 }
 
-/** None at an endpoint that serves only fleet's API, which has no names. */
-async function namedMachines(
-  client: ApiClient,
-  withDown: boolean,
-): Promise<Pick<MachineStatus, "id" | "name" | "ip">[]> {
-  const status = await client.optional("GET /argosy/v1/status");
-  if (status === null) return [];
-  const { machines, hosts = [] } = status;
-  const others = hosts.filter(
-    ({ machineId, name }) => machineId !== "" && (withDown || !machines.some((each) => each.name === name)),
-  );
-  return [
-    ...machines,
-    ...others.map(({ machineId, name, address }) => ({ id: machineId, name, ip: address })),
-  ];
+function matches(
+  word: string,
+  listed: readonly Pick<MachineStatus, "id" | "name" | "ip">[],
+  ids: readonly string[],
+): Set<string> {
+  const named = [...hostsNamed(word, listed, ({ name }) => name), ...listed.filter(({ ip }) => ip === word)];
+  // A name such as "db" may be the beginning of another machine's id, too. Neither wins.
+  return new Set([...named.map(({ id }) => id), ...ids.filter((id) => id.startsWith(word))]);
 }

@@ -8,6 +8,7 @@ import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
 import { hostDownMs } from "../../trust/core/messages.ts";
 import type { HostAddress, Security } from "../../trust/security.ts";
+import { stretchFor } from "../../units/core/pace.ts";
 import type { MachineView } from "../../units/core/service.ts";
 import type { Cluster, Response } from "../core/cluster.ts";
 import { type Action, parseReport } from "../core/records.ts";
@@ -68,7 +69,8 @@ async function awaitCheckIns(
   { security, clock }: HostsModules,
   responses: Cluster["responses"],
 ): Promise<void> {
-  for (const end = clock.now() + hostDownMs; clock.now() < end; await sleep(clock, pollMs)) {
+  const waitMs = hostDownMs * stretchFor(responses.size);
+  for (const end = clock.now() + waitMs; clock.now() < end; await sleep(clock, pollMs)) {
     const { hosts } = await security.status();
     if (hosts.every(({ name, state }) => state === "up" || responses.get(name) === "unreachable")) return;
   }

@@ -36,7 +36,12 @@ async function world(t) {
     return revision;
   };
   const claim = await store(registryKeys.engineLeader(), "{}");
-  const context = { view, table: { machines: new Map() }, claim: () => claim, informed: Promise.resolve() };
+  const context = {
+    view,
+    table: { machines: new Map(), silences: () => new Map() },
+    claim: () => claim,
+    informed: Promise.resolve(),
+  };
   const controller = new Controller(context, { kv, clock, logger: silent });
   return { kv, view, store, controller, clock, server: { kv, identity: { clusterId: 1n } } };
 }

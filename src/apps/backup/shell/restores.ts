@@ -74,7 +74,7 @@ export class Restores {
   async #lostVolumes(
     needsDirectory: (volume: Volume) => boolean,
   ): Promise<{ lost: Volume[]; down: Set<string> }> {
-    await this.#leader.volumes.controller.awaitLateHosts();
+    await this.#leader.volumes.controller.assertNoLateHost();
     const { cluster, signal, modules } = this.#leader.volumes;
     const lost: Volume[] = [];
     const idle = cluster.catalog.allVolumes().filter(({ task }) => !isRunning(task));

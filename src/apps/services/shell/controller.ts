@@ -10,13 +10,14 @@ import { TaskLoop } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
+import { stretchFor } from "../../../units/core/pace.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { Catalog } from "../core/catalog.ts";
 import { eventRedactions, nextEventSlot } from "../core/events.ts";
-import type { Cluster } from "../core/observe.ts";
+import { type Cluster, hostName } from "../core/observe.ts";
 import { eventSlots, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
 import { Timeline } from "../core/timeline.ts";
@@ -110,6 +111,20 @@ export class Controller implements EngineCompanion {
       if (silences.every((ms) => ms >= lateReportMs.max)) return;
       await sleep(clock, lateReportMs.poll);
     }
+  }
+
+  /** Call it before giving up on a host's data. In a large cluster, a host may be late for longer than a command can wait. */
+  async assertNoLateHost(): Promise<void> {
+    await this.awaitLateHosts();
+    const { cluster } = this;
+    const { table, catalog, now } = cluster;
+    const limitMs = lateReportMs.max * stretchFor(table.joined?.ids?.size ?? table.machines.size);
+    const withVolumes = new Set(catalog.allVolumes().map(({ machine }) => machine));
+    for (const [id, silentMs] of table.silences(withVolumes, now))
+      if (withVolumes.has(id) && silentMs >= lateReportMs.max && silentMs < limitMs)
+        throw conflict(
+          `${hostName(id, cluster)} has volumes and may only be late with its report; try again in ${Math.ceil((limitMs - silentMs) / 1000)} s`,
+        );
   }
 
   registryChanged(delta: RegistryDelta): void {

@@ -137,7 +137,7 @@ export class VolumeLeader {
   ): Promise<TaskStart> {
     const { hosts } = this.modules;
     // The other kinds give up on a host that does not respond.
-    if (request.kind !== "move") await this.controller.awaitLateHosts();
+    if (request.kind !== "move") await this.controller.assertNoLateHost();
     return this.start(request, async (task) => {
       const { volumes, signal } = task;
       const { kind } = request;

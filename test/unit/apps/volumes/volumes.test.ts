@@ -695,6 +695,20 @@ test("a reset does not give up on the other volumes of a host that is late for a
   isOn(t, world, "h1");
 });
 
+test("a large cluster takes longer to give up on a host's data", async (t) => {
+  const many = Object.fromEntries(Array.from({ length: 86 }, (_, index) => [`h${index + 1}`, { offer }]));
+  const world = await servicesWorld(t, many, { hasHostRecords: true });
+  await world.deploy(db());
+  world.muted.add(world.hostsOf("db"));
+  await world.replaceLeader(8000);
+  await t.rejects(
+    world.volume("reset", "db/data", {}),
+    /may only be late with its report; try again in 1\d s/,
+  );
+  await world.pass(14_000);
+  await t.resolves(world.volume("reset", "db/data", {}));
+});
+
 test("a deploy finds the files of a host that is late for a new leader", async (t) => {
   const world = await servicesWorld(t, hosts, { hasHostRecords: true });
   world.disks.disk("h3", { owner: "db", name: "/srv/a" }).active = { rows: ["row"] };
