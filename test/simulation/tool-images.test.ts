@@ -34,7 +34,7 @@ test("every server hands out and keeps the image that was last acknowledged", as
         {
           ...random.pick(hosts),
           resolver: { lookUp: async () => found },
-          isToolImage: (_, given) => given === "haproxy",
+          chosenImages: () => ["haproxy"],
         },
       ).catch((error) => (error instanceof AgentError ? null : Promise.reject(error)));
       if (revision === null) continue;

@@ -40,9 +40,8 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
     commands: new Commands(),
     logger,
     runDirectory,
-    fetchImage: images.addTool(
-      "restic",
-      (name) => imagesInSetup.has(name) || name === settingsIn(view.registry)?.image,
+    fetchImage: images.addTool("restic", () =>
+      [...imagesInSetup, settingsIn(view.registry)?.image ?? []].flat(),
     ),
     cacheDirectory: process.geteuid?.() === 0 ? cacheDirectory : `${runDirectory}/cache`,
     groupName: runtime.groupName,

@@ -30,8 +30,8 @@ export interface OpenImages {
   /** Rejects with ServiceError on a worker. */
   readonly backUp: ImageServer["copies"]["backUp"];
   readonly findBackup: ExtensionPoint<FindBackup>;
-  /** `isChosen` says whether an operator has chosen an image for the tool. Hosts may fetch no other. */
-  addTool(tool: Tool, isChosen: (image: string) => boolean): FetchTool;
+  /** `chosenImages` lists the images that an operator has chosen for the tool. Hosts may fetch no other. */
+  addTool(tool: Tool, chosenImages: () => readonly string[]): FetchTool;
   /** For `agent status`. */
   problems(): Promise<string[]>;
 }
@@ -39,13 +39,13 @@ export interface OpenImages {
 export function openImages(context: Context): { images: OpenImages } {
   const { units, security, secrets, services } = context;
   const directory = resolve(context.config.dataDir, "images");
-  const tools = new Map<Tool, (image: string) => boolean>();
+  const tools = new Map<Tool, () => readonly string[]>();
   const findBackup = new ExtensionPoint<FindBackup>();
   const serverModules: ServerModules = {
     secrets,
     services,
     findBackup: (digest) => findBackup.get()(digest),
-    isToolImage: (tool, image) => tools.get(tool)?.(image) === true,
+    chosenImages: (tool) => tools.get(tool)?.() ?? [],
   };
   const images = lazy(() => load(directory, context, serverModules));
   const server = async (): Promise<ImageServer> => {
@@ -102,8 +102,8 @@ export function openImages(context: Context): { images: OpenImages } {
   return {
     images: {
       findBackup,
-      addTool(tool, isChosen) {
-        tools.set(tool, isChosen);
+      addTool(tool, chosenImages) {
+        tools.set(tool, chosenImages);
         return async (image, signal) => (await images()).tools.fetch(tool, image, signal);
       },
       problems: async () => (await images.opened)?.server?.copies.problems() ?? [],

@@ -45,10 +45,9 @@ export function openIngress(context: Context): OpenIngress {
   const { security, secrets, services, directory } = context;
   const { view } = context.units;
   const runDirectory = ingressDirectory(context.config.dataDir);
-  const fetchImage = context.images.addTool(
-    "haproxy",
-    (name) => name === (ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage),
-  );
+  const fetchImage = context.images.addTool("haproxy", () => [
+    ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage,
+  ]);
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
   let opened: HostIngress | undefined;
   const host = lazy(async () => {

@@ -24,12 +24,7 @@ import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
 import { conflict, ServiceError } from "../spec/errors.ts";
 import { assertDeletesData, hasProject, projectOfSecret } from "../spec/grant.ts";
-import {
-  addressRecordIn,
-  ingressAddressKey,
-  ingressSettingsIn,
-  ingressSettingsKey,
-} from "../spec/ingress.ts";
+import { ingressAddressKey, ingressFlagOfSecret, ingressSettingsKey } from "../spec/ingress.ts";
 import { parseUsers } from "../spec/users.ts";
 import {
   checkedSecretName,
@@ -146,12 +141,10 @@ export const secretRoutes = {
 async function writable(
   given: unknown,
   request: FastifyRequest,
-  { kv, checkGrant }: SecretRoutesModules,
+  { checkGrant }: SecretRoutesModules,
 ): Promise<string> {
   const [name, grant] = [checkedSecretName(given), grantOf(request)];
-  if (!grant) return name;
-  await checkGrant(name, grant);
-  await assertNotForIngress(name, kv);
+  if (grant) await checkGrant(name, grant);
   return name;
 }
 
@@ -161,16 +154,9 @@ async function assertNotForIngress(name: string, kv: KvClient): Promise<void> {
   for (const key of [ingressSettingsKey, ingressAddressKey])
     for (const each of (await kv.range({ key: utf8.encode(storeKey(key)) })).kvs)
       records.set(key, { value: utf8.decode(each.value), revision: each.mod_revision });
-  if (name === addressRecordIn(records)?.settings.addressSecret)
-    throw conflict(
-      `the secret ${name} is used by the address command; change --address-secret with agent ingress set first`,
-    );
-  const settings = ingressSettingsIn(records);
-  if (name !== settings?.dnsSecret && name !== settings?.eabSecret) return;
-  const flag = name === settings.dnsSecret ? "--dns-secret" : "--eab-secret";
-  throw conflict(
-    `the secret ${name} is used to order certificates; change ${flag} with agent ingress set first`,
-  );
+  const flag = ingressFlagOfSecret(name, records);
+  if (flag)
+    throw conflict(`the secret ${name} is used by the ingress; change ${flag} with agent ingress set first`);
 }
 
 /** The route would respond with 503. Without a leader, the rollout that follows reports the failure. */

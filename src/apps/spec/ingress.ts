@@ -134,3 +134,14 @@ export function readAddressRecord(stored: StoredRecord | undefined): AddressReco
 export function addressRecordIn(records: ReadonlyMap<string, StoredRecord>): AddressRecord | undefined {
   return readAddressRecord(records.get(ingressAddressKey));
 }
+
+/** The flag of `agent ingress set` that names this secret, if any. */
+export function ingressFlagOfSecret(
+  name: string,
+  records: ReadonlyMap<string, StoredRecord>,
+): string | undefined {
+  if (name === addressRecordIn(records)?.settings.addressSecret) return "--address-secret";
+  const settings = ingressSettingsIn(records);
+  if (name === settings?.dnsSecret) return "--dns-secret";
+  return name === settings?.eabSecret ? "--eab-secret" : undefined;
+}

@@ -8,14 +8,20 @@ import { forbidden, hasProject, projectOfRepository } from "../../spec/grant.ts"
 import { isDigest, shortDigest } from "../../spec/image.ts";
 import { ImageError } from "../core/errors.ts";
 import { parseDocument, partsOf } from "../core/manifest.ts";
+import { tools } from "../core/tools.ts";
 import { digestOf } from "./content-store.ts";
 import type { Destination } from "./distribution.ts";
 import type { ImageRecords } from "./image-records.ts";
+import type { ChosenImages } from "./tool-pins.ts";
 
 /** Beyond it, the oldest upload is forgotten, and the next push sends it again. */
 const uploadsMax = 20_000;
 
-export function grantedPushes(pushes: Destination, records: ImageRecords): (grant: Grant) => Destination {
+export function grantedPushes(
+  pushes: Destination,
+  records: ImageRecords,
+  chosenImages: ChosenImages,
+): (grant: Grant) => Destination {
   const uploaded = new Set<string>();
   return (grant) => {
     const keyOf = (digest: string): string => `${grant.projects.join()} ${digest}`;
@@ -45,7 +51,7 @@ export function grantedPushes(pushes: Destination, records: ImageRecords): (gran
             `the manifest refers to ${shortDigest(missing.digest)}, which was not uploaded; push again`,
           );
         await records.sync();
-        assertRepositoryUnprotected(repository, projectOfRepository(repository), records.catalog);
+        assertRepositoryUnprotected(repository, tools.flatMap(chosenImages), records.catalog);
         await pushes.putManifest(repository, reference, bytes);
         add(digestOf(bytes));
       },

@@ -19,14 +19,14 @@ import { Pushes } from "./pushes.ts";
 import { RegistryClient } from "./registry-client.ts";
 import { Resolver } from "./resolver.ts";
 import { type FindBackup, Restores } from "./restores.ts";
-import { type IsToolImage, pinTool } from "./tool-pins.ts";
+import { type ChosenImages, pinTool } from "./tool-pins.ts";
 import { Updates } from "./updates.ts";
 
 export interface ServerModules {
   readonly secrets: InternalSecrets;
   readonly services: LeaderAccess;
   readonly findBackup: FindBackup;
-  readonly isToolImage: IsToolImage;
+  readonly chosenImages: ChosenImages;
 }
 
 export interface ImageServer {
@@ -93,7 +93,7 @@ export function startImages(host: ImageHost, modules: ServerModules | null): Ima
 
 function openServer(
   host: ImageHost,
-  { secrets, services, findBackup, isToolImage }: ServerModules,
+  { secrets, services, findBackup, chosenImages }: ServerModules,
 ): ImageServer {
   const logins = new Logins(host.records, secrets);
   const registry = new RegistryClient({
@@ -110,11 +110,11 @@ function openServer(
     ...{ cache, resolver },
     commands: new ImageCommands(host, { logins, registry }),
     distribution: new Distribution(host.store, pushes),
-    pushesWithin: grantedPushes(pushes, host.records),
+    pushesWithin: grantedPushes(pushes, host.records, chosenImages),
     copies: new Copies(host, { cache, pushes, restores }),
     pinTool(tool, name) {
       const key = `${tool} ${name}`;
-      const modules = { records: host.records, resolver, isToolImage };
+      const modules = { records: host.records, resolver, chosenImages };
       if (!lookups.has(key))
         lookups.set(
           key,

@@ -4,17 +4,17 @@ import { type Tool, type ToolImage, toolImage, toolKey } from "../core/tools.ts"
 import type { ImageRecords } from "./image-records.ts";
 import type { Resolver } from "./resolver.ts";
 
-/** Whether an operator has chosen this image. A worker must not use the cluster's logins for any other. */
-export type IsToolImage = (tool: Tool, name: string) => boolean;
+/** The images that an operator has chosen. A worker must not use the cluster's logins for any other. */
+export type ChosenImages = (tool: Tool) => readonly string[];
 
 /** Returns the revision from which the record is current. Rejects with AgentError: `images.missing` if the registry refuses it. */
 export async function pinTool(
   { tool, name }: { readonly tool: Tool; readonly name: string },
-  modules: { records: ImageRecords; resolver: Pick<Resolver, "lookUp">; isToolImage: IsToolImage },
+  modules: { records: ImageRecords; resolver: Pick<Resolver, "lookUp">; chosenImages: ChosenImages },
 ): Promise<number> {
-  const { records, resolver, isToolImage } = modules;
+  const { records, resolver, chosenImages } = modules;
   await records.sync();
-  if (!isToolImage(tool, name))
+  if (!chosenImages(tool).includes(name))
     throw new ImageError("images.denied", `it is not the cluster's image of ${tool}`);
   const found = await resolver.lookUp(name);
   if (found.type === "failed") throw new ImageError("images.missing", found.problem);

@@ -3,13 +3,15 @@
  *
  * 1. A deployer starts, changes and enters only versions within the baseline (spec/baseline.ts).
  * 2. Any other service is protected. Its volumes, pod, secrets and image are too, because their contents could control it.
+ *    So are the secrets and images of the ingress and of backups.
  * 3. Host names, ports and networks belong to the project that has them first. A project keeps those that an operator gave it.
  */
 import type { Grant } from "../../../api/core/access.ts";
 import type { Application } from "../../spec/application.ts";
 import { type Violation, violationOf } from "../../spec/baseline.ts";
-import { assertProject, forbidden } from "../../spec/grant.ts";
+import { assertProject, forbidden, projectOfRepository } from "../../spec/grant.ts";
 import { parseImage, pushedRepository } from "../../spec/image.ts";
+import { ingressFlagOfSecret } from "../../spec/ingress.ts";
 import { projectOf } from "../../spec/names.ts";
 import { hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
 import { type Route, routeId } from "../../spec/route.ts";
@@ -27,14 +29,33 @@ type Running = Pick<Version, "spec" | "network">;
 
 const firstUnprivilegedPort = 1024;
 
-function violationIn({ spec, network }: Running): Violation | undefined {
-  return violationOf({ ...spec, network });
+function violationIn({ spec, network }: Running, { registry }: Catalog): Violation | undefined {
+  const ofIngress = secretNamesOf(spec).find((name) => ingressFlagOfSecret(name, registry.records));
+  return (
+    violationOf({ ...spec, network }) ??
+    (ofIngress ? { field: "secrets", what: `the ingress's secret ${ofIngress}` } : undefined)
+  );
+}
+
+/** Those that run, or that a cancelled rollout or a one-off replica would start. */
+function activeVersions(name: string, catalog: Catalog): number[] {
+  const { stable, target, rollout } = catalog.state(name) ?? {};
+  const numbers = new Set([
+    stable?.version,
+    stable && rollout?.phase === "rolled-back" ? undefined : target?.version,
+    ...catalog.unitsOf(name).map(({ requirements }) => requirements.replica?.version),
+  ]);
+  return [...numbers].filter((each) => each !== undefined);
 }
 
 function isUsedByProtected(project: string, catalog: Catalog, uses: (spec: ServiceSpec) => boolean): boolean {
-  return otherVersions([], catalog).some(
-    (version) => uses(version.spec) && (projectOf(version.spec.name) !== project || violationIn(version)),
-  );
+  return catalog
+    .states()
+    .flatMap(({ name }) => activeVersions(name, catalog).flatMap((each) => catalog.version(name, each) ?? []))
+    .some(
+      (version) =>
+        uses(version.spec) && (projectOf(version.spec.name) !== project || violationIn(version, catalog)),
+    );
 }
 
 function sharedWithProtected({ name, pod, volumes }: ServiceSpec, catalog: Catalog): Violation | undefined {
@@ -50,7 +71,7 @@ function sharedWithProtected({ name, pod, volumes }: ServiceSpec, catalog: Catal
 
 export function assertAllowed(version: Running, catalog: Catalog): void {
   const service = version.spec.name;
-  const violation = violationIn(version) ?? sharedWithProtected(version.spec, catalog);
+  const violation = violationIn(version, catalog) ?? sharedWithProtected(version.spec, catalog);
   if (violation)
     throw forbidden(`${service} uses ${violation.what}, which needs the operator role`, {
       service,
@@ -58,18 +79,11 @@ export function assertAllowed(version: Running, catalog: Catalog): void {
     });
 }
 
-/** Covers every version that runs, or that a cancelled rollout or a one-off replica would start. */
 export function assertUnprotected(name: string, catalog: Catalog): void {
-  const { stable, target, rollout } = catalog.state(name) ?? {};
-  const numbers = new Set([
-    stable?.version,
-    stable && rollout?.phase === "rolled-back" ? undefined : target?.version,
-    ...catalog.unitsOf(name).map(({ requirements }) => requirements.replica?.version),
-  ]);
-  for (const number of [...numbers].filter((each) => each !== undefined)) {
+  for (const number of activeVersions(name, catalog)) {
     const version = catalog.version(name, number);
     const what = version
-      ? (violationIn(version) ?? sharedWithProtected(version.spec, catalog))?.what
+      ? (violationIn(version, catalog) ?? sharedWithProtected(version.spec, catalog))?.what
       : "unknown settings";
     if (what)
       throw forbidden(
@@ -100,20 +114,35 @@ export function assertEditAllowed({ state, version }: Edit, grant: Grant, catalo
 }
 
 export function assertSecretUnprotected(secret: string, project: string, catalog: Catalog): void {
+  if (ingressFlagOfSecret(secret, catalog.registry.records))
+    throw forbidden(`the secret ${secret} is used by the ingress, so only an operator may change it`);
   if (isUsedByProtected(project, catalog, (spec) => secretNamesOf(spec).includes(secret)))
     throw forbidden(`the secret ${secret} is used by a service that only an operator may change`);
 }
 
-export function assertRepositoryUnprotected(repository: string, project: string, catalog: Catalog): void {
-  const runsIt = ({ container }: ServiceSpec): boolean => {
-    const name = container && parseImage(container.image);
+/** `toolImages` are those that the agents themselves run. */
+export function assertRepositoryUnprotected(
+  repository: string,
+  toolImages: readonly string[],
+  catalog: Catalog,
+): void {
+  const isInRepository = (image: string | undefined): boolean => {
+    const name = image ? parseImage(image) : null;
     return name !== null && pushedRepository(name) === repository;
   };
-  if (isUsedByProtected(project, catalog, runsIt))
+  if (toolImages.some(isInRepository))
+    throw forbidden(
+      `the image ${repository} is used by the ingress or by backups, so only an operator may change it`,
+    );
+  if (
+    isUsedByProtected(projectOfRepository(repository), catalog, (spec) =>
+      isInRepository(spec.container?.image),
+    )
+  )
     throw forbidden(`the image ${repository} is used by a service that only an operator may change`);
 }
 
-/** The registry logins serve a project only for repositories that it already pulls from, which takes an operator's deploy. */
+/** The registry logins serve a project only for repositories that it already pulls from. For a private one, that takes an operator's deploy. */
 export function pullsFrom(image: string, project: string, catalog: Catalog): boolean {
   const wanted = parseImage(image);
   return otherVersions([], catalog).some(({ spec, image: pin }) => {

@@ -2,8 +2,11 @@
 import { test } from "tap";
 import { targetOf } from "../../../../../src/apps/exec/core/target.ts";
 import { Catalog } from "../../../../../src/apps/services/core/catalog.ts";
+import { assertRepositoryUnprotected } from "../../../../../src/apps/services/core/confinement.ts";
 import { allowedSettings } from "../../../../../src/apps/spec/baseline.ts";
 import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant.ts";
+import { parseImage, pushedRepository } from "../../../../../src/apps/spec/image.ts";
+import { ingressAddressKey, ingressSettingsKey } from "../../../../../src/apps/spec/ingress.ts";
 import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
 import { confinedFeature, settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
@@ -19,7 +22,16 @@ const deniedSettings = `network=host health.probe.type=notify sharedPaths storeA
 
 const grant = { projects: ["shop", "pr-*"] };
 const forbidden = { code: "services.forbidden" };
-const features = ["overlay", "systemd", "podman", "containers", "images", "volumes", ...settingFeatures];
+const features = [
+  "overlay",
+  "systemd",
+  "podman",
+  "containers",
+  "images",
+  "volumes",
+  "one-off",
+  ...settingFeatures,
+];
 const pin = { digest: `sha256:${"0".repeat(64)}`, source: "registry", size: 1, architectures: [] };
 const route = (host: string, more = {}) => ({ host, port: 8080, ...more });
 const data = { source: "data", target: "/data" };
@@ -236,6 +248,53 @@ test("what an operator deployed", async (t) => {
   await t.rejects(ci("rollbackProject", "shop"), forbidden);
   await t.resolves(deploy(ci, "shop", plain("private:2")), "the project keeps its port and its repository");
   await t.resolves(ci("rollback", "vpn"));
+});
+
+for (const [setting, more] of [
+  ["dnsSecret", { dnsCommand: "/bin/dns" }],
+  ["addressSecret", { addressCommand: "/bin/move" }],
+])
+  test(`a deployer neither reads nor replaces the ingress's ${setting}`, async (t) => {
+    const { world, ci, deploy } = await setUp(t);
+    const { version } = await world.store.set("token.shop", Buffer.from("a"));
+    const settings = { [setting]: "token.shop", ...more };
+    const record =
+      setting === "dnsSecret" ? [ingressSettingsKey, settings] : [ingressAddressKey, { settings }];
+    await Promise.all([
+      world.controller().change((_cluster, write) => write.record(...record)),
+      world.pass(),
+    ]);
+    const specs = [service("web", { secrets: [{ name: "token" }] })];
+    const refusal = { ...forbidden, message: /ingress/ };
+    await t.rejects(deploy(ci, "shop", specs), refusal);
+    await t.rejects(deploy(ci, "shop", specs, { secrets: [{ name: "token", value: btoa("b") }] }), refusal);
+    await t.rejects(ci("checkSecret", "token.shop"), refusal);
+    t.same([...(await world.store.currentVersions(["token.shop"])).values()], [version]);
+  });
+
+test("a deployer cannot push over an image that the agents run", async (t) => {
+  const { catalog } = (await setUp(t)).world.cluster();
+  const push = (image) => () =>
+    assertRepositoryUnprotected(
+      pushedRepository(parseImage(image)),
+      ["localhost/shop.project/proxy:1"],
+      catalog,
+    );
+  t.throws(push("localhost/shop.project/proxy"), forbidden);
+  t.doesNotThrow(push("localhost/shop.project/web"));
+});
+
+test("a one-off replica of an earlier version keeps its secrets protected", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  await world.store.set("key.shop", Buffer.from("a"));
+  const secrets = [{ name: "key" }];
+  await deploy(world.call, "shop", [service("vpn", { container: { privileged: true }, secrets })]);
+  const { unit } = await world.call("startOneOff", "vpn.shop", {});
+  await deploy(world.call, "shop", [service("vpn", { secrets })]);
+  t.equal(world.cluster().catalog.state("vpn.shop").stable.version, 2);
+  await t.rejects(ci("checkSecret", "key.shop"), forbidden);
+  await world.call("stopOneOff", unit);
+  await t.resolves(ci("checkSecret", "key.shop"));
 });
 
 test("an empty list of networks does not end the isolation", async (t) => {
