@@ -16,7 +16,7 @@ export function listedPrimary(endpoints: Endpoints | undefined): string | undefi
 /**
  * The listed primary stays until it fails the check, or until another begins to pass while its own result is unknown. One that passes
  * beside it is recorded as a rival, because it is usually a former primary that has yet to learn of its successor. A rival does not
- * take over merely because the primary's agent restarts.
+ * take over merely because the primary's agent restarts, but does once that host is gone: it may be the successor.
  */
 export function choosePrimary(
   candidates: readonly Entry[],
@@ -25,7 +25,8 @@ export function choosePrimary(
 ): { readonly primary: Entry | undefined; readonly rivals: readonly string[] } {
   const possible = candidates.filter(([{ report }]) => report?.primary !== false);
   const listed = possible.find(([{ name }]) => name === listedPrimary(before));
-  const known = (listed && isReachable(listed[0], cluster) && before?.rivals) || [];
+  const mayReturn = listed && listed[0].condition !== "gone" && isReachable(listed[0], cluster);
+  const known = (mayReturn && before?.rivals) || [];
   const passing = possible.filter(([replica]) => passes(replica) && !known.includes(replica.name));
   const stays = listed && (passing.length === 0 || passing.includes(listed));
   if (!stays) return { primary: passing.length === 1 ? passing[0] : undefined, rivals: [] };
@@ -37,12 +38,15 @@ function isReachable({ machine, condition }: Replica, { table }: Cluster): boole
   return condition === "gone" ? table.answering.has(machine!) : !table.isUnreachable(machine!);
 }
 
-/** The replicas that pass the check. Without any, the listed one counts while only its agent is silent. */
+/** The replicas that pass the check. Without any but rivals, the listed one counts too while only its agent is silent. */
 export function primariesOf(service: string, replicas: readonly Replica[], cluster: Cluster): Replica[] {
+  const endpoints = cluster.catalog.endpoints(service);
   const passing = replicas.filter(passes);
-  if (passing.length > 0) return passing;
-  const listed = listedPrimary(cluster.catalog.endpoints(service));
-  return replicas.filter((replica) => replica.name === listed && isReachable(replica, cluster));
+  if (passing.some(({ name }) => !endpoints?.rivals?.includes(name))) return passing;
+  const listed = listedPrimary(endpoints);
+  return replicas.filter(
+    (replica) => passes(replica) || (replica.name === listed && isReachable(replica, cluster)),
+  );
 }
 
 export interface PrimaryFault {

@@ -50,6 +50,18 @@ test("traffic follows the primary", async (t) => {
   t.equal(world.endpoints("db").starting, undefined);
 });
 
+test("a switchover just as the primary's agent stops is a problem until its host is down", async (t) => {
+  const world = await started(t);
+  world.muted.add("h3");
+  world.on("h3").setPrimary(false);
+  world.on("h2").setPrimary(true);
+  await world.pass(4500);
+  t.equal(world.receivers(), "h3");
+  t.ok(problemsOf(world).includes("service-several-primaries"));
+  await world.pass(lostMs);
+  t.equal(world.receivers(), "h2");
+});
+
 test("a silent primary keeps its traffic until another passes, and does not get it back", async (t) => {
   const world = await started(t);
   world.muted.add("h3");
