@@ -146,6 +146,18 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await ready("db.shop");
   });
 
+  steps.add("a command works as soon as sshd allows forwarding again", async (t) => {
+    const editKeys = (script: string) =>
+      Promise.all(
+        [...servers, h4].map((host) => host.must(`sed -i '${script}' /etc/lab-sshd/authorized_keys`)),
+      );
+    await editKeys("s/^/no-port-forwarding /");
+    await attempt("for socket in /tmp/argosy-ssh-0/*; do ssh -S $socket -O stop host || true; done");
+    t.match((await attempt("agent project list")).stderr, "AllowTcpForwarding");
+    await editKeys("s/^no-port-forwarding //");
+    t.match(await sh("agent project list"), "shop");
+  });
+
   steps.add("open psql, on a terminal, in a pipe and through a forwarded port", async (t) => {
     const typed = "select item from orders;\n\\! stty size\n\\q\n";
     const onTerminal = `script -qec 'stty rows 31 cols 97; agent exec db -- psql -P pager=off' /dev/null`;

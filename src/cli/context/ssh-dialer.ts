@@ -1,5 +1,5 @@
 /** TLS connections over `ssh -W`. The ssh user only forwards bytes, so it needs no shell and no privileges. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync } from "node:fs";
 import { Agent } from "node:https";
@@ -7,7 +7,7 @@ import { Duplex } from "node:stream";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { isatty } from "node:tty";
 import { errnoOf, messageOf } from "../../base/errors.ts";
-import { sshProblem } from "../../setup/core/ssh-problem.ts";
+import { isForwardRejected, sshProblem } from "../../setup/core/ssh-problem.ts";
 import { CliError } from "../errors.ts";
 import type { CredentialsFile, Environment } from "./credentials-file.ts";
 import { destinationsOf, type SshRoute } from "./ssh-route.ts";
@@ -18,6 +18,7 @@ type Protocol = "h2" | "http/1.1";
 const loginMs = { terminal: 120_000, batch: 20_000 };
 /** The ssh of a jump host keeps standard error open. */
 const lastOutputMs = 100;
+const stopMs = 2000;
 const errorCharactersMax = 4096;
 
 export class SshDialer {
@@ -30,6 +31,8 @@ export class SshDialer {
   readonly #works = new Map<string, boolean>();
   /** By protocol and host: the connections that `prepare` opened. */
   readonly #spare = new Map<string, TLSSocket>();
+  /** The destinations that rejected a forward. Null once any connection has worked. */
+  #rejecting: Set<string> | null = new Set();
   readonly #pools = new Map<string, Agent>();
 
   constructor(route: SshRoute, file: CredentialsFile, tls: ConnectionOptions, environment: Environment) {
@@ -86,6 +89,7 @@ export class SshDialer {
       try {
         const socket = await this.#through(destination, url, protocol);
         this.#works.set(destination, true);
+        this.#rejecting = null;
         return socket;
       } catch (error) {
         this.#works.set(destination, false);
@@ -137,7 +141,10 @@ export class SshDialer {
         reject(new CliError(`cannot reach ${endpoint}: ${problem}`, { code: "cli.unreachable", endpoint }));
         socket.destroy();
       };
-      const failed = (fallback: string): void => fail(sshProblem(destination, said.trim() || fallback));
+      const failed = (fallback: string): void => {
+        if (isForwardRejected(said)) this.#endSharingAtExit(destination, options);
+        fail(sshProblem(destination, said.trim() || fallback));
+      };
       const timer = setTimeout(failed, loginMs[mayPrompt ? "terminal" : "batch"], "timed out");
       const exited = (): void => void setTimeout(failed, lastOutputMs, "the connection was closed");
       child.once("exit", exited).on("error", (error) => {
@@ -151,6 +158,17 @@ export class SshDialer {
         child.off("exit", exited).stdout.once("close", () => stream.push(null));
         resolve(socket);
       });
+    });
+  }
+
+  /** A login keeps the policy that sshd had when it began. A stopped agent looks the same, so it stays shared if another server responds. */
+  #endSharingAtExit(destination: string, options: readonly string[]): void {
+    if (this.#sharing.length === 0 || !this.#rejecting || this.#rejecting.has(destination)) return;
+    this.#rejecting.add(destination);
+    const words = [...options.flatMap((option) => ["-o", option]), "-O", "stop", "--", destination];
+    process.once("exit", () => {
+      if (this.#rejecting)
+        spawnSync("ssh", words, { env: this.#environment, stdio: "ignore", timeout: stopMs });
     });
   }
 }

@@ -4,12 +4,16 @@ export function sshProblem(destination: string, output: string): string {
   return `ssh to ${destination} failed (${lines.slice(-3).join("; ")}); ${adviceFor(destination, output)}`;
 }
 
+export function isForwardRejected(output: string): boolean {
+  return /open failed|forwarding (request )?failed/.test(output);
+}
+
 function adviceFor(destination: string, output: string): string {
   if (/has changed/i.test(output))
     return "if the host was reinstalled, remove its old key with ssh-keygen -R; otherwise do not connect";
   if (/Host key verification failed/.test(output))
     return `check that ssh ${destination} works and accept the host key there, or add the key to ~/.ssh/known_hosts`;
-  if (/open failed|forwarding (request )?failed/.test(output))
+  if (isForwardRejected(output))
     return "check that argosy.service runs on the server, and that sshd lets this user forward to port 2379 (AllowTcpForwarding, PermitOpen)";
   return `check that ssh ${destination} works${/closed|reset|Broken pipe|not responding/.test(output) ? ", and repeat the command" : ""}`;
 }
