@@ -296,6 +296,16 @@ test("slots", { skip }, async (t) => {
     await shell("agent cp current/ app.habits:/app/uploads");
     await shell("for i in 1 2; do agent cp app.habits:/app/uploads/current/. linked; done");
     t.equal(await shell("readlink real/dangling"), "gone");
+    await shell(
+      "mkdir fixed; echo text >fixed/note; chmod 555 fixed; agent cp -u root fixed app.habits:/app/uploads",
+    );
+    t.equal(
+      await shell(
+        "mkdir own; unshare --map-user 1000 --map-group 1000 agent cp app.habits:/app/uploads/fixed own; find own -type f",
+      ),
+      "own/fixed/note",
+      "a user who is bound by permissions can download a read-only directory",
+    );
     t.match(await shell("! agent cp '' app.habits:/app/uploads 2>&1"), "needs one local path");
     t.match(
       await shell("agent service list -p habits; agent service remove -p habits app tool"),

@@ -2,9 +2,11 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
+  chmodSync,
   createReadStream,
   createWriteStream,
   lstatSync,
+  readdirSync,
   realpathSync,
   rmSync,
   statSync,
@@ -38,7 +40,7 @@ if [ -d "$1" ]; then parent=$1 target=$1/$3; else parent=$(dirname "$1") target=
 [ -d "$parent" ] || { echo "there is no directory $parent" >&2; exit 1; }
 stage=$(mktemp -d "$parent/.agent-cp.XXXXXX" 2>&1) ||
   { echo "cannot write to $parent: \${stage##*: }; choose another directory, or another user with -u" >&2; exit 1; }
-trap 'rm -rf "$stage"' EXIT
+trap 'rm -rf "$stage" 2>/dev/null || { chmod -R u+rwX "$stage"; rm -rf "$stage"; }' EXIT
 trap 'exit 1' HUP TERM
 tar -xof - -C "$stage"
 if [ -d "$target" ]; then cp -RPf "$stage/$2/." "$target"; else mv -f "$stage/$2" "$target"; fi`;
@@ -132,8 +134,16 @@ async function inTemporaryDirectory(parent: string, work: (path: string) => Prom
   try {
     await Promise.race([work(path), interrupted]);
   } finally {
+    makeWritable(path);
     rmSync(path, { recursive: true, force: true });
   }
+}
+
+/** Only root can delete the contents of a read-only directory. */
+function makeWritable(directory: string): void {
+  if ((lstatSync(directory).mode & 0o700) !== 0o700) chmodSync(directory, 0o700);
+  for (const entry of readdirSync(directory, { withFileTypes: true }))
+    if (entry.isDirectory()) makeWritable(join(directory, entry.name));
 }
 
 /** The options work with GNU tar, and with the BSD tar of macOS and Windows. */
@@ -175,6 +185,8 @@ async function run(
     throw failure(
       "agent cp needs sh and tar in the replica; for its volumes, use agent volume export ID PATH",
     );
-  if (status !== 0)
-    throw failure(`the copy failed in ${serviceOf(given)}: ${errors.split("\n")[0] || `status ${status}`}`);
+  if (status === 0) return;
+  const problem = errors.split("\n")[0] || `status ${status}`;
+  const advice = problem.endsWith("Permission denied") ? "; pass -u root, or change the permissions" : "";
+  throw failure(`the copy failed in ${serviceOf(given)}: ${problem}${advice}`);
 }
