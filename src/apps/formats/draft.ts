@@ -92,6 +92,8 @@ export class Draft {
   readonly volumesFrom: { name: string; readOnly: boolean; origin: Origin }[] = [];
   readonly storedFiles: { target: string; entries: readonly ArchiveEntry[]; origin: Origin }[] = [];
   readonly fixedAddresses: { address: string; origin: Origin }[] = [];
+  /** Set when only some services are deployed: a missing file is then a problem only if this service is one of them. */
+  missingEnvFiles: { file: string; origin: Origin }[] | undefined;
   networkOf: { name: string; origin: Origin } | undefined;
   /** The file has `Route=none`. */
   ignoresProxyLabels = false;

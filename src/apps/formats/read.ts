@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { basename, dirname, extname, resolve } from "node:path";
-import type { Application } from "../spec/application.ts";
+import { type Application, withDependencies } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
@@ -10,7 +10,7 @@ import { checkedSpecs } from "../spec/validate.ts";
 import type { ComposeOptions } from "./compose/compose.ts";
 import type { Draft, ImageSource } from "./draft.ts";
 import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
-import { fileError, located, type Origin, Problems, ServiceFileError } from "./problems.ts";
+import { fileError, located, type Origin, Problems, reject, ServiceFileError } from "./problems.ts";
 import { relate } from "./relations.ts";
 import { readUnitFiles } from "./unit.ts";
 
@@ -62,6 +62,11 @@ export async function readServiceFiles(
   const locate: ServiceFiles["locate"] = (message, at) =>
     withPosition(drafts, problems.concealed(message), at);
   const specs = specsOf(drafts, problems, locate);
+  const selected = withDependencies(options.only ?? [], specs).map(({ name }) => name);
+  for (const { missingEnvFiles = [] } of drafts.filter(({ name }) => selected.includes(name)))
+    for (const { file, origin } of missingEnvFiles)
+      problems.attempt(origin, () => reject(`${file} does not exist`));
+  problems.throwIfAny();
   const labelRoutes = drafts.some(hasProxyLabels)
     ? (await import("./labels/translate.ts")).labelRoutesOf(drafts)
     : [];

@@ -95,6 +95,7 @@ function readModel(
   for (const [key, service] of services) {
     const draft = drafts.get(key)!;
     draft.volumeScope = join(tree.source.directory, basename(tree.source.file));
+    if (options.only?.length) draft.missingEnvFiles = [];
     service.attempt(() => {
       readService(service, draft, project);
       if (isolates && !draft.get("networks") && !draft.networkOf && draft.get("network") !== "host")

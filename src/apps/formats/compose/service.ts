@@ -201,6 +201,7 @@ function wordsOf(value: ComposeValue): string[] {
 function readEnvFiles(
   files: ComposeValue,
   own: ReadonlyMap<string, { value: string | undefined }>,
+  missingFiles?: Draft["missingEnvFiles"],
 ): Map<string, string> {
   const found = new Map<string, string>();
   for (const item of files.oneOrMore())
@@ -216,7 +217,10 @@ function readEnvFiles(
               found,
               item.problems,
             );
-      if (!variables && boolean(required?.text() ?? "true")) reject(`${file} does not exist`);
+      if (!variables && boolean(required?.text() ?? "true")) {
+        if (!missingFiles) reject(`${file} does not exist`);
+        missingFiles.push({ file, origin: item.origin });
+      }
       if (variables !== found) for (const [name, value] of variables ?? []) found.set(name, value);
     });
   return found;
@@ -242,7 +246,7 @@ function readEnvironment(
     }),
   );
   files?.attempt(() => {
-    for (const [name, value] of readEnvFiles(files, own))
+    for (const [name, value] of readEnvFiles(files, own, draft.missingEnvFiles))
       if (!own.has(name) || own.get(name)!.value !== undefined)
         draft.at(files.origin).setVariable(name, value);
       else

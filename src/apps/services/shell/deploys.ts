@@ -188,7 +188,7 @@ export class Deploys {
     if (lookup.type === "found" || lookup.type === "failed") return lookup;
     // A dry run builds nothing.
     if (isOwn && dryRun) return { type: "hosts", problem: null };
-    const problem = `${image} is not an image of the project; deploy with --build, or push it as localhost/${project}.project/NAME`;
+    const problem = `${image} is not an image of the project; add --build, or push it as localhost/${project}.project/NAME`;
     return { type: "failed", problem };
   }
 

@@ -4,14 +4,19 @@ import { readServiceFiles } from "../../../../src/apps/formats/read.ts";
 import { directoryWith } from "../images/mock-registry.ts";
 
 /** Writes the files, and reads those that define services. `said` has the errors or the notes. */
-export async function read(t, files: Record<string, string | Buffer>, prepare = (_directory: string) => {}) {
+export async function read(
+  t,
+  files: Record<string, string | Buffer>,
+  prepare = (_directory: string) => {},
+  options = {},
+) {
   const directory = directoryWith(t, files);
   prepare(directory);
   const paths = Object.keys(files)
     .filter((name) => /\.(yaml|container)$/.test(name))
     .map((name) => join(directory, name));
   try {
-    const result = await readServiceFiles(paths, { environment: {} });
+    const result = await readServiceFiles(paths, { environment: {}, ...options });
     return { ...result, said: result.notes.join("\n") };
   } catch (error) {
     if (!(error instanceof ServiceFileError)) throw error;

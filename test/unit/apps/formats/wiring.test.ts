@@ -113,3 +113,11 @@ test("a file that is not deployed does not make its neighbour invalid", async (t
   );
   t.equal(specs?.[0].replicas, 2);
 });
+
+test("a partial deploy needs only the env files of the services that it may start", async (t) => {
+  const files = compose(["init: true", "depends_on: [c]", "env_file: missing.env"]);
+  const said = async (...only: string[]) => (await read(t, files, undefined, { only })).said;
+  t.equal(await said("a"), "");
+  for (const only of [["b"], ["c"], []])
+    t.match(await said(...only), /c\.yaml, line 4: services\.c\.env_file: .*missing\.env does not exist/);
+});
