@@ -137,7 +137,7 @@ function kindOf(file: string, { merges }: ComposeOptions): "unit" | "compose" | 
   if (merges || /^\.(ya?ml|json)$/.test(extension)) return "compose";
   throw fileError(
     { file, line: null },
-    "unknown format; use NAME.service, NAME.container, NAME.pod or a Compose file NAME.yaml",
+    `unknown format; use NAME.service, NAME.container, NAME.pod or a Compose file NAME.yaml${extension ? "" : ", and --service NAME for one service of a file"}`,
   );
 }
 

@@ -43,6 +43,7 @@ stage=$(mktemp -d "$parent/.agent-cp.XXXXXX" 2>&1) ||
 trap 'rm -rf "$stage" 2>/dev/null || { chmod -R u+rwX "$stage"; rm -rf "$stage"; }' EXIT
 trap 'exit 1' HUP TERM
 tar -xof - -C "$stage"
+case $target in */) [ -d "$stage/$2" ] || { echo "there is no directory $target" >&2; exit 1; } ;; esac
 if [ -d "$target" ]; then cp -RPf "$stage/$2/." "$target"; else mv -f "$stage/$2" "$target"; fi`;
 
 export const handleCopy: Handler = async (given, terminal) => {
