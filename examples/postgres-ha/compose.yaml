@@ -12,6 +12,7 @@ services:
       - ./patroni.yml:/etc/patroni.yml:ro
     stop_grace_period: 1m
     deploy:
+      # A commit needs two members, so a single one accepts no writes.
       replicas: 3
     x-argosy:
       StoreAccess: yes

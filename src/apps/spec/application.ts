@@ -74,7 +74,7 @@ export function needsProjects({
   return Boolean(explicit || prune || only) || secrets.length + contents.length + expectedData.length > 0;
 }
 
-/** The named services, and those that they need. The search stops at a dependency that `isRunning`. */
+/** The named services, and those that they need, also through others, unless one `isRunning`. */
 export function withDependencies(
   names: readonly string[],
   specs: readonly ServiceSpec[],
@@ -82,9 +82,8 @@ export function withDependencies(
 ): ServiceSpec[] {
   const wanted = new Set(names);
   for (const name of wanted)
-    for (const next of specs.find((spec) => spec.name === name)?.dependsOn ?? [])
-      if (!isRunning(next)) wanted.add(next);
-  return specs.filter(({ name }) => wanted.has(name));
+    for (const next of specs.find((spec) => spec.name === name)?.dependsOn ?? []) wanted.add(next);
+  return specs.filter(({ name }) => names.includes(name) || (wanted.has(name) && !isRunning(name)));
 }
 
 /** An archive is a gzipped JSON list of these, with each directory before its contents. */

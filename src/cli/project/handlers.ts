@@ -18,7 +18,7 @@ import { awaitTask } from "../volume/task.ts";
 
 interface Project {
   readonly name: string;
-  /** `healthy`, `stopped`, `no services` if it has only volumes, or the first service that needs attention. */
+  /** `healthy`, `stopped`, `partly stopped`, `no services` if it has only volumes, or the first service that needs attention. */
   readonly status: string;
   readonly services: readonly ServiceSummary[];
   readonly volumes: readonly VolumeView[];
@@ -48,7 +48,8 @@ function settledStatus(services: readonly ServiceSummary[]): string {
   const active = services
     .map(({ status }) => status)
     .filter((status) => !/^(succeeded|completed)$/.test(status));
-  return active.length > 0 && active.every((status) => status === "stopped") ? "stopped" : "healthy";
+  if (active.length > 0 && active.every((status) => status === "stopped")) return "stopped";
+  return services.some(({ stoppedWithProject }) => stoppedWithProject) ? "partly stopped" : "healthy";
 }
 
 async function readProject(name: string, client: ApiClient): Promise<Project> {

@@ -63,10 +63,10 @@ export const project: Group = {
     {
       name: "rollback",
       positionals: "<project>",
-      summary: "Abort a project's rollouts, or undo its last deploy",
+      summary: "Abort a project's rollouts, or undo its last change of versions",
       options: { ...forceOption, ...rolloutOptions },
       examples: [
-        ["project rollback shop", "Roll back the services that the last deploy changed"],
+        ["project rollback shop", "Roll back the services that got new versions last"],
         ["project rollback shop --detach", "Return without waiting"],
       ],
       load: async () => (await import("./change.ts")).handleRollback,

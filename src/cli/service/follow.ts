@@ -207,6 +207,7 @@ export async function deadlineOf(
 }
 
 function outcomeText(change: ServiceChange, status: ServiceStatus): string {
+  if (change.action === "scale" && status.stoppedWithProject) return "stopped";
   const outcome =
     change.action === "cancel"
       ? aftermath(status)

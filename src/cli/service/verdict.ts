@@ -32,10 +32,12 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
   }
   const replaces = change.action === "create" || change.action === "update";
   const { healthy, wanted, replicas } = status;
+  const hasPrimary = replicas.some((each) => each.primary && isHealthy(each));
+  const expected = wanted - (hasPrimary ? (status.absentMembers ?? 0) : 0);
   const isSettled =
-    healthy >= wanted && replicas.length <= wanted && !replicas.some(({ health }) => health === "draining");
+    healthy >= expected && replicas.length <= wanted && !replicas.some(({ health }) => health === "draining");
   // An application can be deployed while a standby of its database is down.
-  const isServing = change.action === "none" && replicas.some((each) => each.primary && isHealthy(each));
+  const isServing = change.action === "none" && hasPrimary;
   return { type: replaces || isServing || status.mode === "job" || isSettled ? "succeeded" : "converging" };
 }
 

@@ -52,6 +52,7 @@ const summary: PropertiesOf<views.ServiceSummary> = {
   image: nullable(image),
   imageDigest,
   status: text("healthy", "A word or short phrase for display"),
+  stoppedWithProject: optional(flag(true, "Starting the project would start it")),
   wanted: integer(3),
   healthy: integer(3),
   updated: integer(3, "Replicas of `version` that have stayed healthy"),
@@ -99,6 +100,7 @@ export const status = view<views.ServiceStatus>("Service", {
   ports: list(text("80:8080/tcp")),
   warnings: list(text("port 80 is in use on h2")),
   waitingFor: optional(list(text("db"), "The dependencies that the rollout waits for")),
+  absentMembers: optional(integer(0, "With `Primary=`, the members whose host is down or drained")),
   pulls: optional(list(text("h2: pulled 12 MB of at most 48 MB"), "The image pulls in progress")),
   runs: list(
     view<views.JobRun>("JobRun", {

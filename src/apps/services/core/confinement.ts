@@ -79,7 +79,7 @@ export function assertAllowed(version: Running, catalog: Catalog): void {
     });
 }
 
-export function assertUnprotected(name: string, catalog: Catalog): void {
+export function assertUnprotected(name: string, catalog: Catalog, advice = ""): void {
   for (const number of activeVersions(name, catalog)) {
     const version = catalog.version(name, number);
     const what = version
@@ -87,7 +87,7 @@ export function assertUnprotected(name: string, catalog: Catalog): void {
       : "unknown settings";
     if (what)
       throw forbidden(
-        `version ${number} of ${name} uses ${what}, so only an operator may change or enter it`,
+        `version ${number} of ${name} uses ${what}, so only an operator may change or enter it${advice}`,
       );
   }
 }
@@ -96,7 +96,7 @@ export function assertUnprotected(name: string, catalog: Catalog): void {
 export function assertDeployAllowed(deploy: ProjectDeploy, application: Application, catalog: Catalog): void {
   const selection = selectionOf(deploy, application, catalog);
   for (const spec of deploy.specs.filter(({ name }) => selection?.has(name) ?? true)) {
-    assertUnprotected(spec.name, catalog);
+    assertUnprotected(spec.name, catalog, "; name the other services with --service");
     assertClaimsFree(spec, catalog, application.labelRoutes);
   }
   // The ports and routes of pruned services count as free.

@@ -1,5 +1,7 @@
 /** What a rollout in the phase `waiting` waits for. */
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import type { Catalog } from "./catalog.ts";
 import { type Cluster, problemOf, replicasOf } from "./observe.ts";
 import { goalOf, type ServiceState, type Version } from "./records.ts";
 
@@ -8,6 +10,33 @@ export interface Outage {
   /** The replica whose log may explain it. */
   readonly unit: string | null;
   readonly problem: string;
+}
+
+/** These services and all that they depend on, also through others, such as a migration between an application and its database. */
+function reachedFrom(names: readonly string[], catalog: Catalog): Set<string> {
+  const reached = new Set(names);
+  for (const name of reached) {
+    const state = catalog.state(name);
+    for (const next of (state && catalog.specsInUse(state).at(-1)?.dependsOn) ?? []) reached.add(next);
+  }
+  return reached;
+}
+
+export function dependsOn(one: ServiceState, other: ServiceState, catalog: Catalog): boolean {
+  return one !== other && reachedFrom([one.name], catalog).has(other.name);
+}
+
+/**
+ * The services whose rollout comes first if they are in the same deploy: the direct dependencies, and the indirect ones that do not run
+ * yet. Versions from different deploys may form a cycle, which must not wait for itself.
+ */
+export function prerequisitesOf(spec: ServiceSpec | undefined, catalog: Catalog): string[] {
+  if (!spec) return [];
+  return [...reachedFrom(spec.dependsOn, catalog)].filter(
+    (name) =>
+      spec.dependsOn.includes(name) ||
+      (!catalog.state(name)?.stable?.replicas && !reachedFrom([name], catalog).has(spec.name)),
+  );
 }
 
 /**
@@ -49,9 +78,10 @@ export function awaitedServices(state: ServiceState, cluster: Cluster): string[]
     const other = cluster.catalog.state(dependency)?.rollout;
     return other?.id === rollout.id && other.phase !== "ready" && other.phase !== "deployed";
   };
-  const dependencies = cluster.catalog.version(name, target.version)?.spec.dependsOn ?? [];
+  const spec = cluster.catalog.version(name, target.version)?.spec;
+  const direct = spec?.dependsOn.filter(isUnfinished) ?? [];
   return [
-    ...dependencies.filter(isUnfinished),
+    ...(direct.length > 0 ? direct : prerequisitesOf(spec, cluster.catalog).filter(isUnfinished)),
     ...awaitedOutages(state, cluster).map(({ service }) => service),
   ];
 }

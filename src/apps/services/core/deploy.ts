@@ -9,7 +9,7 @@ import { type ServiceSpec, secretNamesOf, serviceLimits } from "../../spec/spec.
 import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { assertNetworksFree } from "./confinement.ts";
-import { outagesOf } from "./dependencies.ts";
+import { outagesOf, prerequisitesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
 import {
   assertIdle,
@@ -409,13 +409,14 @@ function secretVersion(spec: ServiceSpec, secret: string, { secretVersions }: De
 
 function editOf(draft: Draft, names: readonly string[], cause: string, cluster: Cluster): Edit {
   const { before, version, action, replicas } = draft;
-  const { name, dependsOn } = version.spec;
+  const { name } = version.spec;
   const target = { version: version.version, replicas };
   const peers = names.filter((other) => other !== name);
   const fresh = newRollout(
     cluster,
     peers,
-    (replicas !== 0 && dependsOn.some((other) => peers.includes(other))) ||
+    (replicas !== 0 &&
+      prerequisitesOf(version.spec, cluster.catalog).some((other) => peers.includes(other))) ||
       (action !== "scale" && outagesOf(version, peers, cluster).length > 0),
   );
   const rollout = { ...fresh, ...(before && startingPoint(before, version, cluster)) };

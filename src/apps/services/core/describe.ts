@@ -72,6 +72,7 @@ export function summaryOf(
         : hasCompleted
           ? "completed"
           : (primaryFault(name, replicas, cluster)?.status ?? healthStatus(healthy, wanted))),
+    ...(state.stoppedFrom && goal?.replicas === 0 && { stoppedWithProject: true }),
     wanted,
     healthy,
     updated: replicas.filter((each) => each.version === goal?.version && each.health === "stable").length,
@@ -116,6 +117,9 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
   const summary = summaryOf(state, cluster, replicas);
   return {
     ...summary,
+    ...(spec?.primary && {
+      absentMembers: replicaSetOf(state, cluster).filter((each) => each.state === "absent").length,
+    }),
     replicas: replicas.map((replica) => viewOf(replica, state, cluster)),
     address: endpoints?.address ?? null,
     ports: (spec?.publish ?? []).map(

@@ -76,9 +76,10 @@ export function drainObstacle(state: ServiceState, slot: number, cluster: Cluste
 export function planDrains(plan: Plan, { spec }: Version): void {
   const { state, cluster } = plan;
   const recorded = Object.entries(state.drained ?? {});
+  const started = { ...spec, replicas: spec.replicas || (state.stoppedFrom ?? 0) };
   const staying = recorded.filter(
     ([slot, machine]) =>
-      stopsForDrain(spec) &&
+      stopsForDrain(started) &&
       isDrainedHost(machine, cluster.catalog) &&
       plan.placement.hostOf(spec, Number(slot)) === machine,
   );

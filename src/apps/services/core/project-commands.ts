@@ -3,6 +3,7 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { defaultProject } from "../../spec/names.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, decideRollback, deployedSpec, rollbackVersion, scaleTo } from "./commands.ts";
+import { dependsOn } from "./dependencies.ts";
 import type { Outcome } from "./deploy.ts";
 import { assertIdle } from "./guards.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
@@ -26,15 +27,6 @@ function runsOnce(state: ServiceState, cluster: Cluster): boolean {
   if (spec?.mode === "job") return spec.schedule === null;
   const replicas = replicasOf(state.name, cluster);
   return replicas.length > 0 && replicas.every(({ report }) => report?.health === "succeeded");
-}
-
-/** Also through other services, such as a migration between an application and its database. */
-function dependsOn(one: ServiceState, other: ServiceState, catalog: Catalog): boolean {
-  const reached = new Set([one.name]);
-  for (const name of reached)
-    for (const next of catalog.version(name, catalog.state(name)?.stable?.version)?.spec.dependsOn ?? [])
-      reached.add(next);
-  return one !== other && reached.has(other.name);
 }
 
 /** Versions from different deploys may depend on each other in a cycle, and then all go at once. */
@@ -68,12 +60,19 @@ export function decideStop(project: string, inOrder: boolean, cluster: Cluster):
   return { edits, changes: changes.map(({ data: _data, ...change }) => change) };
 }
 
-/** With `inOrder`, only the services that depend on no stopped one. Jobs skip the ticks that they have missed. */
+/**
+ * With `inOrder`, only the services that depend on no stopped one. Those that nothing needs come last, so that they delay no other if they
+ * cannot start. Jobs skip the ticks that they have missed.
+ */
 export function decideStart(project: string, inOrder: boolean, cluster: Cluster): Outcome {
   const stopped = servicesOf(project, cluster.catalog).filter(
     ({ stable, stoppedFrom }) => stoppedFrom && stable?.replicas === 0,
   );
-  const next = firstOf(stopped, (one, other) => inOrder && dependsOn(one, other, cluster.catalog));
+  const waits = (one: ServiceState, other: ServiceState): boolean =>
+    inOrder && dependsOn(one, other, cluster.catalog);
+  const ready = firstOf(stopped, waits);
+  const needed = ready.filter((one) => stopped.some((other) => waits(other, one)));
+  const next = needed.length > 0 ? needed : ready;
   return merged(
     next.map(({ stoppedFrom, ...state }) =>
       scaleTo({ ...state, lastTick: Math.max(state.lastTick, cluster.wallMs) }, stoppedFrom!, cluster),

@@ -13,7 +13,7 @@ import { unknownSettingsOf } from "../../spec/settings.ts";
 import { badReleaseOf } from "./bad-release.ts";
 import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
-import { awaitedOutages } from "./dependencies.ts";
+import { awaitedOutages, prerequisitesOf } from "./dependencies.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
 import { mayStopNow, planDrains, primaryLast } from "./member-stops.ts";
 import { updateMembership } from "./members.ts";
@@ -171,7 +171,7 @@ function followPeers(plan: Plan): void {
     // Nothing of a waiting service has changed, so there is nothing to hold.
     fail(plan, failure, failed.rollout.phase === "paused" && rollout.phase !== "waiting");
   } else if (rollout.phase === "waiting") {
-    const dependencies = plan.version(target.version)?.spec.dependsOn ?? [];
+    const dependencies = prerequisitesOf(plan.version(target.version)?.spec, plan.cluster.catalog);
     if (!unfinished.some(({ name }) => dependencies.includes(name)) && !awaitsOutage(plan))
       plan.setRollout({ phase: "rolling" }, `dependencies are ready; rolling out version ${target.version}`);
   } else if (rollout.phase === "ready" && unfinished.length === 0) {

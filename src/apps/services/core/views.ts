@@ -43,6 +43,8 @@ export interface ServiceSummary {
   readonly imageDigest?: string | undefined;
   /** One word or a short phrase: healthy, degraded, deploying, rolling back, paused, failed, stopped, scheduled ... */
   readonly status: string;
+  /** `agent project start` would start it. */
+  readonly stoppedWithProject?: boolean;
   readonly wanted: number;
   readonly healthy: number;
   /** Replicas of `version` that have been healthy for HealthyFor=. */
@@ -94,6 +96,8 @@ export interface JobRun {
 
 /** GET /services/NAME. */
 export interface ServiceStatus extends ServiceSummary {
+  /** With Primary=, how many members cannot start because their host is down or drained. */
+  readonly absentMembers?: number;
   readonly replicas: readonly ReplicaView[];
   /** The virtual IP; null for a job. */
   readonly address: string | null;

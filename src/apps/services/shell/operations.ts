@@ -21,7 +21,12 @@ import {
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
-import { assertClaimsFree, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
+import {
+  assertClaimsFree,
+  assertEditAllowed,
+  assertSecretUnprotected,
+  assertUnprotected,
+} from "../core/confinement.ts";
 import type { Outcome } from "../core/deploy.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { assertPortsFree } from "../core/guards.ts";
@@ -208,14 +213,23 @@ export class Operations {
 
   async stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
     assertProject(this.#grant, project, project);
+    this.#assertEveryStepAllowed((cluster) => decideStop(project, false, cluster));
     const { changes } = await this.#change((cluster) => decideStop(project, inOrder, cluster), freesSpace);
     return { changes };
   }
 
   async startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
     assertProject(this.#grant, project, project);
+    this.#assertEveryStepAllowed((cluster) => decideStart(project, false, cluster));
     const { changes } = await this.#change((cluster) => decideStart(project, inOrder, cluster));
     return { changes };
+  }
+
+  /** A stop or a start takes several requests, and a deployer must not be denied halfway. */
+  #assertEveryStepAllowed(decideAll: (cluster: Cluster) => Outcome): void {
+    if (!this.#grant) return;
+    const { cluster } = this.#controller;
+    for (const edit of decideAll(cluster).edits) assertEditAllowed(edit, this.#grant, cluster.catalog);
   }
 
   async rollbackProject(project: string, force: boolean): Promise<DeployResponse> {

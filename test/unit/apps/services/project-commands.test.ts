@@ -2,6 +2,7 @@
 import { test } from "tap";
 import { Catalog } from "../../../../src/apps/services/core/catalog.ts";
 import { activeUsersOf } from "../../../../src/apps/volumes/core/groups.ts";
+import { verdictOf } from "../../../../src/cli/service/verdict.ts";
 import { databaseWorld, db } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";
 
@@ -68,7 +69,7 @@ test("a project stops and starts in order, with its counts and its data, across 
   const { runs } = await world.status("report");
   await world.replaceLeader();
   t.strictSame([world.running.size, (await world.status("report")).runs], [0, runs]);
-  for (const names of ["db edge report", "web", ""])
+  for (const names of ["db", "edge report web", ""])
     t.equal(await world.change("startProject", "shop", true), names);
   t.strictSame(["web.shop", "edge.shop"].map(world.hostsOf), ["h1 h2 h3", "h1 h2 h3"]);
   t.strictSame([world.rowsOf("db.shop"), (await world.status("migrate")).runs.length], [[["row"]], 1]);
@@ -141,3 +142,45 @@ test("naming the project of a one-off command does not isolate it", async (t) =>
   await world.deploy([spec("web")]);
   t.equal((await world.status("web")).version, 1);
 });
+
+test("a deploy first starts the stopped database behind a finished job", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop(1));
+  await world.change("stopProject", "shop");
+  world.muted.add("h1").add("h2").add("h3");
+  t.equal(await world.deploy(shop(1), { only: ["web"] }), "db web");
+  t.match(await world.status("web"), { status: "waiting", waitingFor: ["db.shop"] });
+  world.muted.clear();
+  await world.pass(4000);
+  t.match(await world.status("web"), { status: "healthy", stoppedWithProject: undefined });
+  t.match(await world.status("edge"), { stoppedWithProject: true });
+});
+
+test("dependencies that form a cycle with an earlier version do not wait for each other", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop(1));
+  await world.change("stopProject", "shop");
+  const [database, migrate, web] = shop(1);
+  await world.deploy([{ ...database, dependsOn: ["web"] }, { ...migrate, dependsOn: [] }, web], {
+    only: ["db"],
+  });
+  t.match(await world.status("db"), { status: "healthy", version: 2 });
+});
+
+for (const event of ["powerOff", "drain"])
+  test(`a start does not wait for a member that is absent after ${event}`, async (t) => {
+    const world = await shopWorld(t);
+    await world.deploy([db()]);
+    await world.run();
+    await world[event]("h2");
+    await world.run(15_000);
+    await world.change("stopProject", "shop");
+    await world.pass(15_000);
+    world.stops.length = 0;
+    const { changes } = await world.call("startProject", "shop", true);
+    await world.pass(4000);
+    t.equal(verdictOf(changes[0], await world.status("db")).type, "converging", "until it has a primary");
+    await world.run();
+    t.equal(verdictOf(changes[0], await world.status("db")).type, "succeeded");
+    t.strictSame([world.stable().length, world.stops], [2, []]);
+  });

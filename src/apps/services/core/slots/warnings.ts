@@ -57,9 +57,11 @@ function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Co
   const next = after.volumes.find(({ target }) => asPrefix(target) === asPrefix(entry.target));
   if (!entry.directory!.hasData || keepsIt(after) || (!next && specs.some(keepsIt))) return;
   const taker = specs.find(keepsIt);
-  const fate = taker
-    ? `${taker.name} has that data`
-    : `that data is kept, and agent service rollback ${after.name} returns to it`;
+  const wayBack =
+    after.primary && Number(after.replicas) > 1 && next
+      ? "but falls behind the primary"
+      : `and agent service rollback ${after.name} returns to it`;
+  const fate = taker ? `${taker.name} has that data` : `that data is kept, ${wayBack}`;
   const instead = next && (isData(after, next) ? "" : `, but ${next.source}, which can be empty on its host`);
   yield `it no longer mounts ${entry.id} at ${entry.target}${instead ?? ", and starts without its files"}; ${fate}`;
 }

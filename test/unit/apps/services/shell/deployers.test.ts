@@ -297,6 +297,15 @@ test("a one-off replica of an earlier version keeps its secrets protected", asyn
   await t.resolves(ci("checkSecret", "key.shop"));
 });
 
+test("a stop that would be denied halfway stops nothing", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  const specs = [service("db", { container: { privileged: true } }), service("web", { dependsOn: ["db"] })];
+  await deploy(world.call, "shop", specs);
+  await t.rejects(ci("stopProject", "shop", true), forbidden);
+  t.match(await world.status("web"), { status: "healthy" });
+  await t.rejects(deploy(ci, "shop", specs), /--service/);
+});
+
 test("an empty list of networks does not end the isolation", async (t) => {
   const { ci, deploy } = await setUp(t);
   await deploy(ci, "shop", [service("web", { networks: [] })]);
