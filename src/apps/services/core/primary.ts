@@ -1,8 +1,12 @@
 /** Which replica of a service with Primary= receives its traffic. The application elects it, and the hosts only report the check. */
 import type { Endpoint, Endpoints } from "../../spec/endpoints.ts";
 import { type Cluster, hostName, type Replica } from "./observe.ts";
+import type { Plan } from "./plan.ts";
 
 type Entry = [Replica, Endpoint];
+
+/** Longer than the period of the check, so that a later report has a new result. */
+const overlapMs = { min: 2500, step: 500 } as const;
 
 function passes({ condition, report }: Replica): boolean {
   return condition === "live" && report?.primary === true;
@@ -16,22 +20,31 @@ export function listedPrimary(endpoints: Endpoints | undefined): string | undefi
 /**
  * The listed primary stays until it fails the check, or until another begins to pass while its own result is unknown. One that passes
  * beside it is recorded as a rival, because it is usually a former primary that has yet to learn of its successor. A rival does not
- * take over merely because the primary's agent restarts, but does once that host is gone: it may be the successor.
+ * take over merely because the primary's agent restarts.
  */
 export function choosePrimary(
   candidates: readonly Entry[],
   before: Endpoints | undefined,
-  cluster: Cluster,
+  plan: Plan,
 ): { readonly primary: Entry | undefined; readonly rivals: readonly string[] } {
   const possible = candidates.filter(([{ report }]) => report?.primary !== false);
   const listed = possible.find(([{ name }]) => name === listedPrimary(before));
-  const mayReturn = listed && listed[0].condition !== "gone" && isReachable(listed[0], cluster);
-  const known = (mayReturn && before?.rivals) || [];
+  const known = (listed && isReachable(listed[0], plan.cluster) && before?.rivals) || [];
   const passing = possible.filter(([replica]) => passes(replica) && !known.includes(replica.name));
   const stays = listed && (passing.length === 0 || passing.includes(listed));
   if (!stays) return { primary: passing.length === 1 ? passing[0] : undefined, rivals: [] };
   const rivals = possible.filter((each) => each !== listed && passes(each[0])).map(([{ name }]) => name);
-  return { primary: listed, rivals };
+  return {
+    primary: listed,
+    rivals: rivals.filter((name) => known.includes(name) || hasOverlapped(listed[0], name, plan)),
+  };
+}
+
+/** Whether the primary has passed again since `other` began to. Until then, `other` may be its successor, and its last report outdated. */
+function hasOverlapped({ name, machine }: Replica, other: string, plan: Plan): boolean {
+  const { table, now } = plan.cluster;
+  const steps = Math.ceil((now - table.machines.get(machine!)!.receivedAt) / overlapMs.step);
+  return plan.hasLasted(`rival ${other}`, name, overlapMs.min + steps * overlapMs.step);
 }
 
 function isReachable({ machine, condition }: Replica, { table }: Cluster): boolean {

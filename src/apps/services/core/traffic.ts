@@ -124,7 +124,7 @@ export function updateEndpoints(plan: Plan): void {
     (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
   );
   const bound = ports.filter(({ address }) => address);
-  const { primary, rivals } = choosePrimary(members, before, plan.cluster);
+  const { primary, rivals } = choosePrimary(members, before, plan);
   // While a rollout adds or removes Primary=, the replicas without the check serve unless another passes it.
   const isUnchecked = ([{ version }]: [Replica, Endpoint]): boolean => !plan.version(version)?.spec.primary;
   const primaryOnly =

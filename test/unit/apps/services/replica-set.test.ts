@@ -43,6 +43,7 @@ test("traffic follows the primary", async (t) => {
   t.strictSame(await after({}), ["h3", "healthy"]);
   t.equal(world.endpoints("db").slots.filter(Boolean).length, 3);
   t.strictSame(await after({ h1: true }), ["h3", "several primaries", "service-several-primaries"]);
+  await world.pass(4000);
   t.match(await after({ h3: undefined }), ["h3"], "a rival does not take over while the agent restarts");
   t.strictSame(await after({ h3: false }), ["h1", "healthy"]);
   t.strictSame(await after({ h1: undefined }), ["h1", "healthy"], "while its agent restarts");
@@ -50,16 +51,23 @@ test("traffic follows the primary", async (t) => {
   t.equal(world.endpoints("db").starting, undefined);
 });
 
-test("a switchover just as the primary's agent stops is a problem until its host is down", async (t) => {
+test("traffic follows a switchover just as the primary's agent stops", async (t) => {
   const world = await started(t);
   world.muted.add("h3");
   world.on("h3").setPrimary(false);
   world.on("h2").setPrimary(true);
   await world.pass(4500);
+  t.equal(world.receivers(), "h2");
+});
+
+test("a second primary gets no traffic when the agent of the first stops, and stays a problem", async (t) => {
+  const world = await started(t);
+  world.on("h2").setPrimary(true);
+  await world.pass(4500);
+  world.muted.add("h3");
+  await world.pass(lostMs);
   t.equal(world.receivers(), "h3");
   t.ok(problemsOf(world).includes("service-several-primaries"));
-  await world.pass(lostMs);
-  t.equal(world.receivers(), "h2");
 });
 
 test("a silent primary keeps its traffic until another passes, and does not get it back", async (t) => {
