@@ -8,7 +8,7 @@ import { FleetApi } from "../fleet-api.ts";
 
 /**
  * Also finds hosts that do not report, and machines that are gone but still have units. A host that does not report
- * counts only if no other fits, unless `withDown` is set. Throws `cli.failed` unless exactly one fits.
+ * counts only if no other has that name or address, unless `withDown` is set. Throws `cli.failed` unless exactly one fits.
  */
 export async function findMachine(
   word: string,
@@ -28,9 +28,8 @@ export async function findMachine(
   const hosts = (status?.hosts ?? [])
     .filter(({ machineId }) => machineId !== "")
     .map(({ machineId, name, address }) => ({ id: machineId, name, ip: address }));
-  let fitting = matches(word, reporting, [...ids]);
-  if (withDown || fitting.size === 0)
-    fitting = matches(word, [...reporting, ...hosts], [...ids, ...hosts.map(({ id }) => id)]);
+  const others = withDown || matches(word, reporting, []).size === 0 ? hosts : [];
+  const fitting = matches(word, [...reporting, ...others], [...ids, ...others.map(({ id }) => id)]);
   const [first] = fitting;
   // An empty word is a script's variable without a value, not the beginning of all.
   if (first === undefined || word === "")

@@ -51,6 +51,7 @@ test("a host that does not report goes by its name too, unless one that reports 
     machines: [{ id, name: "h1", ip: "10.0.0.1" }],
     hosts: [
       { machineId: "aaaa", name: "h1", address: "10.0.0.9", state: "down" },
+      { machineId: "cccc", name: "01", address: "10.0.0.8", state: "down" },
       { machineId: "bbbb", name: "late", address: "10.0.0.1", state: "unknown" },
     ],
   };
@@ -62,5 +63,6 @@ test("a host that does not report goes by its name too, unless one that reports 
   t.match(await agent("machine drain late h1"), { code: 0, out: "Machine late is draining" });
   t.match(agent.changes, ["/bbbb/metadata/argosy.draining", `/${id}/metadata/argosy.draining`]);
   t.match(await agent("machine drain 10.0.0.1 -o json"), { code: 0, out: id });
+  t.match(await agent("machine drain 01"), { code: 1, err: "ambiguous" });
   t.match(await agent("machine forget h1"), { code: 1, err: "ambiguous" });
 });
