@@ -75,7 +75,7 @@ export async function deployFiles(
     replace: given.flag("replace"),
     startEmpty: given.flag("start-empty"),
   };
-  const all = await withProjectImages(files, client, given, terminal);
+  const all = await withProjectImages(files, client, given);
   const specs = only ? withDependencies(only, all) : all;
   const body = {
     ...(await withImages({ ...files, specs }, client, given, terminal)),

@@ -3,6 +3,7 @@
  * changes between the two only with a new build, because the other name may hold an older one.
  */
 import type { ServiceFiles } from "../../apps/formats/read.ts";
+import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { withDependencies } from "../../apps/spec/application.ts";
 import { deployProject, imageInProject } from "../../apps/spec/grant.ts";
 import { fullName } from "../../apps/spec/names.ts";
@@ -10,13 +11,11 @@ import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { failure } from "../errors.ts";
-import type { Terminal } from "../terminal.ts";
 
 export async function withProjectImages(
   { specs, sources, application }: ServiceFiles,
   client: ApiClient,
   given: Arguments,
-  terminal: Terminal,
 ): Promise<ServiceFiles["specs"]> {
   const builders = specs.filter(({ name }) => sources.get(name)?.build);
   if (builders.length === 0) return specs;
@@ -24,28 +23,33 @@ export async function withProjectImages(
   const project = grant ? deployProject(grant, application.project) : application.project;
   if (!project) return specs;
   const { services } = await client.call("GET /argosy/v1/services");
-  const selected = application.only ? withDependencies(application.only, specs) : specs;
-  return specs.map((spec) => {
-    const { container } = spec;
-    const own = builders.filter((each) => each.container?.image === container?.image);
-    if (!container || own.length === 0) return spec;
-    const [name, image] = [fullName(spec.name, project), imageInProject(container.image, project)];
-    const renamed = { ...spec, container: { ...container, image } };
-    const isBuiltNow = own.some(
-      (each) => selected.includes(each) && (given.flag("build") || sources.get(each.name)?.alwaysBuilds),
-    );
-    const deployed = services.find((each) => each.name === name);
-    const isOfOtherRole = image !== container.image && deployed?.image === (grant ? container.image : image);
-    if (isBuiltNow || !isOfOtherRole) return grant ? renamed : spec;
-    const isDeployedNow =
-      (application.only?.includes(spec.name) ?? true) ||
-      (selected.includes(spec) && deployed.status === "stopped");
-    if (isDeployedNow && grant)
+  const deployedAs = (name: string): ServiceSummary | undefined =>
+    services.find((each) => each.name === fullName(name, project));
+  const isRunning = (name: string): boolean =>
+    Boolean(deployedAs(name)?.version) && deployedAs(name)?.status !== "stopped";
+  const named = application.only ?? specs.map(({ name }) => name);
+  const images = new Set(builders.map(({ container }) => container?.image));
+  const builtNow = withDependencies(named, specs)
+    .filter(
+      (spec) => builders.includes(spec) && (given.flag("build") || sources.get(spec.name)?.alwaysBuilds),
+    )
+    .map(({ container }) => container?.image);
+
+  for (const { name, container } of withDependencies(named, specs, isRunning)) {
+    const image = container?.image;
+    if (!image || !images.has(image) || builtNow.includes(image) || imageInProject(image, project) === image)
+      continue;
+    const ofOtherRole = grant ? image : imageInProject(image, project);
+    // A new service must get the same build as those with its image.
+    const users = deployedAs(name) ? [{ name }] : specs.filter((each) => each.container?.image === image);
+    if (users.some((each) => deployedAs(each.name)?.image === ofOtherRole))
       throw failure(
-        `${name} has an image that an operator built; add --build, or leave it out with --service`,
+        `${grant ? "an operator" : "a deployer"} built the current image of ${fullName(name, project)}, and yours may be older; add --build, or name other services with --service`,
       );
-    if (isDeployedNow)
-      terminal.complain(`agent: note: ${name} keeps the image that a deployer built; --build replaces it`);
-    return renamed;
-  });
+  }
+  return specs.map((spec) =>
+    grant && spec.container && images.has(spec.container.image)
+      ? { ...spec, container: { ...spec.container, image: imageInProject(spec.container.image, project) } }
+      : spec,
+  );
 }

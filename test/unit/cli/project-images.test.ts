@@ -9,6 +9,7 @@ async function imageOf(role, running, { builds = false, only = undefined } = {})
   const files = {
     specs: [
       { name: "web", container: { image: ofOperator }, dependsOn: [] },
+      { name: "worker", container: { image: ofOperator }, dependsOn: [] },
       { name: "other", dependsOn: ["web"] },
     ],
     sources: new Map([["web", { build: {} }]]),
@@ -16,19 +17,22 @@ async function imageOf(role, running, { builds = false, only = undefined } = {})
   };
   const responses = {
     "GET /argosy/v1/whoami": role === "deployer" ? { projects: ["shop"] } : {},
-    "GET /argosy/v1/services": { services: running ? [{ name: "web.shop", image: running }] : [] },
+    "GET /argosy/v1/services": {
+      services: running ? [{ name: "web.shop", version: 1, image: running }] : [],
+    },
   };
   const client = { call: async (route) => responses[route] };
-  const [web] = await withProjectImages(files, client, { flag: () => builds }, { complain() {} });
+  const [web] = await withProjectImages(files, client, { flag: () => builds });
   return web.container.image;
 }
 
 test("only a build changes a service to the other role's image", async (t) => {
   t.equal(await imageOf("operator", null), ofOperator);
-  t.equal(await imageOf("operator", ofDeployer), ofDeployer);
+  await t.rejects(imageOf("operator", ofDeployer), /a deployer built .* web.shop/);
+  await t.rejects(imageOf("operator", ofDeployer, { only: ["worker"] }), /a deployer built .* worker.shop/);
   t.equal(await imageOf("operator", ofDeployer, { builds: true }), ofOperator);
   t.equal(await imageOf("deployer", null), ofDeployer);
   t.equal(await imageOf("deployer", ofOperator, { builds: true }), ofDeployer);
-  await t.rejects(imageOf("deployer", ofOperator), /an operator built; add --build/);
+  await t.rejects(imageOf("deployer", ofOperator), /an operator built .*; add --build/);
   await t.resolves(imageOf("deployer", ofOperator, { only: ["other"] }));
 });
