@@ -74,16 +74,20 @@ export function needsProjects({
   return Boolean(explicit || prune || only) || secrets.length + contents.length + expectedData.length > 0;
 }
 
-/** The named services, and those that they need, also through others, unless one `isRunning`. */
+/** The named services, and those that they need. The search leaves out one that `isRunning`, and stops there unless it is a job. */
 export function withDependencies(
   names: readonly string[],
   specs: readonly ServiceSpec[],
   isRunning: (name: string) => boolean = () => false,
 ): ServiceSpec[] {
   const wanted = new Set(names);
-  for (const name of wanted)
-    for (const next of specs.find((spec) => spec.name === name)?.dependsOn ?? []) wanted.add(next);
-  return specs.filter(({ name }) => names.includes(name) || (wanted.has(name) && !isRunning(name)));
+  const isSelected = (name: string): boolean => names.includes(name) || !isRunning(name);
+  for (const name of wanted) {
+    const spec = specs.find((each) => each.name === name);
+    if (spec && (isSelected(name) || spec.mode === "job"))
+      for (const next of spec.dependsOn) wanted.add(next);
+  }
+  return specs.filter(({ name }) => wanted.has(name) && isSelected(name));
 }
 
 /** An archive is a gzipped JSON list of these, with each directory before its contents. */

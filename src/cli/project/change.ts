@@ -18,13 +18,18 @@ function inOrder(verb: "stop" | "start"): Handler {
     const input = { params: paramsOf(given), body: { inOrder: !given.flag("detach") } };
     const client = await connect(given, terminal);
     const changes: ServiceChange[] = [];
+    const follow = (some: readonly ServiceChange[]): Promise<number> | number =>
+      some.length > 0 ? followChanges(some, client, given, forSteps(given, terminal)) : 0;
+    // A service that cannot start must not delay those that do not need it.
+    const canWait = ({ hasDependents }: ServiceChange): boolean => hasDependents === false;
     let code = 0;
     while (code === 0) {
       const next = await client.call(`POST /argosy/v1/projects/:name/${verb}`, input);
       if (next.changes.length === 0) break;
       changes.push(...next.changes);
-      code = await followChanges(next.changes, client, given, forSteps(given, terminal));
+      code = await follow(next.changes.filter((change) => !canWait(change)));
     }
+    code ||= await follow(changes.filter(canWait));
     show(given, terminal, { changes }, () => (changes.length > 0 ? "" : `There is nothing to ${verb}.\n`));
     return code;
   };

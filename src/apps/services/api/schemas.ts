@@ -137,6 +137,9 @@ export const changes = list(
     version,
     diff: list(text("+ Replicas=3")),
     warnings: optional(list(text("the image has no tag"))),
+    hasDependents: optional(
+      flag(false, "When a project starts: a service that is still stopped needs this one"),
+    ),
     data: optional(
       list(
         view<views.DataChange>("DataChange", {

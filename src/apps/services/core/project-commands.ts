@@ -60,23 +60,24 @@ export function decideStop(project: string, inOrder: boolean, cluster: Cluster):
   return { edits, changes: changes.map(({ data: _data, ...change }) => change) };
 }
 
-/**
- * With `inOrder`, only the services that depend on no stopped one. Those that nothing needs come last, so that they delay no other if they
- * cannot start. Jobs skip the ticks that they have missed.
- */
+/** With `inOrder`, only the services that depend on no stopped one. Jobs skip the ticks that they have missed. */
 export function decideStart(project: string, inOrder: boolean, cluster: Cluster): Outcome {
   const stopped = servicesOf(project, cluster.catalog).filter(
     ({ stable, stoppedFrom }) => stoppedFrom && stable?.replicas === 0,
   );
   const waits = (one: ServiceState, other: ServiceState): boolean =>
     inOrder && dependsOn(one, other, cluster.catalog);
-  const ready = firstOf(stopped, waits);
-  const needed = ready.filter((one) => stopped.some((other) => waits(other, one)));
-  const next = needed.length > 0 ? needed : ready;
   return merged(
-    next.map(({ stoppedFrom, ...state }) =>
-      scaleTo({ ...state, lastTick: Math.max(state.lastTick, cluster.wallMs) }, stoppedFrom!, cluster),
-    ),
+    firstOf(stopped, waits).map((one): Outcome => {
+      const { stoppedFrom, ...state } = one;
+      const { edits, changes } = scaleTo(
+        { ...state, lastTick: Math.max(state.lastTick, cluster.wallMs) },
+        stoppedFrom!,
+        cluster,
+      );
+      const hasDependents = stopped.some((other) => waits(other, one));
+      return { edits, changes: changes.map((change) => ({ ...change, hasDependents })) };
+    }),
   );
 }
 

@@ -173,6 +173,8 @@ export interface ServiceChange {
   /** Changed settings, one per line, each starting with `-` or `+`. */
   readonly diff: readonly string[];
   readonly warnings?: readonly string[];
+  /** Only when a project starts: whether a service that is still stopped needs this one. */
+  readonly hasDependents?: boolean;
   /** Absent for a service without data. */
   readonly data?: readonly DataChange[];
   /** Dry runs only: where each replica would go, or why it fits nowhere. */

@@ -69,7 +69,7 @@ test("a project stops and starts in order, with its counts and its data, across 
   const { runs } = await world.status("report");
   await world.replaceLeader();
   t.strictSame([world.running.size, (await world.status("report")).runs], [0, runs]);
-  for (const names of ["db", "edge report web", ""])
+  for (const names of ["db edge report", "web", ""])
     t.equal(await world.change("startProject", "shop", true), names);
   t.strictSame(["web.shop", "edge.shop"].map(world.hostsOf), ["h1 h2 h3", "h1 h2 h3"]);
   t.strictSame([world.rowsOf("db.shop"), (await world.status("migrate")).runs.length], [[["row"]], 1]);
@@ -165,6 +165,30 @@ test("dependencies that form a cycle with an earlier version do not wait for eac
     only: ["db"],
   });
   t.match(await world.status("db"), { status: "healthy", version: 2 });
+});
+
+test("a part of a file runs no new job behind a running service", async (t) => {
+  const world = await shopWorld(t);
+  const web = spec("web", "good", { dependsOn: ["api"] });
+  await world.deploy([spec("api"), web]);
+  const next = [
+    spec("migrate", "succeed", { mode: "job" }),
+    spec("api", "good 2", { dependsOn: ["migrate"] }),
+    web,
+  ];
+  t.equal(await world.deploy(next, { only: ["web"] }), "web");
+});
+
+test("a start says which services the rest must wait for", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop(1));
+  await world.change("stopProject", "shop");
+  const { changes } = await world.call("startProject", "shop", true);
+  t.strictSame(Object.fromEntries(changes.map((each) => [each.name, each.hasDependents])), {
+    "db.shop": true,
+    "edge.shop": false,
+    "report.shop": false,
+  });
 });
 
 for (const event of ["powerOff", "drain"])
