@@ -146,6 +146,7 @@ test("examples", { skip }, async (t) => {
     await t.rejects(shell(open), /No such device/, "an operator's image may have device files");
     h1.write("/root/ci/devices/Dockerfile", "FROM localhost/box\nENV CLEAN=1\n");
     await as("previews", "agent deploy -p pr-7 --build devices.yaml");
+    await t.rejects(shell("cd ci; agent deploy -p pr-7 devices.yaml"), /a deployer built .* add --build/);
     await t.rejects(as("previews", open), /Permission denied/, "the copy in the volume is useless");
     await t.rejects(as("ci", "agent project remove shop --volumes --confirm shop"), /--delete-data/);
     t.match(await as("ci", "agent service list"), "site.shop");
