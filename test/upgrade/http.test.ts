@@ -142,7 +142,11 @@ function curlScript(endpoint: string): string {
   return lines.join("\n");
 }
 
-async function observe(t: Test, executable: string): Promise<Map<string, string[]>> {
+async function observe(
+  t: Test,
+  executable: string,
+  lacksFeatures = Promise.resolve(false),
+): Promise<Map<string, string[]>> {
   const agent = await BuiltAgent.create("a", await isolatedHost(t));
   t.teardown(() => agent.close());
   await agent.start(
@@ -154,6 +158,13 @@ async function observe(t: Test, executable: string): Promise<Map<string, string[
     printf '[Service]\\nType=oneshot\\nRemainAfterExit=yes\\nExecStart=/bin/true\\n' >a.service; agent unit start a.service`);
   if (started.code !== 0) throw new Error(started.stderr);
   await until("the overlay is up", async () => (await agent.shell("agent net status")).code === 0);
+  // An agent inspects its host in the background, and reports only what is missing.
+  if (await lacksFeatures)
+    await until("the host has been inspected", async () =>
+      (await agent.shell(`curl -s http://${agent.endpoint}/argosy/v1/engine/machines`)).stdout.includes(
+        '"missing"',
+      ),
+    );
 
   await agent.shell(curlScript(agent.endpoint));
   const seen = new Map<string, string[]>();
@@ -172,8 +183,11 @@ async function observe(t: Test, executable: string): Promise<Map<string, string[
 }
 
 test("routes, JSON fields and metrics", { skip }, async (t) => {
-  const executables = [builtExecutable, ...releases.map(({ executable }) => executable)];
-  const [now, ...olds] = await Promise.all(executables.map((each) => observe(t, each)));
+  const released = Promise.all(releases.map(({ executable }) => observe(t, executable)));
+  const lacksFeatures = released.then((all) =>
+    all.some((seen) => [...seen.values()].flat().some((fact) => fact.includes(".offer.missing"))),
+  );
+  const [now, olds] = await Promise.all([observe(t, builtExecutable, lacksFeatures), released]);
   for (const [what, facts] of olds.flatMap((old) => [...old])) {
     const missing = facts.filter((fact) => !now.get(what)!.includes(fact));
     t.strictSame([...new Set(missing)], [], `${what}: ${facts[0]}, ${new Set(facts).size} facts`);
