@@ -6,24 +6,11 @@ type Patch = readonly [original: string, replacement: string];
 
 /** By path below node_modules. */
 const patches: Readonly<Record<string, readonly Patch[]>> = {
-  // The router compiles a function for each of its 1,700 nodes, and two for each route.
+  // The router compiles a function for each of its 1,700 nodes.
   "find-my-way/lib/node.js": [
     [
       "function compilePrefixMatch (prefix) {",
       "function compilePrefixMatch (prefix) { if (prefix.length > 1) return (path, i) => path.startsWith(prefix, i);",
-    ],
-  ],
-  "find-my-way/lib/handler-storage.js": [
-    [
-      "_createParamsObject: this._compileCreateParamsObject(params)",
-      "_createParamsObject: (...values) => (handlerObject._createParamsObject = this._compileCreateParamsObject(params))(...values)",
-    ],
-    [
-      "this._compileGetHandlerMatchingConstraints(constrainer, constraints)",
-      `this._getHandlerMatchingConstraints = (derived) => {
-        this._compileGetHandlerMatchingConstraints(constrainer)
-        return this._getHandlerMatchingConstraints(derived)
-      }`,
     ],
   ],
   // Only the parser is used, and it reads no configuration file. The rest would load translations and text layout.
