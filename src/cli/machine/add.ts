@@ -9,7 +9,8 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { credentialsInUse, recordLogin } from "../context/credentials-file.ts";
 import { show } from "../output.ts";
-import { givenExecutables, hostFlagsOf, installPorts, openShell } from "../setup/remote.ts";
+import { givenExecutables } from "../setup/executables.ts";
+import { hostFlagsOf, installPorts, openShell } from "../setup/remote.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** The host presents the token within seconds. The rest of the join needs none. */

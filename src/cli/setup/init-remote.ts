@@ -18,7 +18,8 @@ import { withDefaultConnection } from "../default-connection.ts";
 import { failure, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
-import { givenExecutables, hostFlagsOf, installPorts, keepExecutables, openShell } from "./remote.ts";
+import { givenExecutables, keepExecutables } from "./executables.ts";
+import { hostFlagsOf, installPorts, openShell } from "./remote.ts";
 
 const localFlags = ["no-service", "from-snapshot", "from-backup", "recovery-key-file", "new-ca"];
 

@@ -1,25 +1,11 @@
-/** What the commands that set up another host share: the login, and the executable to install. */
-import { existsSync, realpathSync, statSync } from "node:fs";
-import { copyFile, mkdir, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { isSea } from "node:sea";
-import { errnoOf } from "../../base/errors.ts";
-import { agentVersion } from "../../base/version.ts";
 import { systemClock } from "../../host/clock.ts";
 import type { InstallPorts } from "../../setup/add-host.ts";
 import { RemoteShell } from "../../setup/remote-shell.ts";
 import { checkedName } from "../../trust/core/records.ts";
-import {
-  type ExecutableFile,
-  inspectFile,
-  inspectFiles,
-  ownExecutable,
-} from "../../upgrade/host/executable-file.ts";
 import type { Arguments } from "../command.ts";
-import { configDirectory } from "../context/contexts.ts";
 import { durationMs } from "../duration.ts";
-import { failure } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
+import { findExecutable } from "./executables.ts";
 
 /** Throws AgentError. */
 export function openShell(destination: string, given: Arguments, terminal: Terminal): Promise<RemoteShell> {
@@ -44,65 +30,11 @@ export function hostFlagsOf(given: Arguments): string[] {
   ];
 }
 
-const isDirectory = (path: string): boolean => existsSync(path) && statSync(path).isDirectory();
-
-/** Throws UpgradeError. */
-export function givenExecutables(given: Arguments): Promise<ExecutableFile[]> {
-  return inspectFiles(given.list("executable").filter((path) => !isDirectory(path)));
-}
-
 export function installPorts(shell: RemoteShell, given: Arguments, terminal: Terminal): InstallPorts {
   return {
     shell,
     clock: systemClock,
     progress: { working: (text) => terminal.progress?.(text), note: (line) => terminal.complain(line) },
-    async findExecutable(architecture, version = agentVersion) {
-      const named = given.list("executable");
-      const isOwnUsable = named.length === 0 && isSea() && architecture === process.arch;
-      if (isOwnUsable && version === agentVersion) return inspectFile(ownExecutable);
-      const name = releaseName(version, architecture);
-      const directories = named.length > 0 ? named : releaseDirectories(terminal);
-      const path = directories
-        .flatMap((directory) => [join(directory, `${name}.gz`), join(directory, name)])
-        .find(existsSync);
-      if (path) terminal.complain(`Using ${path}`);
-      if (path || isOwnUsable) return inspectFile(path ?? ownExecutable);
-      throw failure(
-        `an ${architecture} host needs the release file ${name}.gz; pass it with --executable, or put it in ${directories[0]}`,
-      );
-    },
+    findExecutable: (architecture, version) => findExecutable(given, terminal, architecture, version),
   };
-}
-
-function releaseDirectories({ environment }: Terminal): string[] {
-  const config = configDirectory(environment);
-  const own = dirname(isSea() ? process.execPath : realpathSync(process.argv[1]!));
-  return [...(config ? [join(config, "releases")] : []), own, dirname(own), process.cwd()];
-}
-
-function releaseName(version: string, architecture: string): string {
-  return `agent-${version.replace(/[^\w.+-]/g, "")}-linux-${architecture}`;
-}
-
-/** Copies the files that a cluster now runs to where `agent machine add` finds them. */
-export async function keepExecutables(
-  files: readonly ExecutableFile[],
-  version: string,
-  terminal: Terminal,
-): Promise<void> {
-  const config = configDirectory(terminal.environment);
-  if (!config) return;
-  for (const { path, architecture } of files) {
-    const plain = join(config, "releases", releaseName(version, architecture));
-    try {
-      await mkdir(dirname(plain), { recursive: true, mode: 0o700 });
-      await copyFile(path, `${plain}~`);
-      await rm(`${plain}.gz`, { force: true });
-      await rename(`${plain}~`, path.endsWith(".gz") ? `${plain}.gz` : plain);
-    } catch (error) {
-      terminal.complain(
-        `warning: cannot copy ${path} to ${dirname(plain)} (${errnoOf(error)}); pass --executable to agent machine add`,
-      );
-    }
-  }
 }

@@ -66,7 +66,7 @@ export const handleUpgrade: Handler = async (given, terminal) => {
   if (!upgrade) throw failure("this cluster has had no upgrade; start one with agent upgrade FILE");
   const ended = await follow(client, upgrade, forSteps(given, terminal));
   if (ended.state === "succeeded" && ended.version && !isSea() && given.maybe("credentials"))
-    await (await import("../setup/remote.ts")).keepExecutables(files, ended.version, terminal);
+    await (await import("../setup/executables.ts")).keepExecutables(files, ended.version, terminal);
   const isAsWanted = ended.state === (upgrade.isCancelling ? "cancelled" : "succeeded");
   show(given, terminal, ended, () => (isAsWanted ? `${outcomeOf(ended)}\n` : ""));
   if (ended.state === "succeeded" && ended.version !== agentVersion)
