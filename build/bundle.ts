@@ -99,7 +99,7 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
 }
 
 async function bundleAssets({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
-  const assets = await bundleDashboard(outfile);
+  const { assets } = await bundleDashboard(outfile);
   for (const entry of globSync("src/**/{*.lazy,worker}.ts", { cwd: root }).sort()) {
     const name = entry.endsWith("/worker.ts") ? `${basename(dirname(entry))}.worker.ts` : basename(entry);
     if (name in assets)

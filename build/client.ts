@@ -1,14 +1,14 @@
 /** The npm package `argosy-client`: src/main.ts as plain JavaScript, without the modules that need a Linux host. */
-import { execFile } from "node:child_process";
 import { copyFile, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { promisify } from "node:util";
 import * as esbuild from "esbuild";
+import { bundleDashboard } from "./dashboard.ts";
 import { libraryPatches } from "./library-patches.ts";
 import { licensesName, licensesText, packagesOf } from "./licenses.ts";
 import { root } from "./platform.ts";
 import { sourceCommit } from "./sources.ts";
+import { tarballOf } from "./tarball.ts";
 
 /** Modules below src/ whose `import()` fails in the client, each with what the error calls it. */
 const hostOnly: Readonly<Record<string, string>> = {
@@ -27,7 +27,11 @@ const hostOnly: Readonly<Record<string, string>> = {
 
 /** Modules below src/ with another text in the client. */
 const substitutes: Readonly<Record<string, string>> = {
-  "cli/fronts.ts": `export const frontFor = () => async () => (await import("./agent-front.ts")).agentFront;`,
+  "cli/fronts.ts": `export const frontFor = () => async () => /argosy(\\.js)?$/.test(process.argv[1])
+    ? (await import("../../build/runtime/argosy-front.ts")).argosyFront
+    : (await import("./agent-front.ts")).agentFront;`,
+  "host/assets.ts": `import { readFileSync } from "node:fs";
+    export const readAsset = (name) => readFileSync(new URL("asset." + name.replace("/", ".") + ".gz", import.meta.url));`,
   "host/crc32c.ts": `export { crc32c } from "../base/crc32c.ts";`,
   "host/lazy-module.ts": `import { createRequire } from "node:module";
     export const requireLazy = (from, path) => createRequire(from)(path.replace(/ts$/, "cjs"));`,
@@ -55,7 +59,8 @@ export async function buildClient(directory: string): Promise<string> {
     license,
     type: "module",
     engines: { node: ">=22.15" },
-    bin: { agent: "agent.js" },
+    // Two files, because on Windows a script does not learn the name of its command.
+    bin: { agent: "agent.js", argosy: "argosy.js" },
   };
   const name = `${manifest.name}-${version}.tgz`;
   const work = await mkdtemp(join(tmpdir(), "argosy-client-"));
@@ -64,15 +69,9 @@ export async function buildClient(directory: string): Promise<string> {
     const inputs = await bundleClient(join(tree, "lib"), version);
     await writeFile(join(tree, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
     await writeFile(join(tree, licensesName), licensesText(packagesOf(inputs)));
-    await copyFile(`${root}build/runtime/client-start.mjs`, join(tree, "agent.js"));
-    const reproducible = [
-      "--sort=name",
-      "--mtime=2000-01-01Z",
-      "--owner=0",
-      "--group=0",
-      "--mode=u=rwX,go=rX",
-    ];
-    await promisify(execFile)("tar", [...reproducible, "-czf", join(directory, name), "-C", work, "package"]);
+    for (const script of Object.values(manifest.bin))
+      await copyFile(`${root}build/runtime/client-start.mjs`, join(tree, script));
+    await writeFile(join(directory, name), tarballOf(tree));
     return name;
   } finally {
     await rm(work, { recursive: true, force: true });
@@ -105,7 +104,8 @@ async function bundleClient(outdir: string, version: string): Promise<string[]> 
       format: "cjs",
     }),
   ]);
-  return results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const dashboard = await bundleDashboard(join(outdir, "asset"));
+  return [...dashboard.inputs, ...results.flatMap(({ metafile }) => Object.keys(metafile.inputs))];
 }
 
 const clientPlugin: esbuild.Plugin = {

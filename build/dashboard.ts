@@ -23,10 +23,12 @@ const xtermWithoutInlineStyles: esbuild.Plugin = {
   },
 };
 
-/** Writes the files with names that start with `prefix`, and returns their paths by asset name. */
-export async function bundleDashboard(prefix: string): Promise<Record<string, string>> {
+/** Writes the files with names that start with `prefix`, and returns their paths by asset name, and their sources. */
+export async function bundleDashboard(
+  prefix: string,
+): Promise<{ assets: Record<string, string>; inputs: string[] }> {
   const sources = { app: "main.tsx", terminal: "terminal/main.ts", index: "index.html", icon: "icon.svg" };
-  const { outputFiles } = await esbuild.build({
+  const { outputFiles, metafile } = await esbuild.build({
     absWorkingDir: root,
     entryPoints: [...Object.entries(sources), ["app", "style.css"] as const].map(([out, file]) => ({
       in: `src/ui/${file}`,
@@ -36,6 +38,7 @@ export async function bundleDashboard(prefix: string): Promise<Record<string, st
     plugins: [xtermWithoutInlineStyles],
     outdir: "dist/build/ui",
     write: false,
+    metafile: true,
     bundle: true,
     minify: true,
     format: "esm",
@@ -48,5 +51,5 @@ export async function bundleDashboard(prefix: string): Promise<Record<string, st
     writeFileSync(file, gzipSync(contents, { level: 9 }));
     assets[`ui/${basename(path)}`] = file;
   }
-  return assets;
+  return { assets, inputs: Object.keys(metafile.inputs) };
 }

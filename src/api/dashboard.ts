@@ -1,7 +1,7 @@
 /** Serves the dashboard's files, which the executable holds as compressed assets (build/dashboard.ts). Nothing is read before a request. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { getRawAsset, isSea } from "node:sea";
 import type { FastifyRequest } from "fastify";
+import { readAsset } from "../host/assets.ts";
 import { projectViewers, viewers } from "./core/access.ts";
 import type { Access } from "./gateway/access.ts";
 import { choice, flag, list, nullable, optional, text, view } from "./openapi/schema.ts";
@@ -52,9 +52,9 @@ export async function sendDashboardFile(
   const file = name || "index.html";
   const type = types.get(file);
   if (type === undefined) return sendText(response, 404, "Not Found");
-  if (!isSea())
+  const compressed = readAsset(`ui/${file}`);
+  if (!compressed)
     return sendText(response, 404, "The dashboard is only part of the built executable; run npm run build.");
-  const compressed = Buffer.from(getRawAsset(`ui/${file}`) as ArrayBuffer);
   const headers = { ...securityHeaders, "content-type": type };
   if (/\bgzip\b/.test(request.headers["accept-encoding"] ?? ""))
     response.writeHead(200, { ...headers, "content-encoding": "gzip" }).end(compressed);

@@ -65,6 +65,8 @@ const loaders: Readonly<Record<string, Loaders>> = {
   },
 };
 
+export const commandNames: readonly string[] = Object.values(loaders).flatMap(Object.keys);
+
 const root = {
   name: "agent",
   summary: "Run applications on a cluster of your own hosts.",

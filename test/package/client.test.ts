@@ -1,5 +1,6 @@
-/** The npm client, unpacked outside the checkout. test/lab/month.test.ts uses it with a whole cluster. */
-import { execFileSync, spawnSync } from "node:child_process";
+/** The npm client, installed outside the checkout. test/lab/month.test.ts uses it with a whole cluster. */
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   existsSync,
   mkdirSync,
@@ -23,20 +24,21 @@ import { BuiltAgent, notBuilt } from "../support/built-agent.ts";
 const directory = mkdtempSync(join(tmpdir(), "argosy-client-test-"));
 process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
 const archive = join(directory, await buildClient(directory));
-execFileSync("tar", ["-xf", archive, "-C", directory]);
+const prefix = join(directory, "prefix");
+execFileSync("npm", ["install", "--global", "--offline", "--no-audit", `--prefix=${prefix}`, archive]);
 
 /** The branches for macOS run on Linux too. */
 const asMac = join(directory, "darwin.cjs");
 writeFileSync(asMac, 'Object.defineProperty(process, "platform", { value: "darwin" });');
 const node = process.env.ARGOSY_CLIENT_NODE ?? process.execPath;
-const client = ["--no-addons", "--require", asMac, join(directory, "package/agent.js")];
+const client = ["--no-addons", "--require", asMac, join(prefix, "bin/agent")];
 const run = (words: string[]) =>
   spawnSync(node, words, { cwd: directory, env: { HOME: directory }, encoding: "utf8" });
 const agent = (line: string) => run([...client, ...line.split(" ")]);
 
 test("it is small, and has the licences of its libraries", async (t) => {
   t.ok(statSync(archive).size < 2e6);
-  t.match(agent("version --licenses").stdout, /^==== Argosy.*\n==== ws .*\n==== yaml /s);
+  t.match(agent("version --licenses").stdout, /^==== Argosy.*\n==== preact .*\n==== ws .*\n==== yaml /s);
   t.match(agent("--help"), { status: 0, stdout: /deploy/, stderr: /^$/ });
 });
 
@@ -56,6 +58,29 @@ test("the store's commands work, and write files", { skip: notBuilt }, async (t)
   const script = `agent() { ${node} ${client.join(" ")} "$@"; }
     agent put greeting hello && agent get greeting && agent snapshot save s.db && agent snapshot status s.db`;
   t.match(await server.shell(script), { code: 0, stdout: /greeting\nhello\n/ });
+});
+
+test("under the name argosy, help, errors and completion use that name", async (t) => {
+  const argosy = (line: string) => run([join(prefix, "bin/argosy"), ...line.split(" ")]);
+  t.match(argosy("--help").stdout, /^Usage: argosy COMMAND.*\n {2}argosy deploy /s);
+  t.match(argosy("service scale").stderr, /^argosy service scale/);
+  t.match(argosy("doctor").stderr, /^argosy: .* with the agent executable/);
+  t.match(argosy("completion bash").stdout, "complete -F _argosy argosy\n");
+  t.equal(run([join(prefix, "bin/argosy"), "__complete", "zsh", "argosy depl"]).stdout, "deploy\n");
+});
+
+test("agent ui serves the same dashboard as the executable", { skip: notBuilt }, async (t) => {
+  const server = await BuiltAgent.create();
+  t.teardown(() => server.close());
+  await server.start();
+  const ui = spawn(node, [...client, "ui", "--port=0", "-o", "json", `--endpoint=http://${server.endpoint}`]);
+  t.teardown(() => ui.kill());
+  const { url } = JSON.parse(String(await once(ui.stdout, "data")));
+  for (const file of ["", "app.js", "terminal.js", "app.css", "icon.svg"]) {
+    const served = await fetch(new URL(file, url));
+    t.equal(served.status, 200, `/ui/${file}`);
+    t.ok((await served.text()) === (await (await fetch(`http://${server.endpoint}/ui/${file}`)).text()));
+  }
 });
 
 const noBsdTar = !existsSync("/usr/bin/bsdtar") && "needs bsdtar (package libarchive-tools)";
