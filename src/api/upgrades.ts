@@ -1,8 +1,8 @@
 /** Sends WebSocket requests for Argosy's own routes through fastify, so that the same access checks apply as to any request. */
 import { type IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
 import type { FastifyInstance } from "fastify";
+import { clientCertificate } from "../host/tls/client-certificate.ts";
 
 interface Upgrade {
   readonly head: Buffer;
@@ -47,7 +47,7 @@ export function recheckWith(request: IncomingMessage, recheck: () => Promise<boo
 
 /** An unavailable store ends no session. */
 export async function isStillAuthorized(request: IncomingMessage): Promise<boolean> {
-  const certificate = (request.socket as Partial<TLSSocket>).getPeerX509Certificate?.();
+  const certificate = clientCertificate(request.socket);
   if (certificate && certificate.validToDate.getTime() < Date.now()) return false;
   const recheck = upgrades.get(request)?.recheck;
   return recheck ? recheck().catch(() => true) : true;

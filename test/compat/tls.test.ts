@@ -1,4 +1,5 @@
 /** TLS as operators and clients see it: Debian's etcdctl and curl against whole agents with certificates of the test's own. */
+import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ConnectionOptions, connect } from "node:tls";
@@ -40,6 +41,35 @@ test("gRPC and HTTP/1.1 on one port", { skip: needsEtcdctl || needsCurl }, async
   const other = authority(t);
   t.equal(await curl("--cacert", other.ca, `https://${agent.endpoint}/health`), "curl ended with 60");
   t.equal(await curl(`http://${agent.endpoint}/health`), "curl ended with 52", "nothing goes without TLS");
+});
+
+test("a port refuses a second handshake, also after its certificate has changed", async (t) => {
+  const own = authority(t);
+  const [server, next, alice] = ["server", "next", "alice"].map((name) =>
+    own.issue(name, { hosts: loopback }),
+  );
+  const [agent] = (
+    await start(t, 1, { ...clientPort(server), "trusted-ca-file": own.ca, "client-cert-auth": "true" })
+  ).agents;
+  const [host, port] = agent.endpoint.split(":");
+  const tls = {
+    ca: readFileSync(own.ca),
+    cert: readFileSync(alice.cert),
+    key: readFileSync(alice.key),
+    maxVersion: "TLSv1.2",
+  };
+  const renegotiate = async () => {
+    const socket = connect({ host, port, ...tls });
+    socket.write("GET /health HTTP/1.1\r\nhost: x\r\n\r\n");
+    await once(socket, "data");
+    return new Promise((resolve) => socket.on("error", resolve).renegotiate({}, resolve)).finally(() =>
+      socket.destroy(),
+    );
+  };
+  t.match(await renegotiate(), { message: /no renegotiation/ });
+  for (const file of ["cert", "key"]) renameSync(next[file], server[file]);
+  await until("the port has the new certificate", async () => (await greet(agent, tls)) === "next");
+  t.match(await renegotiate(), { message: /no renegotiation/ });
 });
 
 test("the certificate says who calls", { skip: needsEtcdctl || needsCurl }, async (t) => {

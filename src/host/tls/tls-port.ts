@@ -11,6 +11,7 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { comesFrom, commonName, refusalOf, revocationOf } from "./admission.ts";
+import { setClientCertificate } from "./client-certificate.ts";
 import { chainMax, clientChainProblem } from "./client-chain.ts";
 import type { FreshFiles } from "./fresh-files.ts";
 import { HandshakeTurns } from "./handshake-turns.ts";
@@ -63,7 +64,9 @@ export class TlsPort {
     let secrets = this.#files.current();
     let anchors = clientAnchors(secrets.authorities, Date.now());
     // A resumed session lacks the intermediate certificates that the second verification needs.
-    const secureOptions = this.#options.requireCertificate ? constants.SSL_OP_NO_TICKET : 0;
+    const noTickets = this.#options.requireCertificate ? constants.SSL_OP_NO_TICKET : 0;
+    // In a second handshake, a client could present another certificate.
+    const secureOptions = noTickets | constants.SSL_OP_NO_RENEGOTIATION;
     const server = createServer({
       secureOptions,
       ...secrets.context,
@@ -128,6 +131,7 @@ export class TlsPort {
       );
       return;
     }
+    setClientCertificate(socket, certificate);
     if (!socket.destroyed) secured(socket, namesUser ? commonName(certificate) : null);
   }
 
