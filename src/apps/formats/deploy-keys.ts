@@ -1,7 +1,9 @@
 /** The keys of [X-Deploy]. docs/reference/service-files.md lists each of them. */
+import { calendarOf } from "../spec/cron.ts";
 import type { HealthProbe, SecretUse } from "../spec/spec.ts";
 import type { SpecWriter } from "./draft.ts";
 import { readPorts } from "./ports.ts";
+import { reject } from "./problems.ts";
 import { readRoute } from "./routes.ts";
 import {
   adds,
@@ -23,7 +25,7 @@ import {
 export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Replicas: sets("replicas", replicaCount),
   Mode: sets("mode", choice("service", "job")),
-  Schedule: sets("schedule", verbatim),
+  Schedule: sets("schedule", schedule),
   Retries: sets("retries", wholeNumber),
   Network: sets("network", choice("overlay", "host")),
   Health: sets("health.probe", probe),
@@ -68,6 +70,11 @@ function optOut(field: "backup" | "rebalance" | "rollout.trafficCheck"): KeyRead
 function autoUpdate(text: string): "registry" {
   choice("registry", "local")(text);
   return "registry";
+}
+
+function schedule(text: string): string {
+  const translation = calendarOf(text);
+  return "problem" in translation ? reject(translation.problem) : translation.calendar;
 }
 
 function replicaCount(text: string): number | "all" {

@@ -1,7 +1,9 @@
 /** The `agent backup` commands, `agent volume backup`, and `agent volume restore` from a backup. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { backupOf, isoTime } from "../../apps/backup/core/snapshots.ts";
 import type { BackupStatus, JobView } from "../../apps/backup/core/views.ts";
+import { calendarOf } from "../../apps/spec/cron.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -39,7 +41,12 @@ export const handleSetup: Handler = async (given, terminal) => {
     throw usageError("--freeze-limit must be from 1s to 1h");
   const rules = ["last", "hourly", "daily", "weekly", "monthly"];
   const body = {
-    ...{ repository, freezeLimitMs, schedule: given.maybe("schedule"), image: given.maybe("image") },
+    ...{
+      repository,
+      freezeLimitMs,
+      schedule: scheduleOf(given.maybe("schedule")),
+      image: given.maybe("image"),
+    },
     keep: Object.fromEntries(rules.map((rule) => [rule, countOf(given, rule)])),
     adopt: given.flag("adopt"),
     credentials: await credentialsOf(repository, given, terminal),
@@ -216,6 +223,13 @@ function countOf(given: Arguments, rule: string): number | undefined {
   const least = rule === "last" ? 1 : 0;
   if (/^\d+$/.test(text) && Number(text) >= least && Number(text) <= 10_000) return Number(text);
   throw usageError(`--keep-${rule} must be a whole number from ${least} to 10000`);
+}
+
+function scheduleOf(text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  const translation = calendarOf(text);
+  if ("problem" in translation) throw usageError(`--schedule: ${translation.problem}`);
+  return translation.calendar;
 }
 
 function settingsText({ repository, schedule, nextRunAt, keep, freezeLimitMs }: BackupStatus): string {

@@ -64,7 +64,7 @@ export const backup: Group = {
       positionals: "<repository>",
       options: {
         ...repositoryOptions,
-        schedule: value("Calendar expression, in UTC unless it names a time zone", "daily"),
+        schedule: value("Calendar or cron expression, in UTC unless it names a time zone", "daily"),
         "keep-last": value("Number of most recent backups to keep", "3"),
         "keep-hourly": value("Number of hours for which to keep one backup each", "0"),
         "keep-daily": value("Number of days for which to keep one backup each", "7"),
