@@ -3,29 +3,30 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   chmodSync,
+  cpSync,
   createReadStream,
   createWriteStream,
   lstatSync,
+  mkdirSync,
   readdirSync,
   realpathSync,
+  renameSync,
   rmSync,
   statSync,
-  unlinkSync,
 } from "node:fs";
-import { cp, mkdir, mkdtemp, rename } from "node:fs/promises";
+import { mkdir, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, posix, resolve, sep } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { Stream } from "../../apps/exec/core/protocol.ts";
 import { receive, Sender } from "../../apps/exec/shell/streams.ts";
 import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
-import { originalEnvironment } from "../../base/runtime-variables.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { serviceOf } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
-import { tarProgram } from "../volume/tar.ts";
+import { portableOptions, tarEnvironment, tarProgram } from "../volume/tar.ts";
 import { startOf } from "./command.ts";
 import { lostText, openSession } from "./session.ts";
 
@@ -42,9 +43,14 @@ stage=$(mktemp -d "$parent/.agent-cp.XXXXXX" 2>&1) ||
   { echo "cannot write to $parent: \${stage##*: }; choose another directory, or another user with -u" >&2; exit 1; }
 trap 'rm -rf "$stage" 2>/dev/null || { chmod -R u+rwX "$stage"; rm -rf "$stage"; }' EXIT
 trap 'exit 1' HUP TERM
-tar -xof - -C "$stage"
+(cd "$stage" && TAR_OPTIONS= tar -xof -)
 case $target in */) [ -d "$stage/$2" ] || { echo "there is no directory $target" >&2; exit 1; } ;; esac
 if [ -d "$target" ]; then cp -RPf "$stage/$2/." "$target"; else mv -f "$stage/$2" "$target"; fi`;
+
+/** $1 is the directory, and $2 the name in it. The options are those of `portableOptions`. */
+const packScript = `unset TAR_OPTIONS options
+case $(tar --version 2>&1) in *bsdtar*) options=--format=gnutar ;; *"(GNU tar)"*) options="--format=gnu --no-unquote" ;; esac
+exec tar $options -cf - -C "$1" "./$2"`;
 
 export const handleCopy: Handler = async (given, terminal) => {
   const [source, destination] = [given.text("source"), given.text("destination")];
@@ -71,12 +77,12 @@ function remotePath(word: string): { service: string; path: string } | null {
 }
 
 /** A path that ends in `/.` stands for the contents of the directory. One that ends in `/` follows a symbolic link. */
-async function upload(source: string, destination: string, remote: Remote): Promise<void> {
+export async function upload(source: string, destination: string, remote: Remote): Promise<void> {
   const path = source.endsWith("/") || source.endsWith(sep) ? realpathSync(source) : resolve(source);
   lstatSync(path);
   const [parent, name] = basename(source) === "." ? [path, "."] : [dirname(path), basename(path)];
   await inTemporaryDirectory(tmpdir(), (stage) => {
-    tar(["-cf", "archive", "-C", parent, `./${name}`], stage);
+    tar([...portableOptions().create, "-cf", "archive", "-C", parent, `./${name}`], stage);
     const script = name === "." ? `mkdir -p "$1"\n${unpackScript}` : unpackScript;
     const typedName = name === "." ? name : basename(resolve(source));
     return remote(["sh", "-c", script, "sh", destination, name, typedName], {
@@ -86,7 +92,7 @@ async function upload(source: string, destination: string, remote: Remote): Prom
 }
 
 /** The replica chooses what the archive holds, so only the requested name is taken from it, and no device. */
-async function download(source: string, destination: string, remote: Remote): Promise<void> {
+export async function download(source: string, destination: string, remote: Remote): Promise<void> {
   const path = posix.resolve(source);
   const isContents = path === "/" || source.endsWith("/.");
   const [parent, name] =
@@ -99,57 +105,76 @@ async function download(source: string, destination: string, remote: Remote): Pr
     const output = createWriteStream(join(stage, "archive"));
     const closed = once(output, "close");
     await Promise.all([
-      remote(["tar", "-cf", "-", "-C", parent, `./${name}`], { output }).finally(() => output.end()),
+      remote(["sh", "-c", packScript, "sh", parent, name], { output }).finally(() => output.end()),
       closed,
     ]);
     await mkdir(join(stage, "files"));
-    tar(["-xf", "archive", "--no-same-owner", "--no-same-permissions", "-C", "files"], stage);
-    const copy = join(stage, "files", name);
-    if (lstatSync(copy).isFile()) await rename(copy, target);
-    else
-      await cp(copy, target, {
-        recursive: true,
-        verbatimSymlinks: true,
-        preserveTimestamps: true,
-        filter: (from, to) => {
-          // Node's cp cannot replace a link that dangles or leads to a directory.
-          if (isLink(from) && isLink(to)) unlinkSync(to);
-          return isPlain(from);
-        },
-      });
+    tar(
+      [
+        ...portableOptions().extract,
+        "-xf",
+        "archive",
+        "--no-same-owner",
+        "--no-same-permissions",
+        "-C",
+        "files",
+      ],
+      stage,
+    );
+    merge(Buffer.from(join(stage, "files", name)), Buffer.from(target));
   });
 }
 
-function isLink(path: string): boolean {
-  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ?? false;
+/** Paths are bytes, because a name need not be UTF-8. */
+const inside = (directory: Buffer, name: Buffer): Buffer =>
+  Buffer.concat([directory, Buffer.from(sep), name]);
+
+/** Moves files instead of copying them, which keeps their times and hard links. It follows no link at the destination. */
+function merge(from: Buffer, to: Buffer): void {
+  const stats = lstatSync(from);
+  if (stats.isFile() || stats.isSymbolicLink()) move(from, to);
+  if (!stats.isDirectory()) return;
+  const isNew = !lstatSync(to, { throwIfNoEntry: false })?.isDirectory();
+  if (isNew) mkdirSync(to, 0o700);
+  chmodSync(from, 0o700);
+  for (const name of readdirSync(from, "buffer")) merge(inside(from, name), inside(to, name));
+  if (isNew) chmodSync(to, stats.mode);
 }
 
-function isPlain(path: string): boolean {
-  const stats = lstatSync(path);
-  return stats.isFile() || stats.isDirectory() || stats.isSymbolicLink();
+function move(from: Buffer, to: Buffer): void {
+  try {
+    renameSync(from, to);
+  } catch (error) {
+    // The destination can contain another file system.
+    if (errnoOf(error) !== "EXDEV") throw error;
+    cpSync(from.toString(), to.toString(), { verbatimSymlinks: true, preserveTimestamps: true });
+  }
 }
 
 async function inTemporaryDirectory(parent: string, work: (path: string) => Promise<void>): Promise<void> {
   const path = await mkdtemp(join(parent, ".agent-cp."));
-  const interrupted = once(process, "SIGINT").then(() => Promise.reject(failure("the copy was interrupted")));
+  const finished = new AbortController();
+  const interrupted = once(process, "SIGINT", { signal: finished.signal }).then(() =>
+    Promise.reject(failure("the copy was interrupted")),
+  );
   try {
     await Promise.race([work(path), interrupted]);
   } finally {
-    makeWritable(path);
+    finished.abort();
+    makeWritable(Buffer.from(path));
     rmSync(path, { recursive: true, force: true });
   }
 }
 
 /** Only root can delete the contents of a read-only directory. */
-function makeWritable(directory: string): void {
+function makeWritable(directory: Buffer): void {
   if ((lstatSync(directory).mode & 0o700) !== 0o700) chmodSync(directory, 0o700);
-  for (const entry of readdirSync(directory, { withFileTypes: true }))
-    if (entry.isDirectory()) makeWritable(join(directory, entry.name));
+  for (const entry of readdirSync(directory, { withFileTypes: true, encoding: "buffer" }))
+    if (entry.isDirectory()) makeWritable(inside(directory, entry.name));
 }
 
-/** The options work with GNU tar, and with the BSD tar of macOS and Windows. */
 function tar(words: readonly string[], cwd: string): void {
-  const env = { ...originalEnvironment(), TAR_OPTIONS: undefined, COPYFILE_DISABLE: "1" };
+  const env = tarEnvironment();
   const { error, status, stderr } = spawnSync(tarProgram, words, { cwd, env, encoding: "utf8" });
   if (error) throw failure(`cannot run tar on this machine (${errnoOf(error)}); install it`);
   if (status !== 0) throw failure(`nothing was copied: ${stderr.split("\n")[0]}`);

@@ -1,6 +1,7 @@
 /** Packs and unpacks local directories with GNU tar, or with the BSD tar of macOS and Windows. */
 
 import { spawn, spawnSync } from "node:child_process";
+import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { errnoOf } from "../../base/errors.ts";
@@ -12,6 +13,11 @@ import { rootAttribute } from "./private-root.ts";
 export const tarProgram: string =
   process.platform === "win32" ? `${process.env.SystemRoot}\\System32\\tar.exe` : "tar";
 
+/** BSD tar converts names between character sets and Unicode forms. On Windows it must, because names are not bytes there. */
+const namesUnchanged = `--options=hdrcharset=${process.platform === "win32" ? "UTF-8" : "BINARY"}`;
+/** BSD tar keeps the bytes of a name that it cannot convert, but exits with 1. */
+const conversionNotice = /can't be converted from \S+ to current locale|Error exit delayed from previous/;
+
 const exact = ["--acls", "--xattrs", "--xattrs-include=*"];
 /** With --no-overwrite-dir or -k, no entry changes the owner or mode of the directory that is filled. */
 const dialects = {
@@ -21,7 +27,7 @@ const dialects = {
   },
   // The attributes and ACLs of macOS and Windows mean nothing on Linux.
   bsd: {
-    create: ["--no-xattrs", "--no-acls", "--no-fflags"],
+    create: ["--no-xattrs", "--no-acls", "--no-fflags", namesUnchanged],
     extract: ["--no-xattrs", "--no-acls", "-k"],
   },
 } as const;
@@ -80,8 +86,34 @@ export async function unpack(
   await tar.succeeded();
 }
 
+function kindOfTar(): "gnu" | "bsd" | "other" {
+  const { stdout } = spawnSync(tarProgram, ["--version"], { env: tarEnvironment() });
+  if (stdout?.includes("bsdtar")) return "bsd";
+  return stdout?.includes("GNU tar") ? "gnu" : "other";
+}
+
 function dialect(): (typeof dialects)[keyof typeof dialects] {
-  return dialects[spawnSync(tarProgram, ["--version"]).stdout?.includes("bsdtar") ? "bsd" : "gnu"];
+  const kind = kindOfTar();
+  if (kind !== "other") return dialects[kind];
+  throw failure(
+    "a volume as a directory needs GNU tar or BSD tar on this machine; install one, or name a .tar file",
+  );
+}
+
+/** Options for an archive that every tar can read. BusyBox takes the sparse files of BSD tar's default format for other files. */
+export function portableOptions(): Record<"create" | "extract", string[]> {
+  const names = process.platform === "win32" ? [namesUnchanged] : [];
+  return {
+    gnu: { create: ["--format=gnu", "--no-unquote"], extract: [] },
+    bsd: { create: ["--format=gnutar", ...names], extract: names },
+    other: { create: [], extract: [] },
+  }[kindOfTar()];
+}
+
+export function tarEnvironment(): NodeJS.ProcessEnv {
+  // Without COPYFILE_DISABLE, macOS adds a ._NAME entry for each file with metadata. Its file names are always UTF-8.
+  const LC_ALL = process.platform === "darwin" ? "en_US.UTF-8" : "C";
+  return { ...originalEnvironment(), TAR_OPTIONS: undefined, COPYFILE_DISABLE: "1", LC_ALL };
 }
 
 interface Tar {
@@ -92,22 +124,23 @@ interface Tar {
 }
 
 function startTar(words: readonly string[], directory: string, context: string): Tar {
-  // Without COPYFILE_DISABLE, macOS adds a ._NAME entry for each file with metadata.
-  const env = { ...originalEnvironment(), TAR_OPTIONS: undefined, COPYFILE_DISABLE: "1" };
   // Numeric owners, because a container's users are not this host's.
   const child = spawn(tarProgram, ["--file=-", "-b", `${recordBytes / 512}`, "--numeric-owner", ...words], {
     cwd: directory,
-    env,
+    env: tarEnvironment(),
   });
-  let errors = "";
-  child.stderr.on("data", (chunk) => {
-    errors = (errors + chunk).slice(0, errorCharactersMax);
+  let firstError = "";
+  let hasNotices = false;
+  createInterface(child.stderr).on("line", (line) => {
+    if (conversionNotice.test(line)) hasNotices = true;
+    else firstError ||= line.slice(0, errorCharactersMax);
   });
   const problem = new Promise<string | null>((resolve) => {
     child.once("error", (error) => resolve(`cannot run tar (${errnoOf(error)})`));
-    child.once("close", (code, signal) =>
-      resolve(code === 0 ? null : errors.split("\n")[0] || `tar ended with ${code ?? signal}`),
-    );
+    child.once("close", (code, signal) => {
+      const isWhole = code === 0 || (code === 1 && hasNotices && !firstError);
+      resolve(isWhole ? null : firstError || `tar ended with ${code ?? signal}`);
+    });
   });
   return {
     stdin: child.stdin,
