@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { pipeline } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
+import { urlToHttpOptions } from "node:url";
 import type { Api } from "../agent/routes.ts";
 import {
   type Input,
@@ -18,6 +19,8 @@ import {
 } from "../api/core/request.ts";
 import { localUrl } from "../base/address-text.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
+import { SerialQueue } from "../base/serial-queue.ts";
+import type { secureRequest } from "../host/http-request.ts";
 import { type Access, startAdvice } from "./cluster-kind.ts";
 import type { CommandTls } from "./context/client-tls.ts";
 import { CliError, usageError } from "./errors.ts";
@@ -32,6 +35,11 @@ const leaderAnswerMs = 30_000;
 const keepAliveMs = 15_000;
 /** A host that is off may drop packets, and another server is then the faster way. */
 const connectMs = 4000;
+/** Concurrent reads over TLS, so that following many services needs few connections. */
+const readsMax = 3;
+
+/** A read has failed on a reused connection, which the server or the network may have dropped while it was idle. */
+class StaleConnection extends Error {}
 
 /** `servers` is unchecked, and undefined if the server's release does not report them. */
 type ServersListener = (reached: string, servers: string | undefined) => void;
@@ -86,8 +94,10 @@ export class ApiClient {
   readonly #onServers: ServersListener | undefined;
   #lastReport = "";
   readonly #access: Access;
-  /** For `forward`: connection pools by protocol, and the auth token for the JSON gateway. */
+  /** By protocol. Connections with TLS are always reused. */
   readonly #pools = new Map<string, Agent>();
+  readonly #reads = Array.from({ length: readsMax }, () => new SerialQueue());
+  /** For `forward`: the auth token for the JSON gateway. */
   #token: string | undefined;
 
   /**
@@ -200,6 +210,7 @@ export class ApiClient {
     options: Pick<RequestOptions, "body" | "headers"> = {},
   ): Promise<IncomingMessage> {
     return this.#ask(method, path, options).catch((error: unknown) => {
+      if (error instanceof StaleConnection) return this.request(method, path, options);
       throw error instanceof AgentError ? error : this.#unreachable(error);
     });
   }
@@ -212,7 +223,7 @@ export class ApiClient {
     throw this.#error(key, { status: response.statusCode ?? 0, text });
   }
 
-  /** Each request has a connection of its own, unless `agent` keeps one. Throws `cli.unreachable` if there is no response. */
+  /** Throws `cli.unreachable` if there is no response. */
   #send(
     key: RouteKey,
     input: CallOptions & { readonly params?: object } = {},
@@ -220,11 +231,14 @@ export class ApiClient {
   ): Promise<Answer> {
     const { method, path, body } = requestOf(key, input);
     const timeoutMs = input.timeoutMs ?? (leaderRoutes.test(key) ? leaderAnswerMs : answerMs);
-    return this.#firstReachable(async () => {
-      const signal = AbortSignal.timeout(timeoutMs);
-      const response = await this.#ask(method, path, { body: text ?? body, agent: input.agent, signal });
-      return { status: response.statusCode ?? 0, text: await readText(response) };
-    }, timeoutMs);
+    const send = (): Promise<Answer> =>
+      this.#firstReachable(async () => {
+        const signal = AbortSignal.timeout(timeoutMs);
+        const response = await this.#ask(method, path, { body: text ?? body, agent: input.agent, signal });
+        return { status: response.statusCode ?? 0, text: await readText(response) };
+      }, timeoutMs);
+    if (method !== "GET" || !this.#tls) return send();
+    return this.#reads.reduce((a, b) => (b.size < a.size ? b : a)).run(send);
   }
 
   #parsed<Key extends keyof Api>(key: Key, answer: Answer): Api[Key]["response"] {
@@ -285,7 +299,7 @@ export class ApiClient {
   #open(method: string, path: string, options: RequestOptions): Promise<IncomingMessage> {
     return this.#firstReachable(() => {
       const late = new AbortController();
-      const timer = setTimeout(() => late.abort(), answerMs);
+      const timer = setTimeout(() => late.abort(new DOMException("", "TimeoutError")), answerMs);
       const signal = AbortSignal.any(options.signal ? [late.signal, options.signal] : [late.signal]);
       return this.#ask(method, path, { ...options, signal }).finally(() => clearTimeout(timer));
     });
@@ -293,7 +307,8 @@ export class ApiClient {
 
   async #firstReachable<Result>(attempt: () => Promise<Result>, timeoutMs = answerMs): Promise<Result> {
     let loginFailure: CliError | undefined;
-    for (let left = this.#places.length; ; left--) {
+    let mayRepeat = true;
+    for (let left = this.#places.length; ; ) {
       const { endpoint } = this;
       const place = this.#places[0]!;
       let isConnected = false;
@@ -302,10 +317,20 @@ export class ApiClient {
         isConnected = true;
         return await attempt();
       } catch (error) {
-        const failure = this.#unreachable(error, endpoint, timeoutMs);
-        if (isConnected && !unheard.has(errnoOf(error))) throw failure;
-        if (!isConnected) loginFailure ??= failure;
-        if (left === 1) throw loginFailure ?? failure;
+        if (error instanceof StaleConnection && mayRepeat) {
+          mayRepeat = false;
+          continue;
+        }
+        const failure = this.#unreachable(
+          error instanceof StaleConnection ? error.cause : error,
+          endpoint,
+          timeoutMs,
+        );
+        // The pool dials too, if another request has taken the prepared connection.
+        if (!isConnected || (error instanceof CliError && error.code === "cli.unreachable"))
+          loginFailure ??= failure;
+        else if (!unheard.has(errnoOf(error))) throw failure;
+        if (--left === 0) throw loginFailure ?? failure;
         this.#places = [...this.#places.filter((each) => each !== place), place];
       }
     }
@@ -340,12 +365,13 @@ export class ApiClient {
     const { url, socketPath } = this.#places[0]!;
     const isSecure = url.protocol === "https:";
     let request: ClientRequest | undefined;
+    let pool: Agent | undefined;
     try {
-      const { request: start, Agent: Pool } = isSecure
-        ? await import("node:https")
-        : { request: httpRequest, Agent };
-      if (isPooled && !this.#pools.has(url.protocol))
-        this.#pools.set(url.protocol, new Pool({ keepAlive: true }));
+      const secure = isSecure ? await import("../host/http-request.ts") : null;
+      const start: typeof secureRequest = secure?.secureRequest ?? httpRequest;
+      if ((isPooled || secure) && !this.#pools.has(url.protocol))
+        this.#pools.set(url.protocol, secure?.securePool({}) ?? new Agent({ keepAlive: true }));
+      pool = this.#dialer?.pool(url) ?? (isPooled || secure ? this.#pools.get(url.protocol) : agent);
       return await new Promise<IncomingMessage>((resolve, reject) => {
         const headers = {
           ...(body === undefined
@@ -354,15 +380,14 @@ export class ApiClient {
           ...extra,
           ...(token === undefined ? authorizationOf(this.#credentials) : token && { authorization: token }),
         };
-        request = start(new URL(path, url), {
+        request = start({
+          ...urlToHttpOptions(new URL(path, url)),
           // Without a name, Node checks whether the host is an IPv6 address. Compiling that pattern takes several milliseconds.
           ...(isSecure ? this.#tls : { servername: "" }),
           ...(socketPath === undefined ? {} : { socketPath }),
           method,
           headers,
-          agent:
-            this.#dialer?.pool(url) ??
-            (isPooled ? this.#pools.get(url.protocol) : isSecure ? false : (agent ?? false)),
+          agent: pool ?? false,
           signal,
         });
         if (this.#places.length > 1) request.once("socket", limitConnecting);
@@ -373,7 +398,10 @@ export class ApiClient {
       });
     } catch (error) {
       request?.destroy();
-      throw error;
+      const isCancelled = signal?.aborted && signal.reason.name !== "TimeoutError";
+      if (!isSecure || !request?.reusedSocket || isCancelled) throw error;
+      for (const socket of Object.values(pool!.freeSockets).flat()) socket!.destroy();
+      throw method === "GET" || method === "HEAD" ? new StaleConnection("", { cause: error }) : error;
     }
   }
 }

@@ -29,13 +29,13 @@ export async function connect(given: Arguments, terminal: Terminal): Promise<Api
 export async function tlsOf(
   endpoints: string,
   given: Arguments,
-  { environment }: Terminal,
+  terminal: Terminal,
 ): Promise<CommandTls | undefined> {
   if (!/(^|,)\s*(https|unixs):/.test(endpoints)) return undefined;
   // A short command without TLS should not wait for it.
   const { commandTls } = await import("./context/client-tls.ts");
   const files = { caFile: given.maybe("cacert"), certFile: given.maybe("cert"), keyFile: given.maybe("key") };
-  return commandTls(files, credentialsInUse(given, environment), environment);
+  return commandTls(files, credentialsInUse(given, terminal.environment), terminal);
 }
 
 /** Who asks; null for nobody in particular. Throws `cli.usage`. */

@@ -153,7 +153,10 @@ async function install(
       `${destination} has ${capacityText(facts.freeBytes)} free in /usr/local, and the executable needs ${capacityText(file.bytes)}; free some space`,
     );
   progress.working(`Copying the executable (${capacityText(file.bytes)})`);
-  const outcome = await shell.run(installScript(file.sha256), contentOf(file.path));
+  const outcome = await shell.run(installScript(file.sha256), {
+    bytes: file.bytes,
+    chunks: contentOf(file.path),
+  });
   if (outcome.code !== 0) throw failure(`cannot install ${copyPath} on ${destination}: ${reasonOf(outcome)}`);
   progress.note(`Installed ${copyPath}`);
   return copyPath;
@@ -207,7 +210,7 @@ async function join(
 ): Promise<{ readonly name: unknown; readonly changed: boolean }> {
   progress.working("Joining the cluster");
   const words = [executable, "join", "--token-file=-", "--output=json", ...joinFlags];
-  const outcome = await withToken(role, (token) => shell.run(words.map(quoted).join(" "), [token]));
+  const outcome = await withToken(role, (token) => shell.run(words.map(quoted).join(" "), token));
   const error = relayedError(outcome, { progress });
   if (error) throw failure(`${destination} failed to join: ${error}`);
   const name = /"name": "([^"]+)"/.exec(outcome.stdout)?.[1];

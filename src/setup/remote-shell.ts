@@ -1,26 +1,13 @@
-/** Runs scripts as root on another host, through the user's own ssh. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+/** Runs scripts as root on another host, one after the other in a single ssh session. */
+import { randomUUID } from "node:crypto";
 import type { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import { setTimeout as pause } from "node:timers/promises";
-import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
-import { originalEnvironment } from "../base/runtime-variables.ts";
 import { quoted } from "./core/remote-scripts.ts";
 import { sshProblem } from "./core/ssh-problem.ts";
-import { failure, usageError } from "./errors.ts";
-
-export interface RemoteOptions {
-  /** As ssh takes it: `[USER@]HOST` or `ssh://[USER@]HOST[:PORT]`. */
-  readonly destination: string;
-  /** Each is passed to ssh with -o. */
-  readonly sshOptions: readonly string[];
-  /** Ends the running script's ssh. */
-  readonly signal: AbortSignal;
-}
+import { messageLines } from "./core/ssh-settings.ts";
+import { failure } from "./errors.ts";
+import type { SshLogin } from "./ssh/login.ts";
+import type { SshProcess } from "./ssh/process.ts";
 
 export interface Outcome {
   readonly code: number;
@@ -29,52 +16,40 @@ export interface Outcome {
   readonly stderr: string;
 }
 
-type Input = Iterable<string> | AsyncIterable<Uint8Array>;
+/** The session's input also carries the next script, so the length must be known. */
+interface SizedInput {
+  readonly bytes: number;
+  readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+}
 
-const noInput: Input = [];
 const outputBytesMax = 64 * 1024;
-/** Windows' ssh has no ControlMaster, so each script logs in. */
-const sharesLogin = process.platform !== "win32";
 const sshFailed = 255;
-/** The ssh of a jump host outlives the command and keeps standard error open. */
-const lastOutputMs = 200;
-/** Separates a script's output from login banners, the user's startup files and sudo's prompt. */
-const startMark = "argosy-script-start";
-const preamble = [
-  // sudo and non-interactive logins leave out some of these, and keep the user's umask.
-  'export PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"',
-  "umask 022",
-  `echo ${startMark}`,
-  `echo ${startMark} >&2`,
-].join("; ");
+const lastErrorsMs = 5000;
+/** sudo and non-interactive logins leave out some of these directories, and keep the user's umask. */
+const preamble =
+  'export PATH="$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; umask 022';
 
 export class RemoteShell implements AsyncDisposable {
-  readonly #options: RemoteOptions;
-  /** Holds the socket of the one connection that all scripts share, so that the user authenticates once. */
-  readonly #directory: string;
+  readonly login: SshLogin;
+  readonly #ssh: SshProcess;
+  readonly #signal: AbortSignal;
   #sudo = "";
   #password: string | null = null;
 
-  private constructor(options: RemoteOptions, directory: string) {
-    this.#options = options;
-    this.#directory = directory;
+  private constructor(login: SshLogin, ssh: SshProcess, signal: AbortSignal) {
+    this.login = login;
+    this.#ssh = ssh;
+    this.#signal = signal;
+    signal.addEventListener("abort", () => ssh.child.kill());
   }
 
-  /** `askPassword` is called if sudo needs one. Throws AgentError. */
+  /** `signal` ends the session. `askPassword` is called if sudo needs one. Throws AgentError. */
   static async open(
-    options: RemoteOptions,
+    login: SshLogin,
+    signal: AbortSignal,
     askPassword: (prompt: string) => Promise<string | null>,
   ): Promise<RemoteShell> {
-    if (!/^[\w[][\w@.:/%+[\]-]{0,254}$/.test(options.destination))
-      throw usageError(
-        `${JSON.stringify(options.destination)} is not an ssh destination such as root@10.0.0.2`,
-      );
-    // The path of a socket has at most 107 bytes, and ssh appends a suffix to it.
-    const parent = !sharesLogin || /^[\w/.-]{1,56}$/.test(tmpdir()) ? tmpdir() : "/tmp";
-    const directory = await mkdtemp(join(parent, "argosy-ssh-")).catch((error: unknown) => {
-      throw failure(`cannot create a directory in ${parent} (${errnoOf(error)}); set TMPDIR`);
-    });
-    const shell = new RemoteShell(options, directory);
+    const shell = new RemoteShell(login, await login.startShell(), signal);
     try {
       await shell.#becomeRoot(askPassword);
       return shell;
@@ -84,24 +59,74 @@ export class RemoteShell implements AsyncDisposable {
     }
   }
 
-  /** Throws AgentError if ssh itself fails. */
-  async run(script: string, input: Input = noInput): Promise<Outcome> {
-    const { destination, signal } = this.#options;
-    const command = `${this.#sudo}sh -c ${quoted(`${preamble}; ${script}`)}`;
-    const outcome = await this.#ssh(["--", destination, command], input, signal);
-    if (signal.aborted) throw failure("interrupted; run the same command again to finish");
-    if (outcome.code !== sshFailed) return outcome;
-    throw failure(sshProblem(destination, reasonOf(outcome)));
+  /** Throws AgentError if ssh itself fails, and what `input` throws. */
+  async run(script: string, input: string | SizedInput = ""): Promise<Outcome> {
+    const sized =
+      typeof input === "string" ? { bytes: Buffer.byteLength(input), chunks: [Buffer.from(input)] } : input;
+    const { child, ended } = this.#ssh;
+    const mark = randomUUID();
+    using stdout = collect(child.stdout, mark);
+    using stderr = collect(child.stderr, mark);
+    child.stdin.write(this.#commandOf(script, sized.bytes, mark));
+    const finished = async (): Promise<"finished"> => {
+      // The shell and sudo-rs read ahead, and would take input that arrives earlier.
+      await stdout.isReading;
+      this.#ssh.markLoggedIn();
+      await this.#send(sized);
+      await stdout.hasEnded;
+      // A startup file may have redirected standard error.
+      await Promise.race([stderr.hasEnded, pause(lastErrorsMs, null, { ref: false })]);
+      return "finished";
+    };
+    const end = await Promise.race([finished(), ended]);
+    if (this.#signal.aborted) throw failure("interrupted; run the same command again to finish");
+    if (end === "finished")
+      return {
+        code: stdout.code,
+        stdout: stdout.text,
+        stderr: messageLines(stderr.text)
+          .map((line) => `${line}\n`)
+          .join(""),
+      };
+    // A forced command can succeed in place of the shell.
+    const outcome = {
+      code: end || 1,
+      stdout: stdout.text,
+      stderr: this.#ssh.output.replaceAll(`${mark} start`, ""),
+    };
+    if (end !== null && end !== sshFailed) return outcome;
+    throw failure(sshProblem(this.login.destination, reasonOf(outcome)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (sharesLogin)
-      await this.#ssh(["-O", "exit", "--", this.#options.destination], noInput).catch(() => {});
-    await rm(this.#directory, { recursive: true, force: true });
+    this.#ssh.child.stdin.end();
+    this.#ssh.child.kill();
+    await this.#ssh.ended;
+  }
+
+  /** Lines that begin with `mark` separate the script's output from banners, the user's startup files and sudo's prompt. */
+  #commandOf(script: string, inputBytes: number, mark: string): string {
+    const print = (event: string): string => `echo ${mark} ${event}; echo ${mark} ${event} >&2`;
+    // printf is part of the shell, so the password is in no command line.
+    const password = this.#password === null ? "" : `printf '%s\\n' ${quoted(this.#password)}; `;
+    const input = `${password}${inputBytes > 0 ? `head -c ${inputBytes}` : ":"}`;
+    const command = `${this.#sudo}sh -c ${quoted(`${preamble}; ${print("start")}; ${script}`)}`;
+    // Input that the script leaves unread must not reach the shell.
+    return `{ ${input} || kill $$; } | { ${command}; echo ${mark} $?; cat >/dev/null; }; ${print("end")}\n`;
+  }
+
+  async #send({ bytes, chunks }: SizedInput): Promise<void> {
+    let left = bytes;
+    for await (const chunk of chunks) {
+      left -= chunk.length;
+      if (left < 0) break;
+      if (await new Promise((resolve) => this.#ssh.child.stdin.write(chunk, resolve))) return;
+    }
+    if (left !== 0) throw failure("the file changed while it was being copied; repeat the command");
   }
 
   async #becomeRoot(askPassword: (prompt: string) => Promise<string | null>): Promise<void> {
-    const { destination } = this.#options;
+    const { destination } = this.login;
     const check = 'test "$(id -u)" = 0';
     const login = await this.run("id -u");
     // Cloud images accept root's key only to print the name of the user to log in as.
@@ -123,65 +148,40 @@ export class RemoteShell implements AsyncDisposable {
     const advice = `log in as root, or allow this user to run sudo without requiretty${password}`;
     throw failure(`sudo failed for ${destination} (${reasonOf(outcome)}); ${advice}`);
   }
-
-  async #ssh(words: readonly string[], input: Input, signal?: AbortSignal): Promise<Outcome> {
-    const options = [
-      ...(sharesLogin
-        ? ["ControlMaster=auto", `ControlPath=${this.#directory}/socket`, "ControlPersist=60"]
-        : []),
-      // These would break a script's input and output if the user's configuration set them.
-      ...["RequestTTY=no", "RemoteCommand=none", "ClearAllForwardings=yes"],
-      ...this.#options.sshOptions,
-      ...["ConnectTimeout=30", "ServerAliveInterval=15"],
-    ];
-    const child = spawn("ssh", [...options.flatMap((option) => ["-o", option]), ...words], {
-      env: originalEnvironment(),
-      signal,
-    });
-    let unreadable: AgentError | undefined;
-    // If the script stops reading, its exit code says why.
-    child.stdin.on("error", () => {});
-    const send = (): Promise<void> =>
-      pipeline(input, child.stdin).catch((error: unknown) => {
-        if (error instanceof AgentError) unreadable = error;
-      });
-    if (this.#password !== null) child.stdin.write(`${this.#password}\n`);
-    // sudo-rs reads beyond the password, and discards the rest. So the input waits for the script's start.
-    const stdout = collect(child.stdout, send);
-    const stderr = collect(child.stderr);
-    // After a wrong password, sudo waits for another one until its input ends.
-    if (input === noInput) child.stdin.end();
-    const closed = new Promise((resolve) => child.on("close", resolve));
-    const [code] = await once(child, "exit").catch((error: unknown) => {
-      if (signal?.aborted) return [null];
-      throw failure(
-        errnoOf(error) === "ENOENT" ? "ssh is not installed; install OpenSSH's client" : messageOf(error),
-      );
-    });
-    await Promise.race([closed, pause(lastOutputMs)]);
-    if (unreadable) throw unreadable;
-    // A forced command can succeed in place of the script.
-    const exitCode = code === 0 && !stdout.hasStarted ? 1 : (code ?? sshFailed);
-    return { code: exitCode, stdout: stdout.text, stderr: stderr.text };
-  }
 }
 
-/** The result changes as output arrives. */
-function collect(
-  stream: Readable,
-  onStart?: () => void,
-): { readonly text: string; readonly hasStarted: boolean } {
-  const output = { text: "", hasStarted: false };
-  stream.setEncoding("utf8").on("data", (chunk: string) => {
+/** It changes as output arrives. */
+interface Output extends Disposable {
+  readonly text: string;
+  readonly code: number;
+  /** The script has started, or has failed to. Its input is consumed in either case. */
+  readonly isReading: Promise<void>;
+  readonly hasEnded: Promise<void>;
+}
+
+function collect(stream: Readable, mark: string): Output {
+  const [reading, ending] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const markLine = new RegExp(`${mark} (\\w+)\r?\n`);
+  const receive = (chunk: string): void => {
     output.text += chunk;
-    const at = output.hasStarted ? -1 : output.text.indexOf(`${startMark}\n`);
-    if (at >= 0) {
-      output.text = output.text.slice(at + startMark.length + 1);
-      output.hasStarted = true;
-      onStart?.();
+    for (let match = markLine.exec(output.text); match; match = markLine.exec(output.text)) {
+      const [line, event] = match;
+      const before = event === "start" ? "" : output.text.slice(0, match.index);
+      output.text = before + output.text.slice(match.index + line.length);
+      reading.resolve();
+      if (event === "end") ending.resolve();
+      else if (event !== "start") output.code = Number(event);
     }
     output.text = output.text.slice(-outputBytesMax);
-  });
+  };
+  const output = {
+    text: "",
+    code: 1,
+    isReading: reading.promise,
+    hasEnded: ending.promise,
+    [Symbol.dispose]: () => void stream.off("data", receive),
+  };
+  stream.setEncoding("utf8").on("data", receive);
   return output;
 }
 

@@ -8,6 +8,7 @@ import { initializedCluster } from "../support/initialized.ts";
 import { until } from "../support/until.ts";
 
 const ssh = `#!${process.execPath}
+if (process.argv[2] === "-G") process.exit();
 const [target, , destination] = process.argv.slice(-3);
 if (destination !== "ci@known") {
   console.error("Host key verification failed.");

@@ -1,7 +1,8 @@
 /** The TLS options of a command, with the ssh route of its credentials. */
 import type { ConnectionOptions } from "node:tls";
 import { type ClientTls, clientTlsOptions, readTlsFile } from "../../host/tls/client-tls.ts";
-import { type CredentialsFile, type Environment, routeOf } from "./credentials-file.ts";
+import type { Terminal } from "../terminal.ts";
+import { type CredentialsFile, routeOf } from "./credentials-file.ts";
 import type { SshDialer } from "./ssh-dialer.ts";
 
 export type CommandTls = ConnectionOptions & { readonly dialer?: SshDialer };
@@ -10,14 +11,14 @@ export type CommandTls = ConnectionOptions & { readonly dialer?: SshDialer };
 export async function commandTls(
   files: ClientTls,
   file: CredentialsFile | null,
-  environment: Environment,
+  terminal: Terminal,
 ): Promise<CommandTls> {
   const tls = clientTlsOptions({
     ...files,
     read: (flag, path) => (path === file?.path ? Buffer.from(file.text) : readTlsFile(flag, path)),
   });
-  const route = routeOf(file, environment);
+  const route = routeOf(file, terminal.environment);
   if (!file || !route) return tls;
   const { SshDialer } = await import("./ssh-dialer.ts");
-  return { ...tls, dialer: new SshDialer(route, file, tls, environment) };
+  return { ...tls, dialer: new SshDialer(route, file, tls, terminal) };
 }

@@ -7,7 +7,7 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import { readOrEmpty } from "../../host/read-file.ts";
 import { checkHost, prepareHost, relayedError } from "../../setup/add-host.ts";
 import { quoted } from "../../setup/core/remote-scripts.ts";
-import { reasonOf } from "../../setup/remote-shell.ts";
+import { type RemoteShell, reasonOf } from "../../setup/remote-shell.ts";
 import { Arguments, type Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { contextPath, selectContext } from "../context/contexts.ts";
@@ -57,7 +57,11 @@ export const handleRemoteInit: Handler = async (given, terminal) => {
   savePrivate(file, withRoute(issued.stdout, chosenRoute(given.maybe("ssh"), parseRoute(recorded, file))));
   selectContext(context, environment);
   warnOfOverride(terminal);
-  const { name, version } = await verify(file, given, terminal);
+  if (given.list("ssh-option").some((option) => option !== environment.AGENT_SSH_OPTION))
+    terminal.complain("warning: --ssh-option is not saved; add it to ~/.ssh/config for later commands");
+  // Checking the route must not cost a second login.
+  const canVerify = given.maybe("ssh") !== undefined || (await shell.login.isShared());
+  const { name, version } = await (canVerify ? verify(file, terminal) : serverOn(shell, agent));
   if (!facts.serviceExecutable) await keepExecutables(executables, version, terminal);
   const outcome = error
     ? `${destination} is already a server; its cluster was not changed.`
@@ -134,18 +138,27 @@ function routeThrough(destination: string, credentials: string): string {
   return [user ?? [], second ? gateway : `${URL.parse(first)?.hostname}=${destination}`].flat().join();
 }
 
-async function verify(
-  credentials: string,
-  given: Arguments,
-  terminal: Terminal,
-): Promise<{ readonly name: string; readonly version: string }> {
+interface Server {
+  readonly name: string;
+  readonly version: string;
+}
+
+async function serverOn(shell: RemoteShell, agent: string): Promise<Server> {
+  const outcome = await shell.run(`${quoted(agent)} status --output=json | sed -n '/^  "self"/,/^  }/p'`);
+  const [name, version] = ["name", "version"].map(
+    (key) => new RegExp(`"${key}": "([^"]+)"`).exec(outcome.stdout)?.[1],
+  );
+  if (name && version) return { name, version };
+  throw failure(`agent status failed on ${shell.login.destination}: ${reasonOf(outcome)}`);
+}
+
+async function verify(credentials: string, terminal: Terminal): Promise<Server> {
   try {
     const flags = withDefaultConnection(new Arguments({ credentials }), terminal.environment);
     return (await (await connect(flags, terminal)).call("GET /argosy/v1/status")).self;
   } catch (error) {
-    const advice = given.maybe("ssh-option") ? "; --ssh-option is not saved, so add it to ~/.ssh/config" : "";
     throw failure(
-      `the cluster runs and its credentials are in ${credentials}, but this machine ${messageOf(error)}${advice}`,
+      `the cluster runs and its credentials are in ${credentials}, but this machine ${messageOf(error)}`,
     );
   }
 }

@@ -3,6 +3,7 @@ import type { InstallPorts } from "../../setup/add-host.ts";
 import { RemoteShell } from "../../setup/remote-shell.ts";
 import { checkedName } from "../../trust/core/records.ts";
 import type { Arguments } from "../command.ts";
+import { sshLogin } from "../context/ssh-logins.ts";
 import { durationMs } from "../duration.ts";
 import type { Terminal } from "../terminal.ts";
 import { findExecutable } from "./executables.ts";
@@ -11,10 +12,8 @@ import { findExecutable } from "./executables.ts";
 export function openShell(destination: string, given: Arguments, terminal: Terminal): Promise<RemoteShell> {
   const interrupted = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => interrupted.abort());
-  return RemoteShell.open(
-    { destination, sshOptions: given.list("ssh-option"), signal: interrupted.signal },
-    (prompt) => terminal.secret(prompt),
-  );
+  const login = sshLogin({ destination, sshOptions: given.list("ssh-option") }, terminal);
+  return RemoteShell.open(login, interrupted.signal, (prompt) => terminal.secret(prompt));
 }
 
 /** The flags to pass on to `agent init` or `agent join`. Throws AgentError. */

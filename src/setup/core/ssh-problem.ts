@@ -1,11 +1,20 @@
+export const notInstalled = "ssh is not installed; install OpenSSH's client";
+
 /** Explains a failure of ssh, which has one exit code for all causes. */
 export function sshProblem(destination: string, output: string): string {
+  if (output === notInstalled) return output;
   const lines = output.split(/[\r\n]+/).filter((line) => line.trim() !== "");
   return `ssh to ${destination} failed (${lines.slice(-3).join("; ")}); ${adviceFor(destination, output)}`;
 }
 
 export function isForwardRejected(output: string): boolean {
   return /open failed|forwarding (request )?failed/.test(output);
+}
+
+export function isLoginRejected(output: string): boolean {
+  return /Permission denied \(|Host key verification failed|Too many authentication|ssh: connect to host/.test(
+    output,
+  );
 }
 
 function adviceFor(destination: string, output: string): string {

@@ -2,7 +2,7 @@
 import { test } from "tap";
 import { type AddOptions, addHost } from "../../../src/setup/add-host.ts";
 import { factsScript } from "../../../src/setup/core/remote-scripts.ts";
-import { RemoteShell } from "../../../src/setup/remote-shell.ts";
+import { SshLogin } from "../../../src/setup/ssh/login.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const file = { path: "/unread", architecture: "x64", sha256: "ab", bytes: 2 ** 27 } as const;
@@ -101,10 +101,9 @@ test("a locked package manager", async (t) => {
 });
 
 test("a destination cannot be an option of ssh", async (t) => {
-  const { signal } = new AbortController();
   for (const destination of ["-V", "a b", ""])
-    await t.rejects(
-      RemoteShell.open({ destination, sshOptions: [], signal }, async () => null),
+    t.throws(
+      () => new SshLogin({ destination, sshOptions: [] }, { environment: {} }),
       /is not an ssh destination/,
     );
 });

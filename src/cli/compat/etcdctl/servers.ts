@@ -167,15 +167,15 @@ export async function endpointsOf({ given }: Call): Promise<string[]> {
   return named.length > 0 ? named : ["127.0.0.1:2379"];
 }
 
-async function tlsOf({ given, terminal: { environment } }: Call): Promise<Tls> {
+async function tlsOf({ given, terminal }: Call): Promise<Tls> {
   const files = { caFile: given.text("cacert"), certFile: given.text("cert"), keyFile: given.text("key") };
   const insecureSkipVerify = given.yes("insecure-skip-tls-verify");
   const path = given.text("credentials");
   if (!path || given.text("discovery-srv"))
     return tlsFrom(files, { insecureSkipVerify, always: !given.yes("insecure-transport") });
   try {
-    const file = readCredentials(path, environment);
-    return { wanted: true, options: await commandTls({ ...files, insecureSkipVerify }, file, environment) };
+    const file = readCredentials(path, terminal.environment);
+    return { wanted: true, options: await commandTls({ ...files, insecureSkipVerify }, file, terminal) };
   } catch (error) {
     throw error instanceof AgentError ? badArguments(error.message) : error;
   }
