@@ -14,6 +14,7 @@ import { durationMs } from "../duration.ts";
 import { failure, usageError } from "../errors.ts";
 import { forSteps, show } from "../output.ts";
 import { errorOf, throughOutage } from "../response-errors.ts";
+import { clientArchitectures, clientExecutable, keepExecutables } from "../setup/executables.ts";
 import type { Terminal } from "../terminal.ts";
 import { activityOf, changesOf, hostTable, outcomeOf, statusText } from "./text.ts";
 
@@ -33,6 +34,7 @@ export const handleUpgrade: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   let upgrade: Upgrade | null;
   if (mode === "start") {
+    if (files.length === 0) files.push(...(await clientExecutables(client, terminal)));
     const executables = files.map(({ path: _path, ...executable }) => executable);
     const start = (dryRun: boolean): Promise<Upgrade> =>
       client.call("POST /argosy/v1/upgrade", {
@@ -66,7 +68,7 @@ export const handleUpgrade: Handler = async (given, terminal) => {
   if (!upgrade) throw failure("this cluster has had no upgrade; start one with agent upgrade FILE");
   const ended = await follow(client, upgrade, forSteps(given, terminal));
   if (ended.state === "succeeded" && ended.version && !isSea() && given.maybe("credentials"))
-    await (await import("../setup/executables.ts")).keepExecutables(files, ended.version, terminal);
+    await keepExecutables(files, ended.version, terminal);
   const isAsWanted = ended.state === (upgrade.isCancelling ? "cancelled" : "succeeded");
   show(given, terminal, ended, () => (isAsWanted ? `${outcomeOf(ended)}\n` : ""));
   if (ended.state === "succeeded" && ended.version !== agentVersion)
@@ -83,6 +85,7 @@ function modeOf(given: Arguments): "start" | (typeof modes)[number] {
     ...(given.list("file").length > 0 ? ["start" as const] : []),
     ...modes.filter((mode) => given.flag(mode)),
   ];
+  if (chosen.length === 0 && clientArchitectures().length > 0) return "start";
   if (chosen.length !== 1)
     throw usageError(
       "agent upgrade: pass either files, or one of --status, --follow, --continue and --cancel",
@@ -90,6 +93,21 @@ function modeOf(given: Arguments): "start" | (typeof modes)[number] {
   if (given.flag("dry-run") && chosen[0] !== "start")
     throw usageError("agent upgrade: --dry-run needs files");
   return chosen[0]!;
+}
+
+/** An outdated client must not downgrade the cluster unless the operator names the files. */
+async function clientExecutables(client: ApiClient, terminal: Terminal): Promise<ExecutableFile[]> {
+  const { version } = (await client.call("GET /argosy/v1/status")).self;
+  // The suffix sorts a release after its pre-releases.
+  const sortable = (text: string): string => (text.includes("-") ? text : `${text}.0`);
+  if (sortable(version).localeCompare(sortable(agentVersion), "en", { numeric: true }) > 0)
+    throw failure(
+      `the cluster runs ${version}, which is newer than this client (${agentVersion}); install a newer client, or pass the files`,
+    );
+  const files: ExecutableFile[] = [];
+  for (const architecture of clientArchitectures())
+    files.push(await clientExecutable(architecture, terminal));
+  return files;
 }
 
 async function upload(

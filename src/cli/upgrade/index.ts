@@ -31,7 +31,8 @@ export const upgrade: Action = {
     ...outputOption,
   },
   examples: [
-    ["upgrade agent-0.4.0-linux-x64.gz", "Upgrade the cluster"],
+    ["upgrade agent-0.5.0-linux-x64.gz", "Upgrade the cluster"],
+    ["upgrade", "With the npm client, upgrade the cluster to the version of the client"],
     ["upgrade dist/agent dist/agent-arm64", "Upgrade a cluster with hosts of both architectures"],
     ["upgrade --status", "Show each host's state, and why the upgrade stopped"],
     ["upgrade --cancel", "Undo an upgrade that is running or has stopped"],
