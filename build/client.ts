@@ -49,8 +49,11 @@ const common = {
   logLevel: "error",
 } as const;
 
-/** Writes the package to `directory` and returns its file name. */
-export async function buildClient(directory: string): Promise<string> {
+/** Writes the package to `directory`, with `files` beside its scripts, and returns its file name. */
+export async function buildClient(
+  directory: string,
+  files: Readonly<Record<string, string | Buffer>> = {},
+): Promise<string> {
   const { version, license } = JSON.parse(await readFile(`${root}package.json`, "utf8"));
   const manifest = {
     name: "argosy-client",
@@ -69,6 +72,7 @@ export async function buildClient(directory: string): Promise<string> {
     const inputs = await bundleClient(join(tree, "lib"), version);
     await writeFile(join(tree, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
     await writeFile(join(tree, licensesName), licensesText(packagesOf(inputs)));
+    for (const [file, content] of Object.entries(files)) await writeFile(join(tree, file), content);
     for (const script of Object.values(manifest.bin))
       await copyFile(`${root}build/runtime/client-start.mjs`, join(tree, script));
     await writeFile(join(directory, name), tarballOf(tree));

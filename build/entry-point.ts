@@ -12,7 +12,6 @@
  *     0  address of Node's entry point    8  signal set    16  name of the memory files    32  prefixes, ended by an empty string
  */
 import { open } from "node:fs/promises";
-import { constants } from "node:os";
 import { hiddenPrefixes } from "../src/base/runtime-variables.ts";
 import { segment } from "../src/host/launcher/launcher.ts";
 import type { Arch } from "./platform.ts";
@@ -121,6 +120,8 @@ const listings: Readonly<Record<Arch, string>> = {
 const elf = { entry: 24, programHeaders: 32, programHeaderCount: 56, bytes: 64 } as const;
 const programHeader = { address: 16, fileBytes: 32, memoryBytes: 40, bytes: 56 } as const;
 const PT_PHDR = 6;
+/** On Linux. The building machine may use another number. */
+const SIGUSR1 = 10;
 const readAndExecute = 5;
 /** The largest page size of either architecture. */
 const pageBytes = 0x10000;
@@ -164,7 +165,7 @@ function entryCode(arch: Arch, nodeEntry: number): Buffer {
   return Buffer.concat([
     Buffer.from(hex, "hex"),
     word(nodeEntry),
-    word(1 << (constants.signals.SIGUSR1 - 1)),
+    word(1 << (SIGUSR1 - 1)),
     Buffer.from(memoryFileName.padEnd(16, "\0")),
     Buffer.from(`${hiddenPrefixes.join("\0")}\0\0`),
   ]);

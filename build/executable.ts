@@ -12,7 +12,8 @@ import { bundle } from "./bundle.ts";
 import { installEntryPoint } from "./entry-point.ts";
 import { installForeignModules } from "./foreign-modules.ts";
 import { bundledPackages, licensesName, licensesText } from "./licenses.ts";
-import { type Arch, type Platform, platform, root } from "./platform.ts";
+import { type Arch, isNative, type Platform, platform, root } from "./platform.ts";
+import { seaBlob } from "./sea-blob.ts";
 import { type Report, sourceCommit, sourceDigest, writeStamp } from "./sources.ts";
 
 const run = promisify(execFile);
@@ -36,7 +37,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   const work = `${root}dist/build`;
   const name = options.output.split("/").at(-1);
   await mkdir(work, { recursive: true });
-  if (options.arch !== process.arch) await installForeignModules(options.arch, report);
+  if (!isNative(options.arch)) await installForeignModules(options.arch, report);
   const commit = await sourceCommit();
   if (commit === null)
     report("cannot get the commit from git; set ARGOSY_COMMIT to show it in agent version");
@@ -46,7 +47,7 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
   // Relative paths, since they end up in the blob: the same input gives the same output in any directory.
   config.main = `dist/build/${name}.cjs`;
   config.output = `dist/build/${name}.blob`;
-  if (options.arch !== process.arch) config.useCodeCache = false;
+  if (!isNative(options.arch)) config.useCodeCache = false;
 
   const { version } = JSON.parse(await readFile(`${root}package.json`, "utf8"));
   const source = await bundle({
@@ -66,22 +67,27 @@ export async function buildExecutable(options: ExecutableOptions, report: Report
     program,
     ...(config.useCodeCache ? [] : ["--no-cache"]),
   ];
-  await run(process.execPath, [seed, ...packing], { env: {} });
+  const hook = process.platform === "linux" ? [] : ["--import", import.meta.resolve("./typescript-hook.mjs")];
+  await run(process.execPath, [seed, ...hook, ...packing], config.useCodeCache ? { env: {} } : {});
   assets.push(["program", program], ["program.json", `${program}.json`]);
   // Inside the executable too, because it is copied from host to host as a single file.
-  await writeFile(`${root}dist/${licensesName}`, licensesText(bundledPackages()));
+  await writeFile(`${root}dist/${licensesName}`, licensesText(bundledPackages(options.arch)));
   assets.push([licensesName, `${root}dist/${licensesName}`]);
   config.assets = Object.fromEntries(assets.map(([asset, path]) => [asset, relative(root, path)]));
 
-  await writeFile(`${work}/${name}.sea.json`, JSON.stringify(config, null, 2));
-  const flags = [seed, "--experimental-sea-config"];
-  await run(process.execPath, [...flags, `${work}/${name}.sea.json`], { cwd: root });
   const blob = `${root}${config.output}`;
+  if (isNative(options.arch)) {
+    await writeFile(`${work}/${name}.sea.json`, JSON.stringify(config, null, 2));
+    await run(process.execPath, [seed, "--experimental-sea-config", `${work}/${name}.sea.json`], {
+      cwd: root,
+    });
+  } else await writeFile(blob, seaBlob(config));
   report(`prepared the blob, ${kilobytes((await stat(blob)).size)}`);
 
   // Its own for each build: two at once must not write into one file.
   const next = `${work}/${name}.${process.pid}.next`;
-  await copyStripped(parts, next, report);
+  if (process.platform === "linux") await copyStripped(parts, next, report);
+  else await copyFile(parts.runtime, next);
   // As a program of its own: the library writes LIEF's harmless warnings straight to our standard error.
   await run(`${root}node_modules/.bin/postject`, [next, "NODE_SEA_BLOB", blob, "--sentinel-fuse", fuse]);
   await installEntryPoint(next, options.arch);

@@ -1,8 +1,7 @@
 /** The licence texts that must accompany a copy of the program. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import process from "node:process";
-import { root } from "./platform.ts";
+import { type Arch, modulesParent, root } from "./platform.ts";
 
 /** Beside the executable, and in each package. */
 export const licensesName = "LICENSES.txt";
@@ -10,12 +9,12 @@ export const licensesName = "LICENSES.txt";
 const licenseFile = /^(licen[cs]e|copying|notice)([-.](?![cm]?[jt]s$).*)?$/i;
 
 /** The packages in the executable: Node, and the dependencies of build/bundled with their own. */
-export function bundledPackages(): string[] {
+export function bundledPackages(arch: Arch): string[] {
   const found = new Set([`${root}build/bundled`]);
   for (const directory of found)
     for (const name of Object.keys(manifestOf(directory).dependencies ?? {}))
       found.add(locate(name, directory));
-  return [`${root}node_modules/node-linux-${process.arch}`, ...[...found].slice(1)];
+  return [`${modulesParent(arch)}node_modules/node-linux-${arch}`, ...[...found].slice(1)];
 }
 
 /** The packages that esbuild's inputs belong to. */

@@ -16,8 +16,9 @@ const sampleCommand = ["service", "list", "--endpoint=unix:///dev/null/agent.soc
 
 const [input, output, noCache] = process.argv.slice(2) as [string, string, string?];
 const texts: Record<string, string> = JSON.parse(readFileSync(input, "utf8"));
+// Without a cache, this Node may be too old to compile the chunks.
 const scripts = new Map(
-  Object.entries(texts).map(([filename, text]) => [filename, new Script(text, { filename })]),
+  Object.entries(noCache ? {} : texts).map(([filename, text]) => [filename, new Script(text, { filename })]),
 );
 const versionTag = cachedDataVersionTag();
 
@@ -29,8 +30,8 @@ function pack(): void {
   const parts: Buffer[] = [];
   const offsets: ChunkOffsets = {};
   let at = 0;
-  for (const [name, script] of scripts) {
-    const cache = noCache ? Buffer.alloc(0) : script.createCachedData();
+  for (const name of Object.keys(texts)) {
+    const cache = scripts.get(name)?.createCachedData() ?? Buffer.alloc(0);
     const text = Buffer.from(texts[name]!, "latin1");
     const end = at + cache.length + text.length;
     offsets[name] = [at, at + cache.length, end];

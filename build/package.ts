@@ -1,9 +1,10 @@
 /**
  * `npm run package [-- --arch x64|arm64] [--client] [--fast] [--output DIRECTORY]`: writes a compressed executable and a .deb for
  * each architecture, the npm client, and their SHA256SUMS. `--client` writes only the client. `--fast` trades size for time.
+ * `--url URL` is where the files will be published: the client then downloads executables from there, and install.sh is added.
  */
 import { createReadStream, createWriteStream } from "node:fs";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import process from "node:process";
 import { pipeline } from "node:stream/promises";
@@ -12,7 +13,7 @@ import { createGzip } from "node:zlib";
 import { buildClient } from "./client.ts";
 import { buildDeb } from "./deb.ts";
 import { archOf, executablePathOf, root } from "./platform.ts";
-import { sha256 } from "./runtime/content-file.ts";
+import { completeRelease, releaseUrlOf } from "./release.ts";
 import { bringUpToDate } from "./up-to-date.ts";
 
 async function main(): Promise<void> {
@@ -21,20 +22,21 @@ async function main(): Promise<void> {
       arch: { type: "string", multiple: true, default: ["x64", "arm64"] },
       client: { type: "boolean", default: false },
       fast: { type: "boolean", default: false },
+      url: { type: "string" },
       output: { type: "string", default: "dist/package" },
     },
   });
   const architectures = [...new Set(values.arch)].map(archOf);
   const { fast } = values;
+  const url = values.url === undefined ? undefined : releaseUrlOf(values.url);
+  if (url && values.client) throw new Error("--url needs the checksums of the executables; omit --client");
   const directory = resolve(root, values.output);
   const { version } = JSON.parse(await readFile(`${root}package.json`, "utf8"));
   await mkdir(directory, { recursive: true });
 
-  const client = await buildClient(directory);
-  console.log(`${directory}/${client}`);
-  if (values.client) return;
+  if (values.client) return console.log(`${directory}/${await buildClient(directory)}`);
 
-  let sums = `${sha256(await readFile(`${directory}/${client}`))}  ${client}\n`;
+  const packages: string[] = [];
   for (const arch of architectures) {
     await bringUpToDate(arch);
     const executable = root + executablePathOf(arch);
@@ -45,13 +47,12 @@ async function main(): Promise<void> {
       pipeline(createReadStream(executable), gzip, createWriteStream(`${directory}/${compressed}`)),
     ]);
     for (const name of [compressed, deb]) {
-      const bytes = await readFile(`${directory}/${name}`);
-      sums += `${sha256(bytes)}  ${name}\n`;
-      console.log(`${directory}/${name}, ${Math.round(bytes.length / 1e6)} MB`);
+      const { size } = await stat(`${directory}/${name}`);
+      packages.push(name);
+      console.log(`${directory}/${name}, ${Math.round(size / 1e6)} MB`);
     }
   }
-  await writeFile(`${directory}/SHA256SUMS`, sums);
-  console.log(`${directory}/SHA256SUMS`);
+  for (const name of await completeRelease(directory, packages, url)) console.log(`${directory}/${name}`);
 }
 
 await main().catch((error: Error) => {

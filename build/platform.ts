@@ -17,14 +17,19 @@ export interface Platform {
   readonly addons: Readonly<Record<string, string>>;
 }
 
+/** Whether this machine can run the executable for `arch`. */
+export function isNative(arch: Arch): boolean {
+  return process.platform === "linux" && arch === process.arch;
+}
+
 /** The directory with the node_modules for `arch`. foreign-modules.ts fills the one for the other architecture. */
 export function modulesParent(arch: Arch): string {
-  return arch === process.arch ? root : `${root}dist/build/${arch}/`;
+  return isNative(arch) ? root : `${root}dist/build/${arch}/`;
 }
 
 /** The executable for `arch`, relative to the repository. */
 export function executablePathOf(arch: Arch): string {
-  return arch === process.arch ? "dist/agent" : `dist/agent-${arch}`;
+  return isNative(arch) ? "dist/agent" : `dist/agent-${arch}`;
 }
 
 /** The parts for Linux with glibc on `arch`. */
@@ -34,7 +39,7 @@ export function platform(arch: Arch): Platform {
   return {
     arch,
     runtime: `${modules}node-linux-${arch}/bin/node`,
-    strip: arch === process.arch ? "strip" : `${arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu-strip`,
+    strip: isNative(arch) ? "strip" : `${arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu-strip`,
     addons: {
       "classic-level": `${root}node_modules/classic-level/prebuilds/${level}`,
       koffi: `${modules}@koromix/koffi-linux-${arch}/linux_${arch}/koffi.node`,

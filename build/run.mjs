@@ -7,10 +7,12 @@ import { spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import "./linux-only.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const [task, ...args] = process.argv.slice(2);
+/** The pinned Node is a Linux program, so this task uses the Node of the Mac. */
+const usesOwnNode = process.platform === "darwin" && task === "install-client";
+if (!usesOwnNode) await import("./linux-only.mjs");
 
 /** npm writes node_modules/.package-lock.json last, so it is there only after a whole installation. */
 function isInstalled() {
@@ -50,7 +52,11 @@ async function install() {
 async function main() {
   const script = ["build", "test/runner"].map((folder) => `${root}${folder}/${task}.ts`).find(existsSync);
   if (script === undefined) throw new Error(`unknown task ${task}: see the scripts in package.json`);
+  if (usesOwnNode && !(await import("node:module")).registerHooks)
+    throw new Error(`Node ${process.versions.node} is too old; install Node 22.15 or later`);
   if (!isInstalled()) await install();
+  if (usesOwnNode)
+    return run(process.execPath, ["--no-warnings", "--import=./build/typescript-hook.mjs", script, ...args]);
   const node = `${root}node_modules/.bin/node`;
   if (!existsSync(node))
     throw new Error(`no pinned Node for ${process.arch}: only x64 and arm64 are supported`);

@@ -3,6 +3,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -15,12 +16,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { test } from "tap";
+import tap, { test } from "tap";
 import { buildClient } from "../../build/client.ts";
 import { root } from "../../build/platform.ts";
+import { loadAllCommands } from "../../src/cli/agent-commands.ts";
+import { type Command, positionalsOf } from "../../src/cli/command.ts";
 import { pack, unpack } from "../../src/cli/volume/tar.ts";
+import { must } from "../lab/command.ts";
 import { BuiltAgent, notBuilt } from "../support/built-agent.ts";
+import { freePorts } from "../support/ports.ts";
+import { until } from "../support/until.ts";
 
+tap.setTimeout(600_000);
 const directory = mkdtempSync(join(tmpdir(), "argosy-client-test-"));
 process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
 const archive = join(directory, await buildClient(directory));
@@ -81,6 +88,94 @@ test("agent ui serves the same dashboard as the executable", { skip: notBuilt },
     t.equal(served.status, 200, `/ui/${file}`);
     t.ok((await served.text()) === (await (await fetch(`http://${server.endpoint}/ui/${file}`)).text()));
   }
+});
+
+const lib = join(prefix, "lib/node_modules/argosy-client/lib");
+
+test("the package has every file that its modules load by name", async (t) => {
+  const text = globSync(`${lib}/*.js`)
+    .map((path) => readFileSync(path, "utf8"))
+    .join("\n");
+  const named = text.match(/(?<=new URL\(")[^"]+(?=",import\.meta\.url)|(?<=")[^"\s]+\.lazy\.ts(?=")/g);
+  for (const name of named) t.ok(existsSync(join(lib, name.replace(/ts$/, "cjs"))), name);
+  t.notOk(/\bget(Raw)?Asset\d*\((?!"LICENSES)/.test(text), "only the executable has embedded assets");
+});
+
+test("every command runs, or says that it needs a Linux host", { skip: notBuilt }, async (t) => {
+  const server = await BuiltAgent.create();
+  t.teardown(() => server.close());
+  await server.start();
+  const url = `http://${server.endpoint}`;
+  for (const proxy of ["gateway", "grpc-proxy"]) {
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const child = spawn(
+      node,
+      [...client, proxy, "start", `--endpoints=${server.endpoint}`, `--listen-addr=${address}`],
+      { cwd: directory, stdio: "ignore" },
+    );
+    t.teardown(() => child.kill());
+    await until(`${proxy} listens`, () =>
+      fetch(`http://${address}/health`).then(
+        ({ ok }) => ok,
+        () => child.exitCode !== null,
+      ),
+    );
+    t.match(agent(`put greeting hello --endpoints=${address}`), { status: 0 }, proxy);
+  }
+
+  writeFileSync(join(server.directory, "compose.yaml"), `services: {web: {image: "${server.endpoint}/web"}}`);
+  const operands = {
+    deploy: "--detach",
+    logs: "x",
+    "volume restore": "x",
+    "machine ssh": "x",
+    upgrade: "--status",
+    "member add": `x --learner --peer-urls=${server.peerUrl}`,
+    "member update": `x --peer-urls=${server.peerUrl}`,
+    "credentials create": "x --role=viewer",
+    "service scale": "x 1",
+    "port-forward": "x 80",
+    cp: "x:/file file",
+    completion: "zsh",
+    "registry login": `${server.endpoint} --username x`,
+    "alert add": url,
+    "unit import": url,
+    "debug wal": server.dataDir,
+  };
+  const linesOf = (command: Command, path: string): string[] => {
+    if ("commands" in command)
+      return command.commands.flatMap((each) => linesOf(each, `${path} ${each.name}`.trim()));
+    const required = positionalsOf(command.positionals).flatMap((each) => (each.required ? "x" : []));
+    return [[path, operands[path] ?? required].flat().join(" ")];
+  };
+  // Those that serve until they are stopped have run above, and leave stops the server.
+  const lines = linesOf(await loadAllCommands(), "").filter(
+    (line) => !/^(ui|gateway|grpc-proxy|leave)\b/.test(line),
+  );
+  const env = [
+    "env",
+    "-i",
+    `--chdir=${server.directory}`,
+    `HOME=${server.directory}`,
+    "PATH=/nonexistent",
+    `AGENT_ENDPOINT=${url}`,
+  ];
+  const script = [node, ...client.slice(0, -1), join(import.meta.dirname, "every-command.mjs")];
+  const outcomes = JSON.parse(await must([...env, ...script, lib, JSON.stringify([...lines, "leave"])]));
+  for (const [line, { code, stderr }] of Object.entries(outcomes))
+    t.ok(
+      [0, 1, 2, 125].includes(code) &&
+        !/node_modules|missing argument|is not (defined|a function)/.test(stderr),
+      line,
+      {
+        code,
+        stderr,
+      },
+    );
+  t.same(
+    lines.filter((line) => outcomes[line].stderr.includes("needs a Linux host")),
+    ["doctor", "init", "join", "reset", "run", "snapshot restore x", "net firewall", "net cni install"],
+  );
 });
 
 const noBsdTar = !existsSync("/usr/bin/bsdtar") && "needs bsdtar (package libarchive-tools)";

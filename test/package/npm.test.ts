@@ -32,7 +32,7 @@ const inDirectory = (directory: string, ...words: string[]) =>
 async function installGlobally(name: string, spec: string): Promise<string> {
   const prefix = join(scratch, name);
   rmSync(prefix, { recursive: true, force: true });
-  const install = ["npm", "install", "-g", "--offline", `--prefix=${prefix}`, spec];
+  const install = ["npm", "install", "-g", "--offline", "--allow-git=all", `--prefix=${prefix}`, spec];
   await inDirectory(scratch, "unshare", "--net", "--mount", ...install);
   return join(prefix, "bin/agent");
 }
