@@ -1,9 +1,9 @@
 /** Connects to a port of another host, and reads that host's time from the Date header of a client port. */
 import { once } from "node:events";
-import { request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { errnoOf } from "../base/errors.ts";
+import { firstRequest } from "../host/outgoing/connect.ts";
 import type { LinkProbe } from "./core/facts.ts";
 
 export interface LinkTarget extends Pick<LinkProbe, "host" | "kind"> {
@@ -47,12 +47,13 @@ export async function probeLink({ host, kind, url }: LinkTarget, tls: Connection
 function readTime(socket: Socket, url: URL, signal: AbortSignal): Promise<LinkProbe["time"]> {
   return new Promise((resolve) => {
     const sent = Date.now();
-    const options = { path: "/version", headers: { host: url.host }, createConnection: () => socket, signal };
-    request(options, (response) => {
-      const date = Date.parse(response.headers.date ?? "");
-      response.destroy();
-      resolve(Number.isNaN(date) ? null : { date, sent, received: Date.now() });
-    })
+    const options = { path: "/version", headers: { host: url.host }, signal };
+    firstRequest(socket, options)
+      .on("response", (response) => {
+        const date = Date.parse(response.headers.date ?? "");
+        response.destroy();
+        resolve(Number.isNaN(date) ? null : { date, sent, received: Date.now() });
+      })
       .on("error", () => resolve(null))
       .end();
   });

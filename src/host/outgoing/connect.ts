@@ -1,4 +1,5 @@
 /** Happy Eyeballs (RFC 8305). Node's own version abandons an attempt when it starts the next, so it never reaches a distant server. */
+import { type ClientRequest, type RequestOptions, request } from "node:http";
 import { connect, isIP, type Socket } from "node:net";
 import { errnoOf } from "../../base/errors.ts";
 
@@ -44,6 +45,17 @@ export function connectToAny(
     for (const socket of attempts) socket.destroy();
     attempts.clear();
   });
+}
+
+/**
+ * Starts the first request of a connection. Node 24.24 fails a request with ECONNRESET if its socket has unread bytes and is no longer
+ * connecting. That protects pooled sockets, but on a new one those bytes are the server's part of the TLS handshake.
+ */
+export function firstRequest(socket: Socket, options: RequestOptions): ClientRequest {
+  const started = request({ ...options, createConnection: () => socket });
+  const { connecting } = socket;
+  Object.assign(socket, { connecting: true });
+  return started.prependOnceListener("socket", () => Object.assign(socket, { connecting }));
 }
 
 /** The two families take turns, beginning with that of the first address. */

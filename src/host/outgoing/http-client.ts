@@ -1,13 +1,13 @@
 /** HTTP requests to servers outside the cluster. See docs/reference/configuration.md#outgoing-connections. */
 import { lookup } from "node:dns/promises";
-import { type IncomingMessage, type RequestOptions, request as startRequest } from "node:http";
+import type { IncomingMessage, RequestOptions } from "node:http";
 import { isIP, type Socket } from "node:net";
 import { unescape as percentDecoded } from "node:querystring";
 import { connect as connectTls, createSecureContext, getCACertificates, type SecureContext } from "node:tls";
 import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
 import { agentVersion } from "../../base/version.ts";
 import { hostAuthorities, hostAuthoritiesStamp } from "../tls/trust.ts";
-import { connectToAny } from "./connect.ts";
+import { connectToAny, firstRequest } from "./connect.ts";
 import { proxyFor } from "./proxy-variables.ts";
 
 export interface TlsSettings {
@@ -182,7 +182,7 @@ function addressesOf(host: string, signal: AbortSignal): Promise<string[]> {
 
 function exchange(socket: Socket, options: RequestOptions, body?: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    startRequest({ ...options, createConnection: () => socket })
+    firstRequest(socket, options)
       .on("response", resolve)
       .on("connect", resolve)
       .on("error", reject)

@@ -1,11 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, readFileSync } from "node:fs";
-import { connect } from "node:net";
+import { connect, createServer } from "node:net";
 import { test } from "tap";
 import { post } from "../../../src/apps/alerts/shell/post.ts";
 import { send } from "../../../src/apps/certificates/shell/acme-http.ts";
-import { connectToAny } from "../../../src/host/outgoing/connect.ts";
+import { connectToAny, firstRequest } from "../../../src/host/outgoing/connect.ts";
 import { HttpClient, readBody } from "../../../src/host/outgoing/http-client.ts";
 import { authority, loopback } from "../../support/certificates.ts";
 import { directoryWith, listen } from "../apps/images/mock-registry.ts";
@@ -70,6 +70,19 @@ for (const scheme of ["http", "https"])
       status: 200,
     });
   });
+
+test("a request starts on a new connection that has unread bytes, as during a TLS handshake", async (t) => {
+  const server = createServer().listen(0, "127.0.0.1");
+  t.teardown(() => server.close());
+  await once(server, "listening");
+  const [socket, [accepted]] = await Promise.all([
+    connectToAny(["127.0.0.1"], server.address().port, signal),
+    once(server, "connection"),
+  ]);
+  accepted.resume().write("HTTP/1.1 204 No Content\r\n\r\n");
+  const [response] = await once(firstRequest(socket, {}).end(), "response");
+  t.equal(response.resume().statusCode, 204);
+});
 
 test("a slow connection is not abandoned for another address", async (t) => {
   // While this server is blocked and its backlog is full, the kernel drops a SYN, and the client repeats it after a second.
