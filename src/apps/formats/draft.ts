@@ -20,17 +20,36 @@ export type ItemAt<Path extends SpecPath> = SpecFields[Path] extends readonly (i
 
 /** How `agent deploy --build` builds a service's image. Paths are absolute. */
 export interface Build {
+  /** A directory, or a URL that `dockerfile` is relative to. */
   readonly context: string;
   /** Without it, the builder looks in the context. */
   readonly dockerfile?: string | undefined;
   readonly target?: string | undefined;
   readonly network?: string | undefined;
-  readonly platform?: string | undefined;
+  readonly platforms: readonly string[];
   readonly noCache: boolean;
   readonly pull: boolean;
   readonly args: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
+  readonly dockerfileText?: string | undefined;
+  readonly secrets?: readonly BuildSecret[];
+  /** Each is a directory, a URL such as docker-image://NAME, or service:NAME. */
+  readonly contexts?: Readonly<Record<string, string>>;
+  readonly shmBytes?: number | undefined;
+  /** The entries of these lists have the syntax of the flags of `docker buildx build`. */
+  readonly ssh?: readonly string[];
+  readonly cacheFrom?: readonly string[];
+  readonly cacheTo?: readonly string[];
+  readonly noCacheStages?: readonly string[];
+  readonly extraHosts?: readonly string[];
+  readonly ulimits?: readonly string[];
+  readonly entitlements?: readonly string[];
+  readonly tags?: readonly string[];
+  /** Why the image cannot be built. A deploy that does not build it ignores this. */
+  readonly problem?: string;
 }
+
+export type BuildSecret = { readonly id: string } & ({ readonly file: string } | { readonly value: string });
 
 /** Where a service's image comes from. It concerns one deploy, and is no part of the spec. */
 export interface ImageSource {

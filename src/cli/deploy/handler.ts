@@ -157,6 +157,10 @@ async function submit(
     return await client.call("POST /argosy/v1/deploys", { body, timeoutMs });
   } catch (error) {
     if (!(error instanceof CliError && error.detail.code === "cli.refused")) throw error;
+    const { digests, ...unchecked } = body;
+    // Releases up to 0.4.0 have no error code for this.
+    if (digests && error.message.includes('unknown field "digests"'))
+      return submit(unchecked, client, terminal, simplify);
     const { application, ...plain } = body;
     if (error.detail.at?.field === "application.only")
       throw failure("the server runs a release that can only deploy whole files; upgrade all servers");

@@ -23,54 +23,32 @@ export async function withImages(
   const building = containers.filter(
     ({ build, alwaysBuilds }) => build && (alwaysBuilds || given.flag("build")),
   );
+  const problem = building.find(({ build }) => build?.problem)?.build?.problem;
+  if (problem) throw failure(problem);
   const builds = new Map(building.map(({ image, build }) => [image, build!]));
   const clash = building.find(
     ({ image, build }) => JSON.stringify(builds.get(image)) !== JSON.stringify(build),
   );
   if (clash)
     throw failure(`several services build ${clash.image} in different ways; give each its own image`);
+  let digests = new Map<string, string>();
   if (dryRun)
     for (const image of builds.keys())
       steps.out(escaping`Would build ${familiarName(image)}, and roll it out if it has changed\n`);
   else if (builds.size > 0) {
-    const [
-      { buildImage, installedEngines, ownArchitecture },
-      { pushedText, pushImage },
-      { assertCanPush },
-      { platformFor },
-    ] = await Promise.all([
-      import("../image/engine.ts"),
-      import("../image/push.ts"),
-      import("../image/upload.ts"),
-      import("../image/platform.ts"),
-    ]);
-    const [engine] = installedEngines(given.maybe("engine"));
-    const architectures = await assertCanPush(client);
-    for (const [image, build] of builds) {
-      const constraints = files.specs.flatMap((spec) =>
-        spec.container?.image === image ? (spec.constraints ?? []) : [],
-      );
-      const needs = { image: familiarName(image), platform: build.platform, constraints };
-      builds.set(image, { ...build, platform: platformFor(needs, architectures, ownArchitecture) });
-    }
-    // No tag moves unless every build has succeeded.
-    for (const [image, build] of builds) {
-      steps.out(escaping`Building ${familiarName(image)} with ${engine}\n`);
-      await steps.flushed();
-      await buildImage(engine, image, build);
-    }
-    for (const image of builds.keys())
-      steps.out(pushedText(await pushImage({ image, engine }, client, steps)));
+    const { buildAndPush } = await import("./builds.ts");
+    digests = await buildAndPush({ files, builds, engine: given.maybe("engine") }, client, steps);
   }
   const policies = containers.flatMap(({ name, image, pull }): [string, PullPolicy][] => {
     if (builds.has(image)) return [[name, dryRun ? "never" : "always"]];
     const policy = pull ?? (given.flag("pull") ? "always" : undefined);
     return policy ? [[name, policy]] : [];
   });
-  // Earlier releases reject the field.
+  // Earlier releases reject these fields.
   return {
     services: files.specs,
     dryRun,
     ...(policies.length > 0 && { pull: Object.fromEntries(policies) }),
+    ...(digests.size > 0 && { digests: Object.fromEntries(digests) }),
   };
 }

@@ -5,19 +5,30 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, realpath, stat } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { type Descriptor, mediaTypes, parseDocument, partsOf } from "../../apps/images/core/manifest.ts";
+import {
+  architecturesOf,
+  configuredArchitectures,
+  type Descriptor,
+  imageLimits,
+  mediaTypes,
+  parseDocument,
+  partsOf,
+} from "../../apps/images/core/manifest.ts";
 import { chunkBytes, digestOf, readDocument } from "../../apps/images/shell/content-store.ts";
 import { isDigest, parseImage, pushedName } from "../../apps/spec/image.ts";
 import { failure } from "../errors.ts";
 import { tarProgram } from "../volume/tar.ts";
 import { failureOf } from "./engine.ts";
+import { indexOf, type PlatformImage } from "./platform.ts";
 import type { Upload } from "./upload.ts";
 
 interface Target {
   /** REPOSITORY:TAG, which also chooses among several images. */
   readonly name: string;
   readonly tag: string;
-  readonly upload: Upload;
+  readonly upload: Pick<Upload, "blob" | "manifest">;
+  /** Receives the architectures of the pushed image. */
+  readonly describe?: (architectures: string[]) => void;
 }
 
 interface DockerEntry {
@@ -28,6 +39,7 @@ interface DockerEntry {
 
 interface LayoutEntry {
   readonly digest: string;
+  readonly platform?: { readonly variant?: string };
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
@@ -62,7 +74,10 @@ export async function pushArchive(
   const files = new Archive(await realpath(root), target);
   const docker = await files.json<DockerEntry[]>("manifest.json");
   const layout = await files.json<{ manifests?: LayoutEntry[] }>("index.json");
-  // Docker 25 and later write both, and their index may list platforms that were never pulled.
+  // Docker 25 and later write both, and their index may list platforms that were never pulled. manifest.json has only one platform.
+  const roots = Array.isArray(layout?.manifests) ? rootsOf(layout.manifests, target.name) : [];
+  const images = docker || roots.length > 1 ? await files.completeImages(roots) : [];
+  if (new Set(images.map(({ architecture }) => architecture)).size > 1) return files.pushIndex(images);
   if (Array.isArray(docker))
     return files.pushDocker(chosen(docker, (entry) => entry.RepoTags ?? [], target.name));
   if (Array.isArray(layout?.manifests))
@@ -73,13 +88,35 @@ export async function pushArchive(
   throw failure("the archive has no image; create it with docker save or podman save, not with export");
 }
 
+function meansName(text: string, name: string): boolean {
+  const parsed = parseImage(`${text}`);
+  return parsed !== null && pushedName(parsed) === name;
+}
+
+/** The entries of index.json that belong to the image. Some tools write one for each platform. */
+function rootsOf(entries: readonly LayoutEntry[], name: string): LayoutEntry[] {
+  const all = entries.slice(0, imageLimits.entries).filter(Boolean);
+  const named = all.filter(({ annotations }) =>
+    Object.values(annotations ?? {}).some((text) => meansName(text, name)),
+  );
+  if (named.length > 0) return named;
+  const names = all.map(
+    ({ annotations }) =>
+      annotations?.["io.containerd.image.name"] ?? annotations?.["org.opencontainers.image.ref.name"],
+  );
+  return new Set(names).size === 1 ? all : [];
+}
+
+function nameOf(digest: string): string {
+  return `blobs/${isDigest(digest) ? digest.replace(":", "/") : ""}`;
+}
+
 function chosen<Entry>(
   entries: readonly Entry[],
   namesOf: (entry: Entry) => readonly string[],
   name: string,
 ): Entry {
-  const isNamed = (text: string): boolean =>
-    [parseImage(`${text}`)].some((parsed) => parsed && pushedName(parsed) === name);
+  const isNamed = (text: string): boolean => meansName(text, name);
   const entry =
     entries.length === 1 ? entries[0] : entries.find((each) => each && [namesOf(each)].flat().some(isNamed));
   if (entry) return entry;
@@ -125,11 +162,40 @@ class Archive {
       JSON.stringify({ schemaVersion: 2, mediaType: mediaTypes.manifest, config, layers }),
     );
     await this.#target.upload.manifest(this.#target.tag, bytes);
+    this.#target.describe?.(configuredArchitectures(await this.#read(Config)));
+    return digestOf(bytes);
+  }
+
+  /** The Linux images at or directly below these entries that have all their layers in the archive. */
+  async completeImages(entries: readonly LayoutEntry[], isTop = true): Promise<PlatformImage[]> {
+    const images: PlatformImage[] = [];
+    const has = (digest: string): Promise<boolean> => this.#pathOf(nameOf(digest)).then(Boolean, () => false);
+    for (const { digest, platform } of entries) {
+      if (!(await has(digest))) continue;
+      const bytes = await this.#read(nameOf(digest));
+      const document = parseDocument(bytes);
+      if (document.type === "index") {
+        const inner = document.entries.map((entry) => ({ digest: entry.digest, platform: entry }));
+        if (isTop) images.push(...(await this.completeImages(inner, false)));
+      } else if ((await Promise.all(partsOf(document).map((part) => has(part.digest)))).every(Boolean)) {
+        const [architecture = ""] = configuredArchitectures(await this.#read(nameOf(document.config.digest)));
+        const { mediaType } = document;
+        if (/^\w+$/.test(architecture))
+          images.push({ mediaType, digest, size: bytes.length, architecture, variant: platform?.variant });
+      }
+    }
+    return images;
+  }
+
+  async pushIndex(images: readonly PlatformImage[]): Promise<string> {
+    for (const { digest } of images) await this.pushLayout(digest, digest);
+    const bytes = indexOf(images);
+    await this.#target.upload.manifest(this.#target.tag, bytes);
+    this.#target.describe?.(images.map(({ architecture }) => architecture));
     return digestOf(bytes);
   }
 
   async pushLayout(digest: string, reference: string): Promise<string> {
-    const nameOf = (part: string): string => `blobs/${isDigest(part) ? part.replace(":", "/") : ""}`;
     const bytes = await this.#read(nameOf(digest));
     if (digestOf(bytes) !== digest) throw damaged(nameOf(digest));
     const document = parseDocument(bytes);
@@ -139,6 +205,12 @@ class Archive {
         throw damaged(nameOf(part.digest));
     }
     await this.#target.upload.manifest(reference, bytes);
+    if (reference !== digest)
+      this.#target.describe?.(
+        document.type === "index"
+          ? architecturesOf(document)
+          : configuredArchitectures(await this.#read(nameOf(document.config.digest))),
+      );
     return digest;
   }
 

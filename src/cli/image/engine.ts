@@ -2,12 +2,23 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
-import type { Build } from "../../apps/formats/draft.ts";
 import { Commands } from "../../host/command/commands.ts";
 import { failure } from "../errors.ts";
-import { OutputQueue } from "../output-queue.ts";
 
 export type Engine = "podman" | "docker";
+
+/** An engine that responds. */
+export interface Builder {
+  readonly program: Engine;
+  /** The program `docker` can be any of these. `classic` is Docker without buildx. */
+  readonly kind: "podman" | "buildx" | "classic";
+  /** 100 times the major version, plus the minor version. */
+  readonly version: number;
+  readonly isRemote: boolean;
+}
+
+/** For a daemon or virtual machine that accepts a connection and does not respond. */
+const probeTimeoutMs = 30_000;
 
 export const ownArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
@@ -17,7 +28,7 @@ function isInstalled(engine: Engine): boolean {
 }
 
 /** `chosen` is the value of --engine. */
-export function installedEngines(chosen: string | undefined): [Engine, ...Engine[]] {
+function installedEngines(chosen: string | undefined): [Engine, ...Engine[]] {
   const [first, ...rest] = (["podman", "docker"] as const).filter(
     (engine) => (chosen ?? engine) === engine && isInstalled(engine),
   );
@@ -47,11 +58,12 @@ export async function failureOf(
   );
 }
 
-async function query(
+export async function query(
   engine: Engine,
   args: readonly string[],
+  timeout?: number,
 ): Promise<{ output: string; problem: string | null }> {
-  const child = spawn(engine, args, { stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(engine, args, { stdio: ["ignore", "pipe", "pipe"], timeout, killSignal: "SIGKILL" });
   const [output, problem] = await Promise.all([text(child.stdout), failureOf(child)]);
   return { output: output.trim(), problem };
 }
@@ -61,7 +73,9 @@ export async function engineWith(image: string, chosen: string | undefined): Pro
   const results = await Promise.all(
     installedEngines(chosen).map(async (engine) => ({
       engine,
-      ...(await query(engine, ["image", "inspect", "--format={{json .RootFS.Layers}}", "--", image])),
+      ...((await isManifestList(engine, image))
+        ? { output: "list", problem: null }
+        : await query(engine, ["image", "inspect", "--format={{json .RootFS.Layers}}", "--", image])),
     })),
   );
   const [first, second = first] = results.filter(({ problem }) => problem === null);
@@ -83,55 +97,64 @@ export async function isRemote(engine: Engine): Promise<boolean> {
   );
 }
 
-/** podman 4 replaced --pull-always with a value of --pull. */
-async function pullFlag(engine: Engine): Promise<string> {
-  if (engine === "docker") return "--pull";
-  return / 3\./.test((await query(engine, ["--version"])).output) ? "--pull-always" : "--pull=always";
-}
-
-/** podman's cache lookup fails if any image is removed meanwhile, as the agent on a cluster host does (containers/buildah#5674). */
-const cacheRace = /^Error: .*(checking if cached image exists|layer not known)/m;
-const buildAttemptsMax = 3;
-const errorTailLength = 8192;
-
-async function runBuild(engine: Engine, args: readonly string[]): Promise<string | null> {
-  const output = new OutputQueue(() => {});
-  for (let attempt = 1; ; attempt++) {
-    const child = spawn(engine, args, { stdio: ["ignore", 2, engine === "podman" ? "pipe" : 2] });
-    let tail = "";
-    const relay = async (): Promise<void> => {
-      for await (const chunk of child.stderr ?? []) {
-        tail = (tail + chunk).slice(-errorTailLength);
-        output.push(2, chunk);
-        await output.flushed();
-      }
-    };
-    const [problem] = await Promise.all([failureOf(child, ""), relay()]);
-    if (problem === null || attempt === buildAttemptsMax || !cacheRace.test(tail)) return problem;
-    output.push(2, Buffer.from("podman's build cache changed during the build; building again\n"));
-  }
-}
-
-/** The builder's output goes to standard error. */
-export async function buildImage(engine: Engine, image: string, build: Build): Promise<void> {
-  const { context, dockerfile, target, network, args, labels } = build;
-  const isForeign = build.platform !== undefined && build.platform !== `linux/${ownArchitecture}`;
-  // Given a platform, some versions of podman contact the registry even for a base image that they have.
-  const platform = isForeign || (await isRemote(engine)) ? build.platform : undefined;
-  const options = Object.entries({ file: dockerfile, target, network, platform }).filter(
-    ([, value]) => value !== undefined,
+/** Given a list, podman's commands for images see only the entry for this machine. */
+export async function isManifestList(engine: Engine, image: string): Promise<boolean> {
+  return (
+    (await query(engine, ["manifest", "exists", image])).problem === null &&
+    (await versionOf(engine)).isPodman
   );
-  const words = [
-    ...["build", `--tag=${image}`, ...options.map(([name, value]) => `--${name}=${value}`)],
-    // podman's own format drops HEALTHCHECK and SHELL.
-    ...(engine === "podman" ? ["--format=docker"] : []),
-    ...(build.noCache ? ["--no-cache"] : []),
-    ...(build.pull ? [await pullFlag(engine)] : []),
-    ...Object.entries(args).map(([name, value]) => `--build-arg=${name}=${value}`),
-    ...Object.entries(labels).map(([name, value]) => `--label=${name}=${value}`),
-  ];
-  const problem = await runBuild(engine, [...words, context]);
-  if (problem === null) return;
-  const advice = isForeign ? `; RUN steps for ${platform} need emulation, such as qemu-user-static` : "";
-  throw failure(`${engine} failed to build ${image} (${problem})${advice}; nothing was deployed`);
+}
+
+/** Null if the engine lacks the image. */
+export async function imageArchitecture(engine: Engine, image: string): Promise<string | null> {
+  const { output, problem } = await query(engine, [
+    "image",
+    "inspect",
+    "--format={{.Architecture}}",
+    "--",
+    image,
+  ]);
+  return problem === null ? output : null;
+}
+
+/** podman prints the name that it was called by, and Docker prints "Docker". */
+async function versionOf(engine: Engine): Promise<{ isPodman: boolean; version: number }> {
+  const { output } = await query(engine, ["--version"], probeTimeoutMs);
+  const [, major, minor] = /(\d+)\.(\d+)/.exec(output) ?? [];
+  return {
+    isPodman: engine === "podman" || /^(podman|docker)\S* version [^,]*$/m.test(output),
+    version: major ? Number(major) * 100 + Number(minor) : Number.POSITIVE_INFINITY,
+  };
+}
+
+/** A string says why the engine does not work. */
+async function probe(program: Engine): Promise<Builder | string> {
+  const { isPodman, version } = await versionOf(program);
+  const words = isPodman ? ["info", "--format={{.Host.ServiceIsRemote}}"] : ["version"];
+  const { output, problem } = await query(program, words, probeTimeoutMs);
+  if (problem !== null) return `${program}: ${problem}`;
+  if (isPodman) return { program, kind: "podman", version, isRemote: output === "true" };
+  const hasBuildx =
+    process.env.DOCKER_BUILDKIT !== "0" &&
+    (await query(program, ["buildx", "version"], probeTimeoutMs)).problem === null;
+  return { program, kind: hasBuildx ? "buildx" : "classic", version, isRemote: true };
+}
+
+/** The first engine that responds and is suitable, or else the first that responds. */
+export async function findBuilder(
+  chosen: string | undefined,
+  isSuitable: (builder: Builder) => boolean,
+): Promise<Builder> {
+  const problems: string[] = [];
+  let fallback: Builder | undefined;
+  for (const program of installedEngines(chosen)) {
+    const found = await probe(program);
+    if (typeof found === "string") problems.push(found);
+    else if (isSuitable(found)) return found;
+    else fallback ??= found;
+  }
+  if (fallback) return fallback;
+  throw failure(
+    `cannot build, because no container engine responds (${problems.join("; ")}); start Docker, or run podman machine start`,
+  );
 }

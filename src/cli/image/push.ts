@@ -4,6 +4,7 @@ import { rmSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { architecturesOf, parseDocument } from "../../apps/images/core/manifest.ts";
 import { loopbackRegistry, openLoopback } from "../../apps/images/host/loopback.ts";
 import { ContentStore, digestOf } from "../../apps/images/shell/content-store.ts";
 import { type Destination, Distribution } from "../../apps/images/shell/distribution.ts";
@@ -22,7 +23,8 @@ import type { ApiClient } from "../client.ts";
 import { failure, usageError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { pushArchive } from "./archive.ts";
-import { engineWith, failureOf, isRemote } from "./engine.ts";
+import { type Engine, engineWith, failureOf, imageArchitecture, isManifestList, isRemote } from "./engine.ts";
+import { indexOf, missingPlatformWarning, type PlatformImage } from "./platform.ts";
 import { assertCanPush, Upload } from "./upload.ts";
 
 export interface PushSource {
@@ -37,6 +39,19 @@ export interface Pushed {
   readonly sentBytes: number;
 }
 
+/** An image that an engine has built for one platform. */
+export interface BuiltImage extends Pick<PlatformImage, "architecture" | "variant"> {
+  readonly localName: string;
+}
+
+/** An image whose layers are in the cluster, and which has no tag there yet. */
+export interface Sent {
+  readonly manifest: Buffer;
+  readonly architectures: readonly string[];
+}
+
+type Receiver = Pick<Upload, "sizeOf" | "blob" | "manifest">;
+
 /** Without a terminal, progress is a line at this interval. */
 const lineMs = 5000;
 
@@ -49,41 +64,114 @@ export async function pushImage(
   client: ApiClient,
   terminal: Terminal,
 ): Promise<Pushed> {
-  const parsed = parseImage(image);
-  if (!parsed || isDigest(parsed.reference) || /^[0-9a-f]{12,64}$/.test(image))
-    throw usageError(
-      `cannot push ${JSON.stringify(image)}; use a name in lower case with an optional tag, such as shop:1.4`,
+  const push = new Push(image, client, terminal);
+  const needed = await assertCanPush(client);
+  const sent =
+    archive === undefined
+      ? await push.sendLocal(await engineWith(image, engine), image)
+      : await push.sendArchive(archive === "-" ? terminal.chunks() : archive);
+  return push.tag(sent, needed);
+}
+
+/** Sends content first and moves the tag last, so that a deploy can move all its tags together. */
+export class Push {
+  readonly #name: string;
+  readonly #tag: string;
+  readonly #upload: Upload;
+  readonly #terminal: Terminal;
+
+  constructor(image: string, client: ApiClient, terminal: Terminal) {
+    const parsed = parseImage(image);
+    if (!parsed || isDigest(parsed.reference) || /^[0-9a-f]{12,64}$/.test(image))
+      throw usageError(
+        `cannot push ${JSON.stringify(image)}; use a name in lower case with an optional tag, such as shop:1.4`,
+      );
+    this.#name = pushedName(parsed);
+    this.#tag = parsed.reference;
+    this.#terminal = terminal;
+    let printAt: number | undefined;
+    this.#upload = new Upload(pushedRepository(parsed), client, (bytes) => {
+      const line = `Pushing ${familiarName(this.#name)}: sent ${sizeText(bytes)}`;
+      if (terminal.progress) return terminal.progress(line);
+      printAt ??= performance.now() + lineMs;
+      if (performance.now() < printAt) return;
+      printAt = performance.now() + lineMs;
+      terminal.out(`${line}\n`);
+    });
+  }
+
+  async sendArchive(archive: string | AsyncIterable<Uint8Array>): Promise<Sent> {
+    let architectures: string[] = [];
+    const describe = (found: string[]): void => {
+      architectures = found;
+    };
+    const manifest = await this.#send((scratch, upload) =>
+      pushArchive(archive, scratch, { name: this.#name, tag: this.#tag, upload, describe }),
     );
-  const [name, repository] = [pushedName(parsed), pushedRepository(parsed)];
-  await assertCanPush(client);
-  let printAt = performance.now() + lineMs;
-  const upload = new Upload(repository, client, (bytes) => {
-    const line = `Pushing ${familiarName(name)}: sent ${sizeText(bytes)}`;
-    if (terminal.progress) return terminal.progress(line);
-    if (performance.now() < printAt) return;
-    printAt = performance.now() + lineMs;
-    terminal.out(`${line}\n`);
-  });
-  const target = { name, tag: parsed.reference, upload };
-  const digest = await withScratch(terminal, async (scratch) => {
-    if (archive !== undefined)
-      return pushArchive(archive === "-" ? terminal.chunks() : archive, scratch, target);
-    const source = await engineWith(image, engine);
-    if (!(await isRemote(source)))
-      return pushFromPodman(image, `${repository}:${target.tag}`, scratch, upload);
-    const path = join(scratch, "image.tar");
-    const tagged = /:[^/]*$/.test(image) ? image : `${image}:latest`;
-    const problem = await failureOf(
-      spawn(source, ["save", `--output=${path}`, "--", tagged], { stdio: ["ignore", "ignore", "pipe"] }),
+    return { manifest, architectures };
+  }
+
+  async sendLocal(engine: Engine, image: string): Promise<Sent> {
+    const isList = await isManifestList(engine, image);
+    // A docker that has manifest lists is podman.
+    if (await isRemote(isList ? "podman" : engine))
+      return withScratch(this.#terminal, async (scratch) => {
+        const path = join(scratch, "image.tar");
+        const tagged = /:[^/]*$/.test(image) ? image : `${image}:latest`;
+        const problem = await failureOf(
+          spawn(engine, ["save", `--output=${path}`, "--", tagged], { stdio: ["ignore", "ignore", "pipe"] }),
+        );
+        if (problem !== null) throw failure(`${engine} failed to save ${image} (${problem})`);
+        return this.sendArchive(path);
+      });
+    const manifest = await this.#send((scratch, upload) =>
+      pushFromPodman({ image, isList }, this.#name, scratch, upload),
     );
-    if (problem !== null) throw failure(`${source} failed to save ${image} (${problem})`);
-    return pushArchive(path, scratch, target);
-  });
-  return { name: familiarName(name), digest, sentBytes: upload.sentBytes };
+    const document = parseDocument(manifest);
+    if (document.type === "index") return { manifest, architectures: architecturesOf(document) };
+    const architecture = await imageArchitecture(engine, image);
+    return { manifest, architectures: architecture ? [architecture] : [] };
+  }
+
+  async sendBuilt(engine: Engine, images: readonly BuiltImage[]): Promise<Sent> {
+    if (images.length === 1) return this.sendLocal(engine, images[0]!.localName);
+    const entries: PlatformImage[] = [];
+    for (const image of images) {
+      const { manifest } = await this.sendLocal(engine, image.localName);
+      const digest = digestOf(manifest);
+      await this.#upload.manifest(digest, manifest);
+      entries.push({ ...image, digest, size: manifest.length, mediaType: parseDocument(manifest).mediaType });
+    }
+    return { manifest: indexOf(entries), architectures: images.map(({ architecture }) => architecture) };
+  }
+
+  /** Warns if the image lacks one of the `needed` architectures. */
+  async tag({ manifest, architectures }: Sent, needed: readonly string[]): Promise<Pushed> {
+    const name = familiarName(this.#name);
+    await this.#upload.manifest(this.#tag, manifest);
+    const warning = missingPlatformWarning(name, architectures, needed);
+    if (warning) this.#terminal.complain(`agent: ${warning}`);
+    return { name, digest: digestOf(manifest), sentBytes: this.#upload.sentBytes };
+  }
+
+  /** Returns the manifest that `work` has pushed to the tag, instead of sending it. */
+  async #send(work: (scratch: string, upload: Receiver) => Promise<unknown>): Promise<Buffer> {
+    let tagged: Buffer = Buffer.alloc(0);
+    const receiver: Receiver = {
+      sizeOf: (digest) => this.#upload.sizeOf(digest),
+      blob: (...blob) => this.#upload.blob(...blob),
+      manifest: async (reference, bytes) => {
+        if (isDigest(reference)) await this.#upload.manifest(reference, bytes);
+        else tagged = bytes;
+      },
+    };
+    await withScratch(this.#terminal, (scratch) => work(scratch, receiver));
+    return tagged;
+  }
 }
 
 /** /tmp is often in memory, so layers go to /var/tmp, as podman's do. */
-async function withScratch<Result>(
+export async function withScratch<Result>(
   terminal: Terminal,
   work: (directory: string) => Promise<Result>,
 ): Promise<Result> {
@@ -112,7 +200,12 @@ async function withScratch<Result>(
  * podman learns the digest of a layer only by compressing it. It therefore pushes to this process, which passes a finished layer on
  * only if the cluster lacks it.
  */
-async function pushFromPodman(image: string, name: string, scratch: string, upload: Upload): Promise<string> {
+async function pushFromPodman(
+  { image, isList }: { image: string; isList: boolean },
+  name: string,
+  scratch: string,
+  upload: Receiver,
+): Promise<string> {
   const store = new ContentStore({ directory: scratch, host: "this machine" }, systemClock);
   const outcome: { digest?: string; error?: unknown } = {};
   const noting = <Result>(work: Promise<Result>): Promise<Result> =>
@@ -135,7 +228,7 @@ async function pushFromPodman(image: string, name: string, scratch: string, uplo
     distribution.serve({ request, body: request, response }),
   );
   const words = [
-    "push",
+    ...(isList ? ["manifest", "push", "--all"] : ["push"]),
     "--quiet",
     "--tls-verify=false",
     "--remove-signatures",

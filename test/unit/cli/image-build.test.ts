@@ -1,29 +1,142 @@
-/** Builds with a script in the place of podman. */
+/** The builds of a deploy, with scripts in the place of podman and Docker. */
 import { spawnSync } from "node:child_process";
-import { chmodSync } from "node:fs";
+import { chmodSync, readFileSync } from "node:fs";
 import { test } from "tap";
+import { planBuilds } from "../../../src/cli/deploy/build-plan.ts";
+import { buildArguments, ignoredKeys, unsupported } from "../../../src/cli/image/build-flags.ts";
+import { imageReferences } from "../../../src/cli/image/dockerfile.ts";
+import { missingPlatformWarning, platformsFor } from "../../../src/cli/image/platform.ts";
 
-const engine = new URL("../../../src/cli/image/engine.ts", import.meta.url);
+const source = new URL("../../../src/cli/image", import.meta.url);
 const race = "checking if cached image exists from a previous build: getting top layer info: layer not known";
+const plain = { context: ".", args: {}, labels: {}, platforms: [] };
+
+/** `podman` and `docker` are branches of a shell's `case` over the arguments. */
+function build(t, { podman = "", docker = "", keys = {} }) {
+  const script = (branches, version) => `#!/bin/sh
+echo "\${0##*/} $*" >>calls
+case "$*" in ${branches} --version) echo "${version}";; "image inspect"*) echo amd64;; esac`;
+  const cwd = t.testdir({
+    podman: script(podman, "podman version 4.3.1"),
+    docker: script(docker, "Docker version 26.1.5, build a"),
+    Dockerfile: "FROM fedora:40\nCOPY --from=mine / /",
+    "registries.conf":
+      'unqualified-search-registries = ["other.test"]\n[[registry]]\nlocation = "mirror.test"',
+  });
+  for (const program of ["podman", "docker"]) chmodSync(`${cwd}/${program}`, 0o755);
+  const code = `import { LocalBuilder } from "${source}/build.ts";
+    import { findBuilder } from "${source}/engine.ts";
+    using local = new LocalBuilder(await findBuilder(undefined, () => true), { environment: {} });
+    await local.build("app", ${JSON.stringify({ ...plain, context: cwd, ...keys })});`;
+  const env = { PATH: `${cwd}:${process.env.PATH}`, CONTAINERS_REGISTRIES_CONF: `${cwd}/registries.conf` };
+  const result = spawnSync(process.execPath, ["--input-type=module", "-e", code], {
+    cwd,
+    env,
+    encoding: "utf8",
+  });
+  return { ...result, calls: readFileSync(`${cwd}/calls`, "utf8") };
+}
 
 for (const [name, error, failures, builds, status] of [
   ["a build survives the removal of another image", race, 1, 2, 0],
   ["a damaged cache fails in the end", race, 9, 3, 1],
   ["a failed step is not repeated", "building at STEP 2: exit status 1", 1, 1, 1],
+  ["a cache that cannot be written is skipped", "failed pushing cache to r.test/c", 1, 2, 0],
 ])
   test(name, async (t) => {
-    const cwd = t.testdir({
-      podman: `#!/bin/sh
-[ "$1" = build ] || exit 0
-echo started | tee -a builds
-[ $(wc -l <builds) -gt ${failures} ] || { echo "Error: ${error}" >&2; exit 125; }`,
-    });
-    chmodSync(`${cwd}/podman`, 0o755);
-    const script = `import { buildImage } from "${engine}";
-      await buildImage("podman", "app", { context: ".", args: {}, labels: {} });`;
-    const env = { ...process.env, PATH: `${cwd}:${process.env.PATH}` };
-    const result = spawnSync(process.execPath, ["-e", script], { cwd, env, encoding: "utf8" });
+    const podman = `build*) echo started | tee -a builds
+      [ $(wc -l <builds) -gt ${failures} ] || { echo "Error: ${error}" >&2; exit 125; };;`;
+    const result = build(t, { podman, keys: { cacheTo: ["r.test/c"] } });
     t.has(result, { status, stdout: "" });
     t.equal(result.stderr.match(/^started$/gm).length, builds);
     t.match(result.stderr, error, "podman's error is shown");
   });
+
+test("podman gets full names, the user's mirrors, and secrets outside its arguments", async (t) => {
+  const { calls, stderr } = build(t, {
+    podman: `build*) cat "$CONTAINERS_REGISTRIES_CONF"; echo $ARGOSY_BUILD_SECRET_0;; *exists*fedora*) exit 1;;`,
+    keys: { secrets: [{ id: "a", value: "PRIVATE" }] },
+  });
+  t.match(calls, "=fedora:40=docker-image://docker.io/library/fedora:40 ");
+  t.match(calls, "=mine=docker-image://localhost/mine ");
+  t.match(stderr, /\[ "docker.io" \].*mirror.test.*PRIVATE/s);
+  t.notMatch(calls, "PRIVATE");
+  t.match(calls, /--tag=(\S+) .*untag \1/s);
+});
+
+for (const [name, docker, expected] of [
+  ["buildx loads its result", "", /docker buildx build --load/],
+  ["Docker works without buildx", "buildx*) exit 1;;", /docker build --file/],
+  ["docker can be podman", "--version) echo docker version 5.4.2;;", /docker build --load --format=docker/],
+  ["a result that is not stored fails", "image*) exit 1;;", /built app but did not store it/],
+  ["both errors are shown", "version) echo no daemon >&2; exit 1;;", /podman: no machine; docker: no daemon/],
+])
+  test(`if podman has no machine, ${name}`, async (t) => {
+    const { calls, stderr } = build(t, { podman: "info*) echo no machine >&2; exit 125;;", docker });
+    t.match(calls + stderr, expected);
+  });
+
+test("the images of a Dockerfile", async (t) => {
+  for (const [text, images] of [
+    ["\uFEFFfrom --platform=$P \\\r\n# note\r\n a:1 as B\r\nFROM b\r\nFROM scratch", ["a:1"]],
+    [`ARG V=1 N="a"\nARG I=$N:$V\nFROM $I\nARG N=b\nFROM \${U:-c}/$N`, ["a:2", "c/a"]],
+    [
+      "ARG N=a\nFROM scratch\nARG N\nCOPY --from=0 / /\nCOPY --from=$N / /\nRUN --mount=type=bind,from=b,dst=/b c",
+      ["a", "b"],
+    ],
+    ["FROM a:$TARGETARCH\nRUN <<E\nfrom b import c\nE", ["a:$"]],
+  ])
+    t.same([...imageReferences(text, { V: "2" }).values()], images);
+});
+
+test("each engine gets the flags that it has", async (t) => {
+  const keys = {
+    ...plain,
+    cacheFrom: ["type=registry,ref=a/b:c", "type=gha"],
+    noCacheStages: ["s"],
+    ssh: ["default"],
+  };
+  const podman = { kind: "podman", version: 403 };
+  t.equal(
+    buildArguments(podman, keys).join(" "),
+    "build --format=docker --no-cache --ssh=default --cache-from=docker.io/a/b",
+  );
+  t.same(ignoredKeys(podman, keys), ["cache_from"]);
+  t.match(buildArguments({ kind: "buildx" }, keys).join(" "), "--cache-from=type=gha --no-cache-filter=s");
+  t.match(unsupported({ kind: "classic", version: 2601 }, keys), /build.ssh needs .* buildx/);
+  t.equal(unsupported({ kind: "classic", version: 2010 }, keys), undefined);
+});
+
+test("the platforms of a build on an arm64 machine", async (t) => {
+  const mixed = ["amd64", "arm64"];
+  const both = ["linux/amd64", "linux/arm64"];
+  for (const [listed, services, cluster, expected] of [
+    [[], [[]], ["amd64"], ["linux/amd64"]],
+    [[], [[]], mixed, ["linux/arm64"]],
+    [[], [[], ["arch=amd64"]], mixed, ["linux/amd64"]],
+    [[], [["arch=amd64"], ["arch=arm64"]], mixed, both],
+    [both, [[]], mixed, both],
+    [both, [[]], [], both],
+    [both, [[]], ["amd64"], ["linux/amd64"]],
+  ])
+    t.same(platformsFor({ image: "app", listed, services }, cluster, "arm64"), expected);
+  t.match(missingPlatformWarning("app", ["arm64"], mixed), /amd64 hosts cannot run it/);
+  t.equal(missingPlatformWarning("app", mixed, mixed), undefined);
+});
+
+test("a service: context is built first, and pushed only if it is deployed", async (t) => {
+  const web = { ...plain, contexts: { a: "service:base", b: "service:base" } };
+  const specs = [{ name: "web", container: { image: "app" }, dependsOn: [] }];
+  const plan = (base) =>
+    planBuilds({ specs, sources: new Map([["base", { build: base }]]) }, new Map([["app", web]]), {
+      cluster: [],
+      own: "amd64",
+    });
+  t.same(
+    plan(plain).steps.map(({ name }) => name),
+    ["base", "app"],
+  );
+  t.equal(plan(plain).images.length, 1);
+  t.throws(() => plan(web), /form a cycle/);
+  t.throws(() => plan(undefined), /not an active service with build/);
+});

@@ -1,10 +1,14 @@
 /** The keys `build` and `pull_policy` of a service. */
 import { resolve } from "node:path";
 import { qualifiedImage } from "../../spec/spec.ts";
-import type { Draft } from "../draft.ts";
-import { reject } from "../problems.ts";
-import { boolean, choice, type KeyReader } from "../values.ts";
-import type { ComposeValue } from "./value.ts";
+import { type Build, type BuildSecret, type Draft, serviceNameOf } from "../draft.ts";
+import { located, reject, rejectionOf } from "../problems.ts";
+import { boolean, bytes, choice, type KeyReader } from "../values.ts";
+import { hostList } from "./merge.ts";
+import { ComposeValue, type Project } from "./value.ts";
+
+const entriesMax = 256;
+const urlPattern = /^([\w-]+:\/\/|git@)/;
 
 const keys = [
   "context",
@@ -18,29 +22,66 @@ const keys = [
   "pull",
 ] as const;
 
+type BuildReader = (value: ComposeValue, project: Project, earlier: Build) => Partial<Build>;
+
+/** An error in these keys fails only a build, because a machine that only deploys lacks the secrets and variables that they need. */
+const builderKeys: Readonly<Record<string, BuildReader>> = {
+  dockerfile_inline: (value, _project, { dockerfile }) =>
+    dockerfile ? reject("dockerfile is set too; remove one of them") : { dockerfileText: value.text() },
+  secrets: (value, project) => ({ secrets: secretsOf(value, project) }),
+  ssh: (value) => ({
+    ssh: mapPairs(value, (id, path, item) => (path ? `${id}=${localPath(path, item)}` : id)),
+  }),
+  additional_contexts: (value) => ({
+    contexts: Object.fromEntries(mapPairs(value, (name, source, item) => [name, contextOf(source, item)])),
+  }),
+  cache_from: (value) => ({ cacheFrom: textsOf(value) }),
+  cache_to: (value) => ({ cacheTo: textsOf(value) }),
+  no_cache_filter: (value) => ({ noCacheStages: textsOf(value) }),
+  tags: (value) => ({ tags: textsOf(value) }),
+  shm_size: (value) => ({ shmBytes: bytes(value.text()) }),
+  extra_hosts: ({ node, problems, origin }) => ({
+    extraHosts: textsOf(new ComposeValue(hostList(node), problems, origin.key)).map((entry) =>
+      entry.replace("=", ":").replace(/[[\]\s]/g, ""),
+    ),
+  }),
+  ulimits: (value) => ({
+    ulimits: limited([...value.entries()]).map(([name, limit]) => `${name}=${ulimitOf(limit)}`),
+  }),
+  entitlements: (value) => ({ entitlements: textsOf(value) }),
+  privileged: (value, _project, { entitlements = [] }) =>
+    boolean(value.text()) ? { entitlements: [...entitlements, "security.insecure"] } : {},
+};
+
 /** As in Compose, an image without a name is called PROJECT-SERVICE. */
-export function readBuild(build: ComposeValue, draft: Draft, project: string): void {
-  const { context, dockerfile, args, target, labels, network, platforms, no_cache, pull } = build.shortFor(
-    ...keys,
-  );
+export function readBuild(section: ComposeValue, draft: Draft, project: Project): void {
+  const fields = section.shortFor(...keys, ...Object.keys(builderKeys));
+  const { context, dockerfile, args, target, labels, network, platforms, no_cache, pull } = fields;
   const path = context?.text() ?? ".";
-  if (/^(\w+:\/\/|git@)/.test(path))
-    reject("a remote context is not supported; clone it, and name the directory");
-  const directory = resolve(context?.path() ?? build.node.source.directory);
-  const [platform, other] = platforms?.items().map((item) => item.text()) ?? [];
-  if (other) reject("only one platform can be built; push an index with podman manifest push instead");
-  const spec = draft.at(build.origin);
-  spec.setSource({
-    build: {
-      ...{ context: directory, target: target?.text(), network: network?.text(), platform },
-      dockerfile: dockerfile && resolve(directory, dockerfile.text()),
-      noCache: boolean(no_cache?.text() ?? "false"),
-      pull: boolean(pull?.text() ?? "false"),
-      args: pairsOf(args, build.variables),
-      labels: pairsOf(labels, () => ""),
-    },
-  });
-  const name = `${project}-${draft.name}`
+  const isUrl = urlPattern.test(path);
+  const source = isUrl ? path : localPath(path, context ?? section);
+  let build: Build = {
+    context: source,
+    dockerfile: dockerfile && (isUrl ? dockerfile.text() : resolve(source, dockerfile.text())),
+    target: target?.text(),
+    network: network?.text(),
+    platforms: platforms ? textsOf(platforms) : [],
+    noCache: boolean(no_cache?.text() ?? "false"),
+    pull: boolean(pull?.text() ?? "false"),
+    args: pairsOf(args, section.variables),
+    labels: pairsOf(labels, () => ""),
+  };
+  for (const [key, read] of Object.entries(builderKeys)) {
+    const value = fields[key];
+    if (!value) continue;
+    const { origin, problems } = value;
+    const problem = rejectionOf(() => Object.assign(build, read(value, project, build)));
+    if (problem)
+      build = { ...build, problem: located(origin, `${origin.key}: ${problems.concealed(problem)}`) };
+  }
+  const spec = draft.at(section.origin);
+  spec.setSource({ build });
+  const name = `${project.name}-${draft.name}`
     .normalize("NFKD")
     .replace(/\p{Mark}/gu, "")
     .toLowerCase()
@@ -49,6 +90,64 @@ export function readBuild(build: ComposeValue, draft: Draft, project: string): v
   // The prefix keeps a deploy from looking for the name on Docker Hub.
   if (draft.get("container.image") === undefined)
     spec.set("container.image", qualifiedImage(`localhost/${name}`));
+}
+
+function limited<Entry>(entries: Entry[]): Entry[] {
+  return entries.length > entriesMax
+    ? reject(`it has more than ${entriesMax} entries; remove some`)
+    : entries;
+}
+
+function textsOf(list: ComposeValue): string[] {
+  return limited(list.oneOrMore()).flatMap((item) => item.text() || []);
+}
+
+function mapPairs<Result>(
+  pairs: ComposeValue,
+  read: (name: string, text: string, item: ComposeValue) => Result,
+): Result[] {
+  if (pairs.kind === "mapping")
+    return limited([...pairs.entries()]).map(([name, item]) =>
+      read(name, item.kind === "empty" ? "" : item.text(), item),
+    );
+  return limited(pairs.oneOrMore()).map((item) => {
+    const [name = "", text = ""] = item.text().split(/=(.*)/s);
+    return read(name, text, item);
+  });
+}
+
+function localPath(path: string, item: ComposeValue): string {
+  return resolve(item.node.source.directory, item.withHome(path));
+}
+
+function contextOf(source: string, item: ComposeValue): string {
+  if (source === "") reject("a context has no source; write NAME=PATH");
+  if (source.startsWith("service:")) return `service:${serviceNameOf(source.slice("service:".length))}`;
+  return urlPattern.test(source) ? source : localPath(source, item);
+}
+
+/** As in Compose, `target` is the ID in the Dockerfile, whose mount also sets the owner and mode. */
+function secretsOf(list: ComposeValue, project: Project): BuildSecret[] {
+  const keysById = new Map<string, string>();
+  for (const item of limited(list.items())) {
+    const { source, target } = item.shortFor("source", "target");
+    const key = source?.text() ?? reject("source is missing");
+    keysById.set(target?.text() || key, key);
+  }
+  return [...keysById].map(([id, key]) => {
+    if (/[,"]/.test(id)) reject(`the ID ${id} has a comma or a quote; choose another target`);
+    const { file, environment } = Object.fromEntries(project.declared("secrets", key).entries());
+    if (file) return { id, file: resolve(file.path()) };
+    if (!environment) reject(`a build cannot read the cluster's secrets; give ${key} a file or environment`);
+    const name = environment.text();
+    const value = environment.variables(name);
+    return { id, value: value ?? reject(`the secret ${key} needs the variable ${name}; set it`) };
+  });
+}
+
+export function ulimitOf(limit: ComposeValue): string {
+  const { soft, hard = soft } = limit.shortFor("soft", "hard");
+  return `${soft?.text() ?? reject("soft is missing")}:${hard!.text()}`;
 }
 
 /** A mapping, or a list of NAME=VALUE. A name without a value takes `fallback`, or is left out. */

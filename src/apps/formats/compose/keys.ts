@@ -10,7 +10,7 @@ export const keysWithoutEffect: readonly string[] = [
   ),
   ...paths("services.*.networks.*.", "priority gw_priority"),
   ...paths("services.*.deploy.", "rollback_config update_config.max_failure_ratio restart_policy.window"),
-  ...paths("services.*.build.", "cache_from cache_to provenance sbom tags isolation"),
+  ...paths("services.*.build.", "provenance sbom isolation secrets.uid secrets.gid secrets.mode"),
   ...paths("networks.*.", "attachable labels ipam enable_ipv4 enable_ipv6"),
   ...["volumes", "secrets", "configs"].map((kind) => `${kind}.*.labels`),
 ];
@@ -41,13 +41,6 @@ const refusals: readonly (readonly [keys: readonly string[], advice: string])[] 
   [
     service("volumes.volume.subpath volumes.image volumes.bind.recursive"),
     "only whole volumes and directories are mounted; use a volume of its own",
-  ],
-  [
-    paths(
-      "services.*.build.",
-      "dockerfile_inline entitlements ssh no_cache_filter additional_contexts shm_size extra_hosts privileged secrets ulimits",
-    ),
-    "the deploy does not pass it to the builder; build the image yourself, and run agent image push IMAGE",
   ],
   [
     ["secrets.*.driver", "secrets.*.driver_opts", "secrets.*.template_driver", "configs.*.template_driver"],

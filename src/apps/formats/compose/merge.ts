@@ -1,9 +1,9 @@
 /** The merge rules of the Compose specification (13-merge.md). Where a list has two mounts on one path, its reader takes the last. */
 import type { YamlNode } from "./yaml.ts";
 
-const replaced = /^(command|entrypoint|healthcheck\/test|ulimits\/.*)$/;
+const replaced = /^(command|entrypoint|healthcheck\/test|(build\/)?ulimits\/.*)$/;
 const listOrMapping =
-  /^(environment|labels|annotations|sysctls|depends_on|networks|deploy\/labels|build\/(args|labels))$/;
+  /^(environment|labels|annotations|sysctls|depends_on|networks|deploy\/labels|build\/(args|labels|ssh|additional_contexts))$/;
 const oneOrMore = /^(dns|dns_search|dns_opt|tmpfs|env_file|label_file)$/;
 
 /** `path` is such as `/services/web/ports`. Undefined if `over` resets the value. */
@@ -48,7 +48,7 @@ function longForm(node: YamlNode, key: string): YamlNode["value"] {
   const { value } = node;
   if (typeof value === "string")
     return key === "build" ? new Map([["context", node]]) : oneOrMore.test(key) ? [node] : value;
-  if (key === "extra_hosts") return hostList(node).value;
+  if (/^(build\/)?extra_hosts$/.test(key)) return hostList(node).value;
   if (!Array.isArray(value) || !listOrMapping.test(key)) return value;
   return new Map(
     value.map((item: YamlNode) => {

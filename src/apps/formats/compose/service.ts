@@ -27,7 +27,7 @@ import {
   verbatim,
   wholeNumber,
 } from "../values.ts";
-import { readBuild, readPullPolicy } from "./build.ts";
+import { readBuild, readPullPolicy, ulimitOf } from "./build.ts";
 import { listReader, readDeploy, readRestart, scalarReader } from "./deploy.ts";
 import { hostList } from "./merge.ts";
 import { readNetworkMode, readNetworks, readPort } from "./networks.ts";
@@ -56,7 +56,7 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
       cpu_period: readElsewhere,
     },
     image: scalar(sets("container.image", qualifiedImage)),
-    build: (value) => readBuild(value, draft, project.name),
+    build: (value) => readBuild(value, draft, project),
     pull_policy: scalar(readPullPolicy),
     entrypoint: (value) => draft.at(value.origin).set("container.entrypoint", wordsOf(value)),
     command: (value) => draft.at(value.origin).set("container.command", wordsOf(value)),
@@ -161,11 +161,6 @@ function deviceOf(item: ComposeValue): string {
   return [source ?? reject("source is missing"), target, permissions]
     .flatMap((part) => part?.text() ?? [])
     .join(":");
-}
-
-function ulimitOf(limit: ComposeValue): string {
-  const { soft, hard = soft } = limit.shortFor("soft", "hard");
-  return `${soft?.text() ?? reject("soft is missing")}:${hard!.text()}`;
 }
 
 /** A list, or a string that is split like a shell's words. No shell runs it. */

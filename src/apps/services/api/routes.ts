@@ -20,6 +20,7 @@ import {
   object,
   optional,
   type Schema,
+  text,
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
@@ -102,19 +103,22 @@ export const serviceRoutes = {
               "By service. `always` rolls out a tag that has moved, and `never` contacts no registry.",
             "x-error": '"pull" must map the names of services to "always" or "never"',
           }),
+          digests: where(optional(dictionary(text(`sha256:${"0".repeat(64)}`))), {
+            description: "By image. The deploy fails if the name has another digest by now.",
+          }),
           application: checkedByHandler(optional<Application>({ json: applicationSchema })),
         },
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),
       errors: { 409: conflict[409] },
       handle(request, { leader, userOf }) {
-        const { services, dryRun = false, pull = {}, application, force } = request.body;
+        const { services, dryRun = false, pull = {}, application, force, digests } = request.body;
         const user = userOf(request);
         if (application === undefined)
-          return leader.call("deploy", services, dryRun, pull, undefined, user, force);
+          return leader.call("deploy", services, dryRun, pull, undefined, user, force, digests);
         // A leader of an earlier release ignores the last arguments of `deploy`, and rejects the other command.
         const operation = needsProjects(readApplication(application)) ? "deployApplication" : "deploy";
-        return leader.call(operation, services, dryRun, pull, application, user, force);
+        return leader.call(operation, services, dryRun, pull, application, user, force, digests);
       },
     }),
     route("GET /argosy/v1/services", {

@@ -149,6 +149,8 @@ export interface DeployRequest {
   readonly force?: boolean;
   /** By service. */
   readonly pull?: Readonly<Record<string, PullPolicy>>;
+  /** By image. The deploy fails if the name has another digest by now. */
+  readonly digests?: Readonly<Record<string, string>>;
 }
 
 /** What a command does to the directory behind one mount. */

@@ -17,7 +17,7 @@ import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import { withLabelRoutes } from "../core/label-routes.ts";
 import type { Cluster } from "../core/observe.ts";
 import { planProject, selectionOf } from "../core/projects.ts";
-import type { DeployResponse } from "../core/views.ts";
+import type { DeployRequest, DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
@@ -77,9 +77,10 @@ export class Deploys {
     application?: unknown,
     user?: unknown,
     force?: unknown,
+    digests?: DeployRequest["digests"],
   ): Promise<DeployResponse> {
     if (application || this.#grant)
-      return this.deployApplication(services, dryRun, policies, application ?? {}, user, force);
+      return this.deployApplication(services, dryRun, policies, application ?? {}, user, force, digests);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
@@ -89,7 +90,7 @@ export class Deploys {
       skipsDownMembers: force === true,
       dryRun,
       pull,
-      images: await this.#lookUpImages(specs, pull, dryRun),
+      images: await this.#lookUpImages(specs, { pull, digests }, dryRun),
     });
   }
 
@@ -100,6 +101,7 @@ export class Deploys {
     json?: unknown,
     user?: unknown,
     force?: unknown,
+    digests?: DeployRequest["digests"],
   ): Promise<DeployResponse> {
     const [given, application] = [checkedSpecs(services), this.#applicationOf(json)];
     // With `never`, each host would run its own image of that name.
@@ -109,7 +111,7 @@ export class Deploys {
     if (given.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     const images = await this.#lookUpImages(
       application.only ? withDependencies(application.only, given) : given,
-      pull,
+      { pull, digests },
       dryRun,
       this.#grant && application.project,
     );
@@ -238,7 +240,7 @@ export class Deploys {
   /** Once per name, so that the services of one deploy get the same image. */
   async #lookUpImages(
     specs: readonly ServiceSpec[],
-    pull: ReadonlyMap<string, PullPolicy>,
+    { pull, digests }: { pull: ReadonlyMap<string, PullPolicy>; digests: DeployRequest["digests"] },
     dryRun: boolean,
     confinedTo?: string,
   ): Promise<Map<string, ImageLookup>> {
@@ -255,7 +257,14 @@ export class Deploys {
               ? this.#lookUpInProject(container.image, confinedTo, dryRun)
               : lookUpImage(container.image, pull.get(name), dryRun),
           );
-        images.set(name, await lookups.get(key)!);
+        const lookup = await lookups.get(key)!;
+        const expected = digests?.[container.image];
+        if (typeof expected === "string" && lookup.type === "found" && lookup.pin.digest !== expected)
+          throw new ServiceError(
+            "services.conflict",
+            `another push replaced ${container.image} after this build; deploy again, or give each project its own image name`,
+          );
+        images.set(name, lookup);
       }),
     );
     return images;

@@ -35,7 +35,7 @@ test("each key sets its field", async (t) => {
     [compose("image: r.test/app:1\nbuild: /srv"), { image: "r.test/app:1", build: { context: "/srv" } }],
     [
       compose(`build: {${full}}`),
-      { build: { ...built, noCache: true, pull: true, platform: "linux/arm64" } },
+      { build: { ...built, noCache: true, pull: true, platforms: ["linux/arm64"] } },
     ],
     [compose("build: .\npull_policy: build"), { alwaysBuilds: true, pull: undefined }],
     [compose("image: app\npull_policy: always"), { pull: "always" }],
@@ -56,11 +56,51 @@ test("each key sets its field", async (t) => {
   }
 });
 
+test("the keys for the builder", async (t) => {
+  const secrets =
+    "secrets: {f: {file: absent}, e: {environment: SET}, u: {environment: UNSET}, x: {external: true}}";
+  for (const [keys, build] of [
+    [
+      "context: 'https://r.test/a.git#v1', dockerfile: F",
+      { context: "https://r.test/a.git#v1", dockerfile: "F" },
+    ],
+    [
+      "secrets: [f, {source: e, target: t, mode: 0400}]",
+      {
+        secrets: [
+          { id: "f", file: "DIR/absent" },
+          { id: "t", value: "yes" },
+        ],
+      },
+    ],
+    ["ssh: [default, k=key]", { ssh: ["default", "k=DIR/key"] }],
+    ["ssh: {default: , k: key}", { ssh: ["default", "k=DIR/key"] }],
+    [
+      "additional_contexts: [a=b, c=docker-image://d, e=service:f]",
+      { contexts: { a: "DIR/b", c: "docker-image://d", e: "service:f" } },
+    ],
+    [
+      "extra_hosts: {a: '[::1]'}, ulimits: {nofile: 9}, shm_size: 1k",
+      { extraHosts: ["a:::1"], ulimits: ["nofile=9:9"], shmBytes: 1024 },
+    ],
+    [
+      "dockerfile_inline: FROM $$A, privileged: true",
+      { dockerfileText: "FROM $A", entitlements: ["security.insecure"] },
+    ],
+    ["secrets: [u]", { problem: /line 3.*needs the variable UNSET/ }],
+    ["secrets: [x]", { problem: /give x a file or environment/ }],
+    [`cache_from: ['\${UNSET:?}']`, { problem: /UNSET/ }],
+    [`tags: [${"a,".repeat(257)}]`, { problem: /more than 256 entries/ }],
+  ])
+    t.match(
+      await read(t, compose(`build: {${keys}}`, secrets)),
+      { build: { problem: undefined, ...build } },
+      keys.slice(0, 60),
+    );
+});
+
 test("a rejection names the line", async (t) => {
   for (const [files, message] of [
-    [compose("build: https://r.test/app.git"), /c.yaml, line 3.*remote context is not supported/],
-    [compose("build: {platforms: [linux/amd64, linux/arm64]}"), /c.yaml, line 3.*only one platform/],
-    [compose("build:\n  ssh: [default]"), /c.yaml, line 4.*ssh/],
     [compose("build: [.]"), /c.yaml, line 3/],
     [compose("build: {no_cache: maybe}"), /c.yaml, line 3.*maybe/],
     [compose("image: app\npull_policy: hourly"), /c.yaml, line 4.*always.*hourly/],

@@ -73,6 +73,27 @@ test("an OCI layout keeps its digests", async (t) => {
   }
 });
 
+test("every platform that the archive has in full is pushed", async (t) => {
+  const configs = ["amd64", "arm64", "s390x"].map((architecture) => json({ os: "linux", architecture }));
+  const images = configs.map((each) => json({ ...JSON.parse(manifest), config: descriptor(each) }));
+  const index = indexOf([images[0], "linux/amd64"], [images[1], "linux/arm64"], [images[2], "linux/s390x"]);
+  const blobs = [index, layer, ...images, ...configs.slice(0, 2)];
+  for (const files of [
+    { ...docker(entry), ...layout([named("app:1", index)], ...blobs) },
+    layout(
+      images.map((each) => named("app:1", each)),
+      ...blobs,
+    ),
+    layout(
+      images.map((each) => descriptor(each)),
+      ...blobs,
+    ),
+  ]) {
+    const [tag, { manifests }] = (await push(t, files)).manifests.at(-1);
+    t.same([tag, ...manifests.map(({ platform }) => platform.architecture)], ["1", "amd64", "arm64"]);
+  }
+});
+
 test("a damaged archive is rejected, and tags nothing", async (t) => {
   const cases = [
     [oci, /cannot unpack the archive \(.*EOF/, { edit: (bytes) => bytes.subarray(0, 200_000) }],
