@@ -8,6 +8,9 @@ import { isProxyImage } from "./proxy-labels.ts";
 import { type Assignment, assignmentsIn } from "./settings.ts";
 import type { ServiceSpec } from "./spec.ts";
 
+/** The labels that podman acts on. */
+export const podmanLabel: RegExp = /^(io\.(containers|podman)\.|PODMAN_)/;
+
 type Rule = (value: string, project: string) => boolean;
 
 function settings(prefix: string, names: string): string[] {
@@ -79,7 +82,7 @@ export const allowedSettings: ReadonlyMap<string, Rule> = new Map([
     "container.ulimits": matches(/^(nofile|nproc|memlock|stack|core)=/),
     "container.userNamespace": matches(/^auto$/),
     "container.groups": (group) => group !== "keep-groups",
-    "container.labels": matches(/^(?!io\.(containers|podman)\.|PODMAN_)/),
+    "container.labels": matches(new RegExp(`^(?!${podmanLabel.source})`)),
     // The agent sends the queries, from the host's network.
     "container.dnsServers": matches(/^(?!127\.|169\.254\.)[1-9a-f]/i),
     "container.oomScore": (score) => Number(score) >= 0,

@@ -19,6 +19,7 @@ import {
   wrongArchitecture,
 } from "../core/manifest.ts";
 import { toolVersion } from "../core/tools.ts";
+import { hasUnsafeFields, minimalManifest } from "../core/untrusted-manifest.ts";
 import type { ImageCache } from "../shell/cache.ts";
 import { digestOf, mismatch, readDocument } from "../shell/content-store.ts";
 import type { PartRequest } from "../shell/peers.ts";
@@ -34,6 +35,7 @@ interface Wanted extends Pick<PartRequest, "service" | "version"> {
   readonly name: ImageName;
   readonly pin: ImagePin;
   readonly local: string;
+  readonly isUntrusted: boolean;
 }
 
 /** Shared by the replicas that wait for one image. It ends when the last of them is stopped. */
@@ -66,13 +68,13 @@ export class Puller implements PinnedImages {
   }
 
   async fetch(fetch: ImageFetch): Promise<Failure | null> {
-    const { service, version, image, pin, signal } = fetch;
+    const { service, version, image, pin, signal, isUntrusted = false } = fetch;
     const local = this.nameOf(image, pin);
     const running = this.#pulls.get(local);
     const pull =
       running?.abort.signal.aborted === false
         ? running
-        : this.#start({ service, version, pin, local, name: parseImage(image)! });
+        : this.#start({ service, version, pin, local, isUntrusted, name: parseImage(image)! });
     const leave = (): void => {
       pull.waiting.delete(fetch);
       if (pull.waiting.size === 0) pull.abort.abort();
@@ -136,6 +138,7 @@ export class Puller implements PinnedImages {
   async #pullFromCluster(wanted: Wanted, transfer: Transfer): Promise<Failure | null> {
     const { service, version, pin, local } = wanted;
     const { digest, bytes, manifest } = await this.#manifest(wanted, transfer.signal);
+    const served = wanted.isUntrusted ? minimalManifest(bytes) : bytes;
     const parts = new Map(partsOf(manifest).map((part) => [part.digest, part.size]));
     const failed = new AbortController();
     const idle = setTimeout(
@@ -146,7 +149,7 @@ export class Puller implements PinnedImages {
       const [, kind, reference = ""] = /\/(manifests|blobs)\/([^/]+)$/.exec(request.url ?? "") ?? [];
       const size = parts.get(reference);
       if (kind === "manifests")
-        return void response.writeHead(200, { "content-type": manifest.mediaType }).end(bytes);
+        return void response.writeHead(200, { "content-type": manifest.mediaType }).end(served);
       if (size === undefined) return void response.writeHead(request.url?.endsWith("/v2/") ? 200 : 404).end();
       const part = {
         service,
@@ -245,8 +248,22 @@ export class Puller implements PinnedImages {
     for (const server of servers) yield peers.part(server, part, records.registry.changeRevision);
   }
 
+  async #checkManifest(wanted: Wanted, signal: AbortSignal): Promise<Failure | null> {
+    try {
+      if (!hasUnsafeFields((await this.#manifest(wanted, signal)).bytes)) return null;
+      return { problem: "its manifest has layer URLs or annotations for the runtime; build it without them" };
+    } catch (error) {
+      if (signal.aborted) return { problem: "it was cancelled" };
+      if (!(error instanceof ImageError)) throw error;
+      return { problem: error.message };
+    }
+  }
+
   /** With this host's own settings, and still by digest. */
-  async #pullDirectly({ name, pin, local }: Wanted, signal: AbortSignal): Promise<Failure | null> {
+  async #pullDirectly(wanted: Wanted, signal: AbortSignal): Promise<Failure | null> {
+    const { name, pin, local, isUntrusted } = wanted;
+    const refusal = isUntrusted && (await this.#checkManifest(wanted, signal));
+    if (refusal) return refusal;
     const exact = imageText({ ...name, reference: pin.digest });
     const authFile = (await this.#host.settings.login({ ...name, isInsecure: false }))?.path;
     const environment = authFile ? { REGISTRY_AUTH_FILE: authFile } : {};

@@ -5,6 +5,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { isImageId, localNamesOf } from "../../spec/image.ts";
 import { imageCheckOf } from "../core/image-check.ts";
+import { type ImageMetadata, metadataProblem } from "../core/image-metadata.ts";
 import { type LaunchFacts, mountPoints, type ReplicaUnit } from "../core/unit.ts";
 import { uncoveredPaths } from "../core/volume-gate.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
@@ -17,9 +18,12 @@ import type { Failure, ReplicaHost } from "./replica-host.ts";
 export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck" | "image">>;
 
 /** Part of the output of `podman image inspect`. */
-interface Inspection {
+interface Inspection extends ImageMetadata {
   readonly Id: string;
-  readonly Config?: { readonly Volumes?: object | null; readonly WorkingDir?: string };
+  readonly Config?: ImageMetadata["Config"] & {
+    readonly Volumes?: object | null;
+    readonly WorkingDir?: string;
+  };
   readonly Healthcheck?: unknown;
   readonly GraphDriver?: { readonly Data?: { readonly UpperDir?: string } | null };
 }
@@ -49,6 +53,7 @@ export async function fetchImage(
   const version = replicaNeedsOf(unit.options)?.version ?? 0;
   const { pin, mayPull, build } = imageSourceOf(host.cluster, service, version);
   const images = pin && (await host.images?.());
+  const isUntrusted = hasUntrustedImage(unit);
   const names = localNamesOf(image);
   const keyOf = (exact: string): string => `${service} ${version} ${exact}`;
   let exact = pin && images ? images.nameOf(image, pin) : (previous ?? build?.id ?? names[0]!);
@@ -59,7 +64,7 @@ export async function fetchImage(
     else if (!build && !names.includes(exact))
       throw new Error("the store has no record of this version's image");
     const fetched = await (pin && images
-      ? images.fetch({ service, version, image, pin, signal, progress: pulling })
+      ? images.fetch({ service, version, image, pin, isUntrusted, signal, progress: pulling })
       : localImage({ image, mayPull, build }, host, () => pulling(0)));
     if (typeof fetched === "string") exact = fetched;
     else if (fetched) return fetched;
@@ -68,19 +73,28 @@ export async function fetchImage(
     found = await inspect(keyOf(exact), exact, host);
   }
   if (found === null) return { problem: `failed to inspect image ${exact}; remove it with podman rmi` };
+  const problem = isUntrusted && metadataProblem(found);
+  if (problem) return { problem };
   const declared = Object.keys(found.Config?.Volumes ?? {});
   const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
   const stored = await storedConfig(found).catch(() => null);
   const volumes = [
     ...new Set([...uncoveredPaths(paths, mountPoints(settings)), ...(settings.container.scratchPaths ?? [])]),
   ];
-  const refusal = hasUntrustedImage(unit) && (await checkImageDevices(unit, { id: found.Id, volumes }, host));
+  const refusal = isUntrusted && (await checkImageDevices(unit, { id: found.Id, volumes }, host));
   if (refusal) return refusal;
   return {
     image: exact === image ? null : exact,
     imageVolumes: volumes.map((path) => imageVolumeOf(name, path, host)),
     imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };
+}
+
+/** For a running replica, which an earlier release may have started without this check. */
+export async function checkImageMetadata(image: string, host: ReplicaHost): Promise<Failure | null> {
+  const found = await inspect(image, image, host);
+  const problem = found ? metadataProblem(found) : `failed to inspect image ${image}; restart the service`;
+  return problem ? { problem } : null;
 }
 
 /** Null if the image is not on this host or cannot be read. */

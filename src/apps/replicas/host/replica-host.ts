@@ -53,6 +53,8 @@ export interface ImageFetch {
   readonly version: number;
   readonly image: string;
   readonly pin: ImagePin;
+  /** A deployer may have chosen the image. */
+  readonly isUntrusted?: boolean;
   readonly signal: AbortSignal;
   /** Called with the bytes received so far. */
   readonly progress: (bytes: number) => void;
