@@ -81,7 +81,7 @@ async function run(
   ready: Ready,
   host: SessionHost,
 ): Promise<boolean> {
-  const failure = start.confined && (await replica.checkDevices());
+  const failure = start.confined && (await replica.checkImage());
   if (failure) throw forbidden(`a deployer cannot enter ${ready.replica}: ${failure.problem}`);
   const status = await runCommand(link, { unit: replica.unit, start, ready }, host);
   if (status === null) return link.ended.aborted;

@@ -8,8 +8,17 @@ import { setTimeout as delay } from "node:timers/promises";
 import { errnoOf } from "../../../base/errors.ts";
 import type { CommandResult } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
+import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
 import { requestInCommand, statusInOutput } from "../core/check-status.ts";
+import {
+  type CheckRequest,
+  type CheckResponse,
+  checkNames,
+  failureOf,
+  type HttpCheck,
+  httpCheck,
+} from "../core/http-check.ts";
 import { containerNameOf, type ReplicaUnit } from "../core/unit.ts";
 import { likeUnit, mainPidOf } from "./like-unit.ts";
 import { podman } from "./programs.ts";
@@ -21,13 +30,21 @@ const markVariable = "ARGOSY_HEALTH_CHECK";
 const reaping = { rounds: 5, ms: 100 } as const;
 const primaryTimeoutMs = 3000;
 const routePortTimeoutMs = 1000;
+const headBytesMax = 16 * 1024;
+const statusLength = "HTTP/1.1 200".length;
 const responseBytesMax = 64 * 1024;
+
+/** What a replica keeps between its HTTP checks. */
+export interface CheckState extends Pick<HttpCheck, "knownHost" | "verifiesRedirects"> {
+  remember(host: string): void;
+}
 
 export async function checkHealth(
   unit: ReplicaUnit,
   health: HealthCheck | null,
   address: string | null,
   host: ReplicaHost,
+  state: CheckState,
 ): Promise<Failure | null> {
   const { container } = unit.settings;
   if (container && !existsSync(unit.files.containerPid))
@@ -41,12 +58,7 @@ export async function checkHealth(
       ? await checkCommand(unit, probe.command, timeoutMs, host).then(
           (failed) => failed && withStatus(failed, probe.command, address ?? "127.0.0.1", timeoutMs),
         )
-      : await checkPort(
-          address ?? "127.0.0.1",
-          probe.port,
-          probe.type === "http" ? probe.path : null,
-          timeoutMs,
-        );
+      : await checkNetwork(unit, { ...probe, address, timeoutMs, isPrimary: false }, host, state);
   const check = unit.settings.health ? `${probe.type} health check` : "the image's HEALTHCHECK";
   return failure && { ...failure, problem: `${check} failed: ${failure.problem}` };
 }
@@ -55,16 +67,37 @@ export function checkPrimary(
   unit: ReplicaUnit,
   address: string | null,
   host: ReplicaHost,
+  state: CheckState,
 ): Promise<Failure | null> {
   const probe = unit.settings.primary!;
   return probe.type === "exec"
     ? checkCommand(unit, probe.command, primaryTimeoutMs, host)
-    : checkPort(
-        address ?? "127.0.0.1",
-        probe.port,
-        probe.type === "http" ? probe.path : null,
-        primaryTimeoutMs,
-      );
+    : checkNetwork(unit, { ...probe, address, timeoutMs: primaryTimeoutMs, isPrimary: true }, host, state);
+}
+
+/** A probe without a path only connects. */
+async function checkNetwork(
+  { settings: { service }, options }: ReplicaUnit,
+  probe: { address: string | null; port: number; path?: string; timeoutMs: number; isPrimary: boolean },
+  { cluster }: ReplicaHost,
+  state: CheckState,
+): Promise<Failure | null> {
+  const { port, path, timeoutMs, isPrimary } = probe;
+  const address = probe.address ?? "127.0.0.1";
+  if (path === undefined) return checkPort(address, port, null, timeoutMs);
+  const check = httpCheck({
+    ...state,
+    isPrimary,
+    path: encodedPath(path),
+    authority: authorityOf(address, port),
+    names: () =>
+      checkNames(cluster.registry, { service, version: replicaNeedsOf(options)?.version ?? 0, port }),
+  });
+  let step = check.next();
+  while (!step.done) step = check.next(await exchange(address, port, step.value, timeoutMs));
+  const { failure, host } = step.value;
+  if (host && host !== state.knownHost) state.remember(host);
+  return failure;
 }
 
 /** On the host's network, a program may listen on any of the host's addresses. */
@@ -103,56 +136,75 @@ async function withStatus(
   const request = status === undefined && requestInCommand(command);
   if (request && (await checkPort(address, request.port, request.path, timeoutMs))?.status === 500)
     status = 500;
-  return status ? { ...failure, problem: `${failure.problem} (HTTP ${status})`, status } : failure;
+  const advice =
+    status === 400 ? "; the application may reject the command's Host header, such as localhost" : "";
+  return status ? { ...failure, problem: `${failure.problem} (HTTP ${status})${advice}`, status } : failure;
 }
 
-/** With a `path`, sends a GET request and accepts 2xx and 3xx. A plain socket costs much less CPU than node:http. */
-export function checkPort(
+/** With a `path`, sends one GET request and accepts 2xx and 3xx. */
+export async function checkPort(
   host: string,
   port: number,
   path: string | null,
   timeoutMs: number,
 ): Promise<Failure | null> {
+  const request = path === null ? null : { path: encodedPath(path) };
+  return failureOf(await exchange(host, port, request, timeoutMs), request?.path ?? "");
+}
+
+function encodedPath(path: string): string {
+  return path.toWellFormed().replace(/[^!-~]/gu, encodeURIComponent);
+}
+
+function authorityOf(address: string, port: number): string {
+  return `${address.includes(":") ? `[${address}]` : address}:${port}`;
+}
+
+/** Without a request, a connection counts as status 200. A plain socket costs much less CPU than node:http. */
+function exchange(
+  address: string,
+  port: number,
+  request: CheckRequest | null,
+  timeoutMs: number,
+): Promise<CheckResponse> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port });
-    const end = (problem: string | null): void => {
-      resolve(problem === null ? null : { problem });
+    const socket = connect({ host: address, port });
+    let head = "";
+    const end = (otherwise: CheckResponse): void => {
+      resolve(head.length >= statusLength ? responseOf(head) : otherwise);
       clearTimeout(timer);
       socket.destroy();
     };
-    const timer = setTimeout(() => {
-      resolve(timedOut(timeoutMs));
-      socket.destroy();
-    }, timeoutMs);
+    const timer = setTimeout(() => end(timedOut(timeoutMs)), timeoutMs);
     socket.on("error", (error) =>
-      end(errnoOf(error) === "ECONNREFUSED" ? `connection refused on port ${port}` : error.message),
+      end({
+        problem: errnoOf(error) === "ECONNREFUSED" ? `connection refused on port ${port}` : error.message,
+      }),
     );
-    if (path === null) {
-      socket.on("connect", () => end(null));
+    if (request === null) {
+      socket.on("connect", () => end({ status: 200 }));
       return;
     }
-    const authority = `${host.includes(":") ? `[${host}]` : host}:${port}`;
-    const target = path.toWellFormed().replace(/[^!-~]/gu, encodeURIComponent);
+    const host = request.host ?? authorityOf(address, port);
+    const forwarded = request.host ? `X-Forwarded-Host: ${host}\r\nX-Forwarded-Proto: https\r\n` : "";
     socket.write(
-      `GET ${target} HTTP/1.1\r\nHost: ${authority}\r\nUser-Agent: argosy-health\r\nConnection: close\r\n\r\n`,
+      `GET ${request.path} HTTP/1.1\r\nHost: ${host}\r\n${forwarded}User-Agent: argosy-health\r\nConnection: close\r\n\r\n`,
     );
-    let head = "";
     // The rest of the response is read too, because servers log a connection that is reset.
     socket.on("data", (chunk: Buffer) => {
-      if (head.length < 12) head += chunk.toString("latin1", 0, 12);
-      if (head.length >= 12) resolve(statusFailure(head, target));
-      if (socket.bytesRead > responseBytesMax) end(null);
+      head += chunk.toString("latin1", 0, headBytesMax - head.length);
+      const needsHeaders = /^HTTP\/1\.\d 3/.test(head) && !/\n\r?\n/.test(head);
+      if (head.length >= statusLength && !needsHeaders) resolve(responseOf(head));
+      if (socket.bytesRead > responseBytesMax) end(responseOf(head));
     });
-    socket.on("end", () => end("the connection closed without a response"));
+    socket.on("end", () => end({ problem: "the connection closed without a response" }));
   });
 }
 
-function statusFailure(head: string, target: string): Failure | null {
+function responseOf(head: string): CheckResponse {
   const status = /^HTTP\/1\.\d (\d{3})/.exec(head)?.[1];
   if (status === undefined) return { problem: "the response is not HTTP" };
-  return /^[23]/.test(status)
-    ? null
-    : { problem: `GET ${target} returned ${status}`, status: Number(status) };
+  return { status: Number(status), location: /^location:[ \t]*(\S+)/im.exec(head)?.[1] };
 }
 
 async function checkCommand(
@@ -244,6 +296,6 @@ function kill(pid: number): void {
   }
 }
 
-function timedOut(timeoutMs: number): Failure {
+function timedOut(timeoutMs: number): Omit<Failure, "status"> {
   return { problem: `timed out after ${timeoutMs / 1000} s`, isTimeout: true };
 }

@@ -17,7 +17,7 @@ export interface LocalReplica {
   /** Stops and launches it again, unless it is stopped or has finished. */
   relaunch(): void;
   /** Why a deployer may not enter its container, if there is a reason on this host. */
-  checkDevices(): Promise<{ readonly problem: string } | null>;
+  checkImage(): Promise<{ readonly problem: string } | null>;
   /** Stops a one-off replica for good. */
   end(): void;
   /** Holds back the agent's health checks and restarts until the returned function is called. An order to stop still applies. */

@@ -13,6 +13,12 @@ export interface ReplicaRecord extends LaunchFacts {
   readonly earlierRestarts: number;
   /** With `mayComplete`: it has run for HealthyFor=, so a later exit does not show that it is a one-shot. */
   readonly wasStable?: boolean;
+  /** The Host header that the replica accepts in HTTP checks. A restarted agent needs it before the store has given it the routes. */
+  readonly checkHost?: string;
+  /** The same for Primary=. */
+  readonly primaryHost?: string;
+  /** Absent if release 0.4.0 or earlier created the replica. */
+  readonly verifiesRedirects?: true;
   /** Jobs only: the order that this unit was started for. A job record of another order belongs to a former unit of this name. */
   readonly jobOrder?: number;
 }

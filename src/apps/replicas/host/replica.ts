@@ -11,8 +11,9 @@ import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
 import { configuresNetwork, type ReplicaUnit, serviceOption } from "../core/unit.ts";
-import { checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
-import { checkImageDevices } from "./image-devices.ts";
+import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
+import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
+import { checkImageMetadata } from "./image-facts.ts";
 import { Launch } from "./launch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
 import { rememberDisks } from "./mounts.ts";
@@ -98,10 +99,12 @@ export class Replica implements LocalReplica {
     this.#advance();
   }
 
-  async checkDevices(): Promise<Failure | null> {
+  async checkImage(): Promise<Failure | null> {
     const { image, imageVolumes = [] } = this.#resources.record;
     const id = image ?? this.#unit.settings.container?.image;
     if (!id) return null;
+    const refusal = hasUntrustedImage(this.#unit) && (await checkImageMetadata(id, this.#host));
+    if (refusal) return refusal;
     return checkImageDevices(
       this.#unit,
       { id, volumes: imageVolumes.map(({ target }) => target) },
@@ -325,7 +328,13 @@ export class Replica implements LocalReplica {
     this.#wasCheckSuspended = false;
     const [address = null] = addresses;
     const needed = this.#monitor.portsNeeded(this.#host.clock.now());
-    const failure = await checkHealth(this.#unit, healthCheck, address, this.#host)
+    const failure = await checkHealth(
+      this.#unit,
+      healthCheck,
+      address,
+      this.#host,
+      this.#checkState("checkHost"),
+    )
       .then((failed) => failed ?? checkRoutePorts(this.#unit, address, needed))
       .catch((error) => failureOf("failed to run the health check", error));
     if (failure !== null && this.#wasCheckSuspended) {
@@ -343,10 +352,27 @@ export class Replica implements LocalReplica {
     const [address = null] = this.#resources.addresses;
     // A check that could not run, or met a frozen container, says as little as one without a response.
     const unknown: Failure = { problem: "the check could not run", isTimeout: true };
-    const failure = await checkPrimary(this.#unit, address, this.#host).catch(() => unknown);
+    const failure = await checkPrimary(
+      this.#unit,
+      address,
+      this.#host,
+      this.#checkState("primaryHost"),
+    ).catch(() => unknown);
     if (signal.aborted) return;
     this.#primary!.checked(this.#suspensions.size > 0 ? unknown : failure, this.#host.clock.now());
     this.#advance();
+  }
+
+  #checkState(field: "checkHost" | "primaryHost"): CheckState {
+    const resources = this.#resources;
+    const { [field]: knownHost, verifiesRedirects = false } = resources.record;
+    const remember = (host: string): void => {
+      // A check may end after the record has been removed.
+      resources
+        .step(async () => this.#monitor.isStopped || resources.save({ [field]: host }))
+        .catch(resources.warn);
+    };
+    return { knownHost, verifiesRedirects, remember };
   }
 
   async #problemOf(failure: Failure | null): Promise<string | null> {

@@ -40,7 +40,7 @@ export class ReplicaResources {
   readonly #steps = new SerialQueue();
   /** The text that the service manager has. */
   #rendered = "";
-  record: ReplicaRecord = { text: "", earlierRestarts: 0 };
+  record: ReplicaRecord = { text: "", earlierRestarts: 0, verifiesRedirects: true };
   /** The marker or the result of the current order. */
   job: JobRecord | null = null;
   addresses: readonly string[] = [];
