@@ -71,7 +71,10 @@ test("a git clone", { skip }, async (t) => {
   const commit = "git -c user.name=test -c user.email=test@localhost commit -qm test";
   await inDirectory(clone, "sh", "-c", `${removeTestTools} && git init -q && git add . && ${commit}`);
 
-  t.match(await inDirectory(clone, "npm", "ci", "--dry-run", "--prefer-offline"), "build/prepare.mjs");
+  t.match(
+    await inDirectory(clone, "sh", "-c", "npm ci --dry-run --prefer-offline 2>&1"),
+    "build/prepare.mjs",
+  );
   t.notOk(existsSync(join(clone, "dist")), "the prepare script of npm ci builds nothing");
 
   const install = () => installGlobally("from-git", `git+file://${clone}`);
