@@ -19,8 +19,29 @@ jobs:
     runs-on: ubuntu-latest
     environment: production
     steps:
-      - uses: actions/checkout@v4
-      - run: npm install --global "${{ vars.ARGOSY_CLIENT }}"
+      - uses: actions/checkout@v5
+      - &node
+        uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - &install
+        name: Install the client
+        env:
+          ARGOSY_CLIENT: ${{ vars.ARGOSY_CLIENT }}
+        run: |
+          curl -fsSL "$ARGOSY_CLIENT" -o "$RUNNER_TEMP/client.tgz"
+          npm install --global "$RUNNER_TEMP/client.tgz"
+      - &ssh
+        name: Set up ssh
+        env:
+          SSH_KEY: ${{ secrets.SSH_KEY }}
+          SSH_KNOWN_HOSTS: ${{ vars.SSH_KNOWN_HOSTS }}
+        run: |
+          umask 077
+          mkdir -p ~/.ssh
+          printf '%s\n' "$SSH_KEY" | tr -d '\r' > ~/.ssh/argosy
+          printf '%s\n' "$SSH_KNOWN_HOSTS" | tr -d '\r' >> ~/.ssh/known_hosts
+          printf '%s\n' 'Match user ci' 'IdentityFile ~/.ssh/argosy' 'StrictHostKeyChecking yes' >> ~/.ssh/config
       - env:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
           API_KEY: ${{ secrets.API_KEY }}
@@ -32,8 +53,10 @@ jobs:
     runs-on: ubuntu-latest
     environment: preview
     steps:
-      - uses: actions/checkout@v4
-      - run: npm install --global "${{ vars.ARGOSY_CLIENT }}"
+      - uses: actions/checkout@v5
+      - *node
+      - *install
+      - *ssh
       - env:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
           API_KEY: ${{ secrets.API_KEY }}
@@ -45,7 +68,9 @@ jobs:
     runs-on: ubuntu-latest
     environment: preview
     steps:
-      - run: npm install --global "${{ vars.ARGOSY_CLIENT }}"
+      - *node
+      - *install
+      - *ssh
       - env:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
         run: |

@@ -9,6 +9,7 @@ import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { importImage } from "./podman.ts";
 import { run } from "./secured-hosts.ts";
+import { allowSsh, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
 
 tap.setTimeout(1_200_000);
@@ -33,7 +34,7 @@ test("every example is covered", async (t) => {
 });
 
 const skip = existsSync("/usr/sbin/haproxy")
-  ? ((await skipReason()) ?? (await imagesSkipReason()) ?? false)
+  ? ((await skipReason()) ?? (await imagesSkipReason()) ?? sshdSkipReason ?? false)
   : "needs /usr/sbin/haproxy (package haproxy)";
 
 test("examples", { skip }, async (t) => {
@@ -109,7 +110,34 @@ test("examples", { skip }, async (t) => {
       shell(
         `export AGENT_CREDENTIALS_DATA="$(cat ${user}.credentials)" PROJECT=pr-7 API_KEY=k; cd ci\n${script}`,
       );
-    const runJob = (name: string, user: string) => as(user, jobs[name].steps.at(-1).run);
+    await allowSsh(h1, h1);
+    const restrictions = /^restrict,\S+/m.exec(
+      readFileSync(`${dirname(page)}/../docs/guide/laptop.md`, "utf8"),
+    )![0];
+    await shell(`useradd --shell /usr/sbin/nologin ci; mv .ssh runner-secrets
+      sed -i 's/^/${restrictions} /' /etc/lab-sshd/authorized_keys`);
+    // The jobs run with this group, for which the client port is closed.
+    const runner = "setpriv --regid 4242 --clear-groups";
+    await h1.must("nft -f -", {
+      input:
+        "table inet ci { chain output { type filter hook output priority 0; meta skgid 4242 tcp dport 2379 reject; }; }\n",
+    });
+    const runJob = (name: string, user: string, knownHosts = "$(cat ~/runner-secrets/known_hosts)") => {
+      h1.write(
+        "/root/job.sh",
+        jobs[name].steps
+          .slice(-2)
+          .map((step) => step.run)
+          .join(""),
+      );
+      const secrets = `SSH_KEY="$(cat ~/runner-secrets/id_ed25519)" SSH_KNOWN_HOSTS="${knownHosts}"`;
+      return as(user, `rm -rf ~/.ssh; ${secrets} ${runner} bash -e ~/job.sh`);
+    };
+    await t.rejects(as("ci", `AGENT_SSH=none ${runner} agent service list`), /refused/i);
+    await t.rejects(
+      runJob("cleanup", "previews", `${h1.ip} $(cat ~/runner-secrets/id_ed25519.pub)`),
+      /host key/i,
+    );
     edit("ci/compose.yaml", "x-argosy:", "x-argosy:\n      HealthyFor: 200ms\n      DrainFor: 0");
     await runJob("production", "ci");
     await runJob("preview", "previews");
