@@ -90,14 +90,16 @@ export function* httpCheck(check: HttpCheck): Exchange<CheckResult> {
 
 /** The redirect passes, as any other does, unless the application behind it is broken. */
 function* behindRedirect(check: HttpCheck): Exchange<CheckResult> {
+  let broken: CheckFailure | null = null;
   for (const host of [check.authority, ...check.names()]) {
     const response = yield* send(check, host);
     if (rejectsHost(response) || redirectsToHttps(response, check.path)) continue;
     const failure = failureOf(response, check.path, host);
     if (!failure || check.isPrimary) return { failure, host };
-    if (isBroken(response)) return { failure };
+    if (isBroken(response)) broken ??= failure;
+    if (failure.isTimeout) break;
   }
-  return { failure: null };
+  return { failure: broken };
 }
 
 function* withAcceptedHost(check: HttpCheck, rejection: CheckFailure): Exchange<CheckResult> {

@@ -47,6 +47,11 @@ for (const [name, respond, expected, options] of [
   ["a login page", site({ view: () => [302, { location: "https://shop.test/login" }] }), "passed"],
   ["a server that only redirects", site({ hosts: /./, trustsProxy: false }), "passed"],
   ["no page behind a redirect", open(404), "passed"],
+  [
+    "an error only for the address",
+    (request) => open(/^127/.test(request.headers.host) ? 500 : 200)(request),
+    "passed",
+  ],
   ["an error behind a redirect", open(500), /returned 500/],
   ["the same in a replica of an earlier release", open(500), "passed", { verifiesRedirects: false }],
   ["a broken site", site({ view: () => [500] }), /returned 500 for shop.test/],
