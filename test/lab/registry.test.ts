@@ -386,6 +386,62 @@ test("images", { skip }, async (t) => {
     until(`the servers store ${digest}`, async () =>
       (await imageOf(digest))?.copies.join().startsWith("h1,h2"),
     );
+  steps.add(
+    "a build with a short name, secrets and a service as a context",
+    { needs: [built] },
+    async (t) => {
+      dev.write("/root/token", "first");
+      dev.write(
+        "/root/full/Dockerfile",
+        `FROM base
+RUN --mount=type=secret,id=a --mount=type=secret,id=b mkdir -p /www && cat /run/secrets/* | tr a-z A-Z >/www/index.html
+CMD httpd -f -p 8080 -h /www`,
+      );
+      dev.write(
+        "/root/full/compose.yaml",
+        `secrets: {a: {file: ../token}, b: {environment: TOKEN}}
+services:
+  base: {build: {dockerfile_inline: "FROM busybox:stable"}}
+  full:
+    build: {secrets: [a, b], additional_contexts: {base: "service:base"}}
+    stop_signal: SIGKILL
+    x-argosy: {Health: http 8080 /, HealthyFor: 200ms, DrainFor: 0}`,
+      );
+      const command = "agent deploy full/compose.yaml --service full --credentials dev.credentials";
+      await run(dev, `BUILDAH_ISOLATION=chroot TOKEN=second ${command} --build`);
+      t.same(await texts("full"), ["FIRSTSECOND"]);
+      t.notMatch(await agent("secret list"), /^[ab]\b/m);
+      t.notMatch((await localImages(dev)).join(), "argosy-build");
+      t.match(await run(dev, `rm token; ${command}`), "no changes");
+      await agent("service remove full");
+      await agent("image remove full-full");
+    },
+  );
+
+  steps.add(
+    "a manifest list in a project keeps its platforms, and loses its annotations",
+    { needs: [built] },
+    async (t) => {
+      const image = "localhost/shop.project/list";
+      const push = `agent image push ${image} --credentials dev.credentials 2>&1`;
+      dev.write("/root/list/foreign", "FROM scratch\nCOPY foreign /");
+      dev.write(
+        "/root/list/native",
+        `FROM ${busybox}\nCMD mkdir /w; echo list >/w/index.html; httpd -f -p 8080 -h /w`,
+      );
+      const add = `podman build --quiet --manifest ${image} list`;
+      t.match(
+        await run(dev, `${add} -f list/foreign --platform linux/s390x; ${push}`),
+        /warning: .* only s390x/,
+      );
+      t.notMatch(await run(dev, `${add} -f list/native --annotation run.oci.marker=1; ${push}`), "warning:");
+      t.match(await deploy("list", serviceFile(image, on(h3))), { code: 0 });
+      t.notMatch(await run(h3, "podman inspect argosy-list-1"), "run.oci.marker");
+      await agent("service remove list");
+      await agent(`image remove ${image}`);
+    },
+  );
+
   let large = "";
   const filled = steps.add("a full disk, and the only copy", { needs: [built] }, async (t) => {
     const push = (server: Host) =>

@@ -33,6 +33,8 @@ export interface Build {
   readonly labels: Readonly<Record<string, string>>;
   readonly dockerfileText?: string | undefined;
   readonly secrets?: readonly BuildSecret[];
+  /** The variables of secrets that are left out. As in Compose, the Dockerfile decides whether it needs them. */
+  readonly unsetVariables?: readonly string[];
   /** Each is a directory, a URL such as docker-image://NAME, or service:NAME. */
   readonly contexts?: Readonly<Record<string, string>>;
   readonly shmBytes?: number | undefined;

@@ -84,6 +84,10 @@ function checkStep({ name, build }: BuildStep, builder: Builder, terminal: Termi
         `cannot build ${name}: the secret ${secret.id} needs the file ${secret.file}; create it, with at most ${secretBytesMax / 1024} KiB`,
       );
   }
+  for (const variable of build.unsetVariables ?? [])
+    terminal.complain(
+      `agent: warning: the variable ${variable} is not set, so ${name} is built without that secret`,
+    );
   const warning = drawback(builder, build);
   if (warning) terminal.complain(`agent: warning: ${warning}`);
   for (const key of ignoredKeys(builder, build))

@@ -1,4 +1,5 @@
 /** Builds and pushes the images of a deploy, and says which tags it should follow. */
+import type { Build } from "../../apps/formats/draft.ts";
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest } from "../../apps/services/core/views.ts";
 import { familiarName, type PullPolicy } from "../../apps/spec/image.ts";
@@ -8,6 +9,11 @@ import type { Arguments } from "../command.ts";
 import { failure } from "../errors.ts";
 import { forSteps } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
+
+/** Caches and tags do not change the image, and a problem names its own line. */
+function recipeOf({ cacheFrom: _from, cacheTo: _to, tags: _tags, problem, ...recipe }: Build): string {
+  return JSON.stringify([recipe, problem === undefined]);
+}
 
 export async function withImages(
   files: ServiceFiles,
@@ -23,12 +29,8 @@ export async function withImages(
   const building = containers.filter(
     ({ build, alwaysBuilds }) => build && (alwaysBuilds || given.flag("build")),
   );
-  const problem = building.find(({ build }) => build?.problem)?.build?.problem;
-  if (problem) throw failure(problem);
   const builds = new Map(building.map(({ image, build }) => [image, build!]));
-  const clash = building.find(
-    ({ image, build }) => JSON.stringify(builds.get(image)) !== JSON.stringify(build),
-  );
+  const clash = building.find(({ image, build }) => recipeOf(builds.get(image)!) !== recipeOf(build!));
   if (clash)
     throw failure(`several services build ${clash.image} in different ways; give each its own image`);
   let digests = new Map<string, string>();

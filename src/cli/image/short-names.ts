@@ -27,7 +27,7 @@ export async function qualifiedContexts(
   const fullName = async (image: string): Promise<string> => {
     const [local = image, onHub] = localNamesOf(image);
     if (!onHub) return image;
-    if (built.has(onHub)) return onHub;
+    if (built.has(onHub) || (build.pull && !built.has(local))) return onHub;
     // podman build --tag base creates localhost/base.
     return (await query(engine, ["image", "exists", local])).problem === null ? local : onHub;
   };

@@ -28,7 +28,7 @@ type BuildReader = (value: ComposeValue, project: Project, earlier: Build) => Pa
 const builderKeys: Readonly<Record<string, BuildReader>> = {
   dockerfile_inline: (value, _project, { dockerfile }) =>
     dockerfile ? reject("dockerfile is set too; remove one of them") : { dockerfileText: value.text() },
-  secrets: (value, project) => ({ secrets: secretsOf(value, project) }),
+  secrets: secretsOf,
   ssh: (value) => ({
     ssh: mapPairs(value, (id, path, item) => (path ? `${id}=${localPath(path, item)}` : id)),
   }),
@@ -127,22 +127,26 @@ function contextOf(source: string, item: ComposeValue): string {
 }
 
 /** As in Compose, `target` is the ID in the Dockerfile, whose mount also sets the owner and mode. */
-function secretsOf(list: ComposeValue, project: Project): BuildSecret[] {
+function secretsOf(list: ComposeValue, project: Project): Partial<Build> {
   const keysById = new Map<string, string>();
   for (const item of limited(list.items())) {
     const { source, target } = item.shortFor("source", "target");
     const key = source?.text() ?? reject("source is missing");
     keysById.set(target?.text() || key, key);
   }
-  return [...keysById].map(([id, key]) => {
+  const unsetVariables: string[] = [];
+  const secrets = [...keysById].flatMap(([id, key]): BuildSecret | [] => {
     if (/[,"]/.test(id)) reject(`the ID ${id} has a comma or a quote; choose another target`);
     const { file, environment } = Object.fromEntries(project.declared("secrets", key).entries());
     if (file) return { id, file: resolve(file.path()) };
     if (!environment) reject(`a build cannot read the cluster's secrets; give ${key} a file or environment`);
     const name = environment.text();
     const value = environment.variables(name);
-    return { id, value: value ?? reject(`the secret ${key} needs the variable ${name}; set it`) };
+    if (value !== undefined) return { id, value };
+    unsetVariables.push(name);
+    return [];
   });
+  return { secrets, unsetVariables };
 }
 
 export function ulimitOf(limit: ComposeValue): string {

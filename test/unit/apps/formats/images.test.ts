@@ -87,8 +87,8 @@ test("the keys for the builder", async (t) => {
       "dockerfile_inline: FROM $$A, privileged: true",
       { dockerfileText: "FROM $A", entitlements: ["security.insecure"] },
     ],
-    ["secrets: [u]", { problem: /line 3.*needs the variable UNSET/ }],
-    ["secrets: [x]", { problem: /give x a file or environment/ }],
+    ["secrets: [u]", { unsetVariables: ["UNSET"] }],
+    ["secrets: [x]", { problem: /line 3.*give x a file or environment/ }],
     [`cache_from: ['\${UNSET:?}']`, { problem: /UNSET/ }],
     [`tags: [${"a,".repeat(257)}]`, { problem: /more than 256 entries/ }],
   ])

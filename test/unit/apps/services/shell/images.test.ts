@@ -25,6 +25,17 @@ test("a pin restarts nothing and never changes, and an update is a rollout", asy
   }
 });
 
+test("a deploy fails if another push has replaced the image that it built", async (t) => {
+  const lookUpImage = async () => ({ type: "found", pin: pinOf("b") });
+  const world = await servicesWorld(t, { h1: { offer } }, { lookUpImage });
+  const deploy = (letter: string) =>
+    world.call("deploy", [box()], false, {}, undefined, undefined, false, {
+      [container.image]: pinOf(letter).digest,
+    });
+  await t.rejects(deploy("a"), /another push replaced/);
+  await t.resolves(deploy("b"));
+});
+
 test("a version with Pull=never gets no pin, even after a restart", async (t) => {
   const world = await servicesWorld(t, { h1: { offer } });
   for (const [version, ...command] of [
