@@ -12,6 +12,7 @@ import { release, releasedCommits } from "./releases.ts";
 const releases = [
   { version: "0.1.0", executable: releasedExecutable, skip: noRelease },
   { version: "0.3.0", ...(await release(releasedCommits.projects)) },
+  { version: "0.4.0", ...(await release(releasedCommits.failover)) },
 ];
 
 const cases = [

@@ -13,6 +13,8 @@ export const releasedCommits = {
   secured: "85aac275225856d8ad4e9f314cce045ccae68ec5",
   /** The first with `agent upgrade`, projects, volume records, backups, images and routes. */
   projects: "353da77c4083664e0fbb9a32f8f03dfe0e2e8d4a",
+  /** 0.4.0, the first with slots, `Primary=`, `StoreAccess=`, the ingress address and deployers. */
+  failover: "dba3df002315187abad0bd0156ae17483e5af9d2",
 };
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
