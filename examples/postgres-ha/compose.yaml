@@ -1,7 +1,7 @@
 services:
   db:
     build: ./image
-    # As process 1, Patroni 3.0.2 can deadlock when a child exits: https://github.com/patroni/patroni/pull/3413
+    # As process 1, Patroni 4.0.7 can deadlock when a child exits: https://github.com/patroni/patroni/pull/3413
     init: true
     environment:
       POSTGRES_USER: app

@@ -13,6 +13,7 @@ import {
   pullPlug,
 } from "../lab/failover-cluster.ts";
 import { type Host, Lab, until } from "../lab/hosts.ts";
+import { imagesSkipReason } from "../lab/images.ts";
 import { writeNextRelease } from "../support/next-release.ts";
 
 const { values } = parseArgs({ allowPositionals: true, options: { runs: { type: "string", default: "3" } } });
@@ -28,7 +29,9 @@ const probe = `setInterval(() => {
   socket.on("timeout", () => socket.destroy()).on("error", () => {});
 }, 100)`;
 
-const problem = existsSync("/usr/sbin/keepalived") ? await failoverSkipReason() : "needs keepalived";
+const problem = existsSync("/usr/sbin/keepalived")
+  ? ((await failoverSkipReason()) ?? (await imagesSkipReason("debian-13")))
+  : "needs keepalived";
 if (problem) throw new Error(problem);
 console.log(
   `${cpus().length} CPUs, ${cpus()[0]?.model}; examples/postgres-ha on three servers, 5 writes/s\n`,
@@ -37,7 +40,7 @@ await using lab = await Lab.up(4);
 const cluster = new FailoverCluster(lab);
 const { client, servers } = cluster;
 const addresses = { Argosy: cluster.address, keepalived: cluster.address.replace(/\d+$/, "101") };
-await cluster.create("debian");
+await cluster.create("debian-13");
 await cluster.deploy();
 for (const address of Object.values(addresses))
   client.spawn([process.execPath, "-e", probe, address], join(client.disk, address));

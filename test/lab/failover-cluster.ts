@@ -5,7 +5,8 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import type { ReplicaView } from "../../src/apps/services/core/views.ts";
-import { skipReason } from "./cluster.ts";
+import { executable, skipReason } from "./cluster.ts";
+import { must } from "./command.ts";
 import { type Host, type Lab, until } from "./hosts.ts";
 import type { ImageName } from "./image-recipes.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
@@ -67,6 +68,8 @@ export class FailoverCluster {
   readonly servers: readonly Host[];
   readonly client: Host;
   readonly address: string;
+  /** The `agent` that creates the cluster and runs the commands. */
+  executable: string = executable;
   readonly #log: string;
 
   constructor(lab: Lab) {
@@ -83,7 +86,10 @@ export class FailoverCluster {
 
   /** A lab host has no cgroups to give to the containers of a build. */
   shell(script: string): Promise<string> {
-    return run(this.server, `export BUILDAH_ISOLATION=chroot\n${script}`);
+    return run(
+      this.server,
+      `export BUILDAH_ISOLATION=chroot PATH=${dirname(this.executable)}:$PATH\n${script}`,
+    );
   }
 
   sql(query: string): Promise<string> {
@@ -102,23 +108,45 @@ export class FailoverCluster {
 
   async join(host: Host): Promise<void> {
     const other = this.servers.find((each) => each !== host)!;
-    await run(host, "agent join -", await run(other, "agent token create --role server"));
+    await run(
+      host,
+      `${this.executable} join -`,
+      await run(other, `${this.executable} token create --role server`),
+    );
   }
 
-  async create(image: ImageName): Promise<void> {
+  async create(...images: ImageName[]): Promise<void> {
     for (const host of this.servers) await this.prepare(host);
-    await installImages(this.servers, [image]);
+    await installImages(this.servers, images);
     cpSync(examples, `${this.server.root}/root`, { recursive: true });
     await this.shell("agent init");
     for (const host of this.servers.slice(1)) await this.join(host);
   }
 
-  /** Deploys PostgreSQL and the web application, and starts the client. */
-  async deploy(): Promise<void> {
-    const { server, client, address } = this;
+  /** Writes postgres-ha as it is in `commit` or in this checkout, and adds the web application. */
+  async writeExample(commit?: string): Promise<void> {
+    const { server } = this;
+    const home = `${server.root}/root`;
+    await this.shell("rm -r postgres-ha");
+    if (commit)
+      await must([
+        "sh",
+        "-c",
+        'git -C "$0" archive "$1" postgres-ha | tar -x -C "$2"',
+        examples,
+        commit,
+        home,
+      ]);
+    else cpSync(`${examples}/postgres-ha`, `${home}/postgres-ha`, { recursive: true });
     const file = "/root/postgres-ha/compose.yaml";
     server.write(file, server.read(file).replace("services:\n", web));
     server.put(join(import.meta.dirname, "failover-web.py"), "/root/postgres-ha/web.py");
+  }
+
+  /** Deploys PostgreSQL and the web application, and starts the client. */
+  async deploy(commit?: string): Promise<void> {
+    const { client, address } = this;
+    await this.writeExample(commit);
     await this.shell(commandsOf("Set one address").replace("10.0.0.100", address));
     await this.shell(commandsOf("Run PostgreSQL"));
     await this.sql(createTable);

@@ -1,13 +1,17 @@
 /**
  * PostgreSQL under Patroni keeps every acknowledged row through power losses, a partition and maintenance, with Argosy's default timings and
  * the commands of docs/guide/high-availability.md. The pauses are printed but not checked; test/bench/availability.ts measures them.
+ * The cluster and the database are created by release 0.4.0 and its example, and are upgraded first.
  */
 import tap, { type Test, test } from "tap";
-import { writeNextRelease } from "../support/next-release.ts";
+import { builtVersion } from "../support/next-release.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
+import { release, releasedCommits } from "../upgrade/releases.ts";
+import { executable } from "./cluster.ts";
 import { commandsOf, FailoverCluster, failoverSkipReason, pullPlug } from "./failover-cluster.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, Lab } from "./hosts.ts";
+import { imagesSkipReason } from "./images.ts";
 import { call } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
@@ -16,7 +20,15 @@ tap.setTimeout(2_400_000);
 const repository = `${sharedPath}/backups`;
 const access = `${repository} --password-file ${sharedPath}/restic.txt`;
 
-test("failover", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
+const noLab = (await failoverSkipReason()) ?? (await imagesSkipReason("debian-13"));
+const released = noLab ? { executable: "", skip: noLab } : await release(releasedCommits.failover);
+
+const deployerProject = `mkdir preview; cp /bin/busybox preview
+printf 'FROM scratch\\nCOPY busybox /\\n' >preview/Dockerfile
+echo 'services: { idle: { build: ., command: /busybox sleep 1d, init: true, x-argosy: { HealthyFor: 200ms, DrainFor: 0 } } }' >preview/compose.yaml`;
+const asDeployer = "AGENT_CREDENTIALS=ci.credentials agent";
+
+test("failover", { skip: released.skip }, async (t) => {
   await using lab = await Lab.up(4);
   const cluster = new FailoverCluster(lab);
   const { servers } = cluster;
@@ -42,10 +54,72 @@ test("failover", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
       await host.boot();
     });
 
-  steps.setup("the example runs behind one address", async () => {
-    await cluster.create("debian");
-    await cluster.deploy();
+  steps.setup("0.4.0 runs its example behind one address, and a deployer's project", async () => {
+    cluster.executable = released.executable;
+    await cluster.create("debian", "debian-13");
+    await cluster.deploy(releasedCommits.failover);
+    await cluster.shell(`${deployerProject}
+      agent credentials create ci --role deployer --project preview
+      ${asDeployer} deploy --build preview/compose.yaml`);
   });
+
+  steps.setup("the cluster is upgraded", async (t) => {
+    const state = async () => ({
+      processes: await Promise.all(servers.map((host) => host.must("pgrep -x conmon; pgrep -ox haproxy"))),
+      members: (await cluster.replicas("db.shop")).map(({ slot, host }) => ({ slot, host })),
+      primary: (await cluster.primary()).name,
+    });
+    const hosts = async () => (await call(cluster.server, "/argosy/v1/hosts")).hosts;
+    const before = await state();
+    t.match(await hosts(), Array(3).fill({ version: "0.4.0" }));
+    await survives(t, "upgrade", () => cluster.shell(`agent upgrade ${executable} --timeout 5m`));
+    t.match(await hosts(), Array(3).fill({ version: builtVersion }));
+    t.same(await state(), before, "nothing restarts, and the slots and the primary stay");
+
+    await t.resolves(
+      cluster.shell(`sed -i s/1d/2d/ preview/compose.yaml; ${asDeployer} deploy preview/compose.yaml`),
+      "the deployer's client, credentials and image still work",
+    );
+    cluster.executable = executable;
+    await t.rejects(cluster.shell(`${asDeployer} service restart db.shop`), /not found in preview/);
+    await cluster.shell(`${asDeployer} service scale idle.preview 0`);
+  });
+
+  steps.setup("the current example takes over the volumes, one member at a time", async (t) => {
+    // A member that copied the database again would lose this file, because pg_basebackup skips the prefix.
+    const marker = "/var/lib/postgresql/data/pgsql_tmp.marker";
+    const inMembers = (script: string): Promise<string[]> =>
+      Promise.all(
+        servers.map(async (host) =>
+          (await host.must(`nsenter -m -r -t $(pgrep -ox postgres) /bin/sh -c '${script}'`)).trim(),
+        ),
+      );
+    const versions = async (): Promise<string[] | null> =>
+      (await cluster.shell("agent get --prefix /_argosy/store/db.shop/db/members/")).match(
+        /(?<="version":")\d+/g,
+      );
+    await cluster.sql(
+      "CREATE TABLE words AS SELECT chr(n) word FROM generate_series(1, 20000) n; CREATE INDEX ON words (word)",
+    );
+    await inMembers(`echo kept >${marker}`);
+    t.same(await versions(), ["3", "3", "3"]);
+    await cluster.writeExample();
+    await survives(t, "Patroni 4", () => cluster.shell(commandsOf("Update the image")));
+    t.same(await versions(), ["4", "4", "4"]);
+    t.same(await inMembers(`cat ${marker}`), ["kept", "kept", "kept"]);
+    t.equal(
+      await cluster.sql("SELECT count(*) FROM pg_database WHERE datcollversion IS NOT NULL"),
+      "0",
+      "no database depends on a version of glibc's collations",
+    );
+  });
+
+  steps.add("another major version of PostgreSQL does not start on the volume", (t) =>
+    t.rejects(
+      cluster.shell("agent exec -n db.shop -- env POSTGRES_VERSION=17 entrypoint true"),
+      /the volume has data of PostgreSQL 15, but the image has 17/,
+    ),
+  );
 
   steps.add("Patroni notices that a member has a new address", async (t) => {
     const script = `import socket, patroni.dcs.etcd3
@@ -88,7 +162,7 @@ for address in "old", "new":
       // The client still reaches it, so a row that it acknowledged alone would be missed.
       for (const other of [1, 2, 3]) if (other !== number) await lab.cut(number, other);
       await cluster.writes();
-      // The former primary is still trying to renew its lock, which is the case that the example's leader-lock.py fixes.
+      // The former primary is still trying to renew its lock, and Patroni 3.0.2 would overwrite its successor's.
       await lab.heal();
     }),
   );
@@ -129,12 +203,6 @@ for address in "old", "new":
       await cluster.join(host);
       await cluster.shell(commandsOf("Replace a lost host").replace("@3", `@${slot}`));
     });
-  });
-
-  steps.add("the cluster is upgraded", async (t) => {
-    const version = writeNextRelease(`${cluster.server.root}/root/next`);
-    await survives(t, "upgrade", () => cluster.shell("agent upgrade next"));
-    t.match((await call(cluster.server, "/argosy/v1/hosts")).hosts, Array(3).fill({ version }));
   });
 
   steps.add("the backup restores on a new cluster", { needs: [backup] }, async (t) => {

@@ -104,6 +104,46 @@ for word; do
 done
 `;
 
+/** The base of examples/postgres-ha in 0.4.0, with the packages that its Dockerfile installs. */
+const debian: Recipe = {
+  tag: "docker.io/library/debian:12-slim",
+  packages: [...patroniPackages, "libc-bin", "tzdata"],
+  paths: [
+    "usr/lib/postgresql/*/bin/{postgres,initdb,psql,pg_{ctl,dump,dumpall,isready,amcheck,basebackup,controldata,rewind,waldump}}",
+    "usr/lib/postgresql/*/lib/{plpgsql,dict_snowball,amcheck,libpqwalreceiver}.so",
+    "usr/share/postgresql/*/{*.*,extension,timezonesets,tsearch_data}",
+    "usr/share/zoneinfo/{UTC,Etc/UTC}",
+    "usr/bin/{python3*,patroni,patronictl}",
+    "usr/lib/locale/C.utf8",
+    "usr/lib/python3*",
+  ],
+  files: { "usr/local/bin/apt-get": aptGet, "usr/local/bin/useradd": "#!/bin/sh\n" },
+  user: ["postgres", 999],
+  // Without bytecode, each start of Patroni and of PostgreSQL compiles these modules.
+  script: `install -d -o 999 -g 999 run/postgresql var/lib/postgresql
+      env -i "$(command -v chroot)" . /usr/bin/python3 -c 'import importlib.metadata, multiprocessing.spawn, patroni.api, patroni.dcs.etcd3, patroni.ha, patroni.validator' 2>/dev/null || true`,
+  config: { Cmd: ["sh"] },
+};
+
+const haproxy: Recipe = {
+  tag: "docker.io/library/haproxy:3.2",
+  packages: ["haproxy", "util-linux"],
+  paths: ["usr/sbin/haproxy", "usr/bin/setpriv"],
+  files: {
+    "usr/local/bin/docker-entrypoint.sh":
+      '#!/bin/sh\nif [ "$1" = haproxy ]; then shift; set -- haproxy -W -db "$@"; fi\nexec "$@"\n',
+  },
+  user: ["haproxy", 99],
+  script: "install -d -o 99 -g 99 var/lib/haproxy",
+  config: {
+    User: "haproxy",
+    WorkingDir: "/var/lib/haproxy",
+    Entrypoint: ["docker-entrypoint.sh"],
+    Cmd: ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"],
+    StopSignal: "SIGUSR1",
+  },
+};
+
 export const recipes = {
   postgres: {
     tag: "docker.io/library/postgres:15",
@@ -129,26 +169,7 @@ export const recipes = {
       StopSignal: "SIGINT",
     },
   },
-  /** The base of examples/postgres-ha, with the packages that its Dockerfile installs. */
-  debian: {
-    tag: "docker.io/library/debian:12-slim",
-    packages: [...patroniPackages, "libc-bin", "tzdata"],
-    paths: [
-      "usr/lib/postgresql/*/bin/{postgres,initdb,psql,pg_{ctl,dump,dumpall,isready,amcheck,basebackup,controldata,rewind,waldump}}",
-      "usr/lib/postgresql/*/lib/{plpgsql,dict_snowball,amcheck,libpqwalreceiver}.so",
-      "usr/share/postgresql/*/{*.*,extension,timezonesets,tsearch_data}",
-      "usr/share/zoneinfo/{UTC,Etc/UTC}",
-      "usr/bin/{python3*,patroni,patronictl}",
-      "usr/lib/locale/C.utf8",
-      "usr/lib/python3*",
-    ],
-    files: { "usr/local/bin/apt-get": aptGet, "usr/local/bin/useradd": "#!/bin/sh\n" },
-    user: ["postgres", 999],
-    // Without bytecode, each start of Patroni and of PostgreSQL compiles these modules.
-    script: `install -d -o 999 -g 999 run/postgresql var/lib/postgresql
-      env -i "$(command -v chroot)" . /usr/bin/python3 -c 'import importlib.metadata, multiprocessing.spawn, patroni.api, patroni.dcs.etcd3, patroni.ha, patroni.validator' 2>/dev/null || true`,
-    config: { Cmd: ["sh"] },
-  },
+  debian,
   redis: {
     tag: "docker.io/library/redis:7",
     packages: ["redis-server", "redis-tools"],
@@ -258,24 +279,7 @@ export const recipes = {
       Volumes: { "/prometheus": {} },
     },
   },
-  haproxy: {
-    tag: "docker.io/library/haproxy:3.2",
-    packages: ["haproxy", "util-linux"],
-    paths: ["usr/sbin/haproxy", "usr/bin/setpriv"],
-    files: {
-      "usr/local/bin/docker-entrypoint.sh":
-        '#!/bin/sh\nif [ "$1" = haproxy ]; then shift; set -- haproxy -W -db "$@"; fi\nexec "$@"\n',
-    },
-    user: ["haproxy", 99],
-    script: "install -d -o 99 -g 99 var/lib/haproxy",
-    config: {
-      User: "haproxy",
-      WorkingDir: "/var/lib/haproxy",
-      Entrypoint: ["docker-entrypoint.sh"],
-      Cmd: ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"],
-      StopSignal: "SIGUSR1",
-    },
-  },
+  haproxy,
   restic: {
     tag: "docker.io/restic/restic:0.18.1",
     packages: ["restic"],
@@ -284,4 +288,10 @@ export const recipes = {
   },
 } as const satisfies Record<string, Recipe>;
 
-export type ImageName = keyof typeof recipes;
+/** These are built from Debian 13's packages, and from Debian 12's where it lacks one. */
+export const debian13Recipes = {
+  "debian-13": { ...debian, tag: "docker.io/library/debian:13-slim" },
+  "haproxy-3": { ...haproxy, tag: "docker.io/library/haproxy:3.0" },
+} as const satisfies Record<string, Recipe>;
+
+export type ImageName = keyof typeof recipes | keyof typeof debian13Recipes;

@@ -10,32 +10,39 @@ import process from "node:process";
 import { attempt, must } from "./command.ts";
 import { diskPath } from "./host-script.ts";
 import type { Host } from "./hosts.ts";
-import { type ImageName, type Recipe, recipes } from "./image-recipes.ts";
+import { debian13Recipes, type ImageName, type Recipe, recipes } from "./image-recipes.ts";
 import { configurePodman, podmanSkipReason } from "./podman.ts";
 
-const key = createHash("sha256")
-  .update(JSON.stringify(recipes))
-  .update(readFileSync(import.meta.filename))
-  .digest("hex");
-const cache = join(homedir(), ".cache", "argosy-test", "images", key.slice(0, 16));
+const sets = { default: recipes, "debian-13": debian13Recipes };
+type ImageSet = keyof typeof sets;
+
+function cacheOf(set: ImageSet): string {
+  const hash = createHash("sha256")
+    .update(JSON.stringify(sets[set]))
+    .update(readFileSync(import.meta.filename));
+  return join(homedir(), ".cache", "argosy-test", "images", hash.digest("hex").slice(0, 16));
+}
 
 /** Builds the images unless they are cached. Returns why they are not available, or undefined. */
-export async function imagesSkipReason(): Promise<string | undefined> {
+export async function imagesSkipReason(set: ImageSet = "default"): Promise<string | undefined> {
+  const cache = cacheOf(set);
   const reason = podmanSkipReason();
   if (reason || existsSync(cache)) return reason;
   mkdirSync(dirname(cache), { recursive: true });
   // Concurrent tests wait for one build.
-  return (await must(["flock", `${cache}.lock`, process.execPath, import.meta.filename])) || undefined;
+  return (await must(["flock", `${cache}.lock`, process.execPath, import.meta.filename, set])) || undefined;
 }
 
 /** Returns why the images cannot be built, or undefined. */
-async function buildAll(): Promise<string | undefined> {
+async function buildAll(set: ImageSet): Promise<string | undefined> {
+  const cache = cacheOf(set);
+  if (existsSync(cache)) return undefined;
   const work = mkdtempSync(`${cache}.part-`);
   try {
-    const problem = await download(work);
+    const problem = await download(set, work);
     if (problem) return `cannot download the packages of the lab's images (try apt-get update): ${problem}`;
     mkdirSync(join(work, "images"));
-    for (const [name, recipe] of Object.entries(recipes)) await build(name, recipe, work);
+    for (const [name, recipe] of Object.entries(sets[set])) await build(name, recipe, work);
     renameSync(join(work, "images"), cache);
     return undefined;
   } finally {
@@ -48,7 +55,7 @@ export async function installImages(hosts: readonly Host[], names: readonly Imag
   const [first, ...others] = hosts;
   for (const host of hosts) configurePodman(host, { driver: "overlay", root: `${diskPath}/containers` });
   for (const name of names) {
-    const archive = join(cache, `${name}.tar`);
+    const archive = join(cacheOf(name in recipes ? "default" : "debian-13"), `${name}.tar`);
     first!.provide(archive);
     await first!.must(["podman", "load", "--quiet", "--input", archive]);
   }
@@ -71,24 +78,46 @@ function bash(script: string, directory: string, ...words: readonly string[]): P
   ]);
 }
 
+/**
+ * Returns apt's options for package lists in `work`, from this machine's mirror. Without the security updates, PostgreSQL would be older
+ * than in the other images, and could not restore a dump of their data.
+ */
+async function debian13Options(work: string): Promise<string[]> {
+  const script = `mkdir -p lists/partial
+    add() {
+      mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' "Label: $1" | sed -n 1p)
+      echo "deb [target=Packages check-valid-until=no] \${mirror:-http://deb.debian.org/\${1,,}} $2 main" >>sources.list
+    }
+    add Debian trixie; add Debian bookworm; add Debian-Security bookworm-security`;
+  await bash(script, work);
+  return [
+    `-oDir::Etc::sourcelist=${work}/sources.list`,
+    "-oDir::Etc::sourceparts=-",
+    `-oDir::State::lists=${work}/lists`,
+    `-oDir::Cache=${work}`,
+  ];
+}
+
 /** Unpacks the packages and the libraries that they depend on into `work`/packages. Returns apt's error, if any. */
-async function download(work: string): Promise<string | undefined> {
-  const wanted: string[] = ["busybox-static", ...Object.values(recipes).flatMap(({ packages }) => packages)];
+async function download(set: ImageSet, work: string): Promise<string | undefined> {
+  const apt = ["apt-get"];
+  if (set === "debian-13") {
+    apt.push(...(await debian13Options(work)));
+    const update = await attempt([...apt, "-qq", "update"]);
+    if (update.code !== 0) return update.stderr.trim();
+  }
+  const wanted: string[] = [
+    "busybox-static",
+    ...Object.values<Recipe>(sets[set]).flatMap(({ packages }) => packages),
+  ];
   const onEmptySystem = ["--simulate", "--no-install-recommends", "-o", "Dir::State::status=/dev/null"];
-  const plan = await attempt([
-    "apt-get",
-    ...onEmptySystem,
-    "-o",
-    "Dir::Cache::pkgcache=",
-    "install",
-    ...wanted,
-  ]);
+  const plan = await attempt([...apt, ...onEmptySystem, "-o", "Dir::Cache::pkgcache=", "install", ...wanted]);
   if (plan.code !== 0) return plan.stderr.trim();
   const isNeeded = (name: string): boolean =>
     wanted.includes(name) ||
     /^(lib(?!llvm|z3|.*perl|apache)|zlib|php\d|python3|postgresql-(client-)?\d)/.test(name);
   const names = [...plan.stdout.matchAll(/^Inst (\S+)/gm)].map(([, name]) => name!).filter(isNeeded);
-  const fetched = await attempt(["env", "-C", work, "apt-get", "-qq", "download", ...names]);
+  const fetched = await attempt(["env", "-C", work, ...apt, "-qq", "download", ...names]);
   if (fetched.code !== 0) return fetched.stderr.trim();
   await bash('for file in *.deb; do dpkg-deb --extract "$file" packages; done', work);
   return undefined;
@@ -145,4 +174,4 @@ async function build(name: string, recipe: Recipe, work: string): Promise<void> 
   await bash(`tar -cf ../images/${name}.tar manifest.json config.json layer.tar`, directory);
 }
 
-if (import.meta.main && !existsSync(cache)) process.stdout.write((await buildAll()) ?? "");
+if (import.meta.main) process.stdout.write((await buildAll(process.argv[2] as ImageSet)) ?? "");

@@ -1,4 +1,4 @@
-# Appended to Patroni 3.0.2's etcd3.py. That release caches the addresses of other members for ten minutes. A member gets a new address
+# Appended to Patroni's etcd3.py. Patroni caches the addresses of other members for ten minutes. A member gets a new address
 # when it is updated or drained, and would then seem to be down in elections and switchovers.
 from .etcd import DnsCachingResolver
 
