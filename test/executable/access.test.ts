@@ -101,6 +101,7 @@ const routes = [
   ["AOD", "AOD", "", /^\/v2\/(argosy\/\*)?$/],
   ["A", "A", "server", /^\/argosy\/v1\/host-images\/(:operation|content\/:digest)$/],
   ["", "AW", "", /^\/argosy\/v1\/tool-images$/],
+  ["", "A", "", /^\/argosy\/v1\/tool-images\/refresh$/],
   ["AW", "", "", /^\/argosy\/v1\/image-parts\/:digest$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/certificates(\/(ca|renew|remove))?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/certificates$/],

@@ -292,6 +292,7 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/credentials/shop/certificate`, { publicKey, ttlMs: 60_000 });
   for (const path of ["images", "registries"]) await call(`GET ${v1}/${path}`);
   await call(`POST ${v1}/images/prune`, { all: true });
+  await call(`POST ${v1}/tool-images/refresh`, { tool: "restic" });
   await call(`DELETE ${v1}/images/shop`, undefined, 404);
   await call(`DELETE ${v1}/registries/registry.example.com`, undefined, 404);
   await call(`POST ${v1}/secrets`, { name: "db", value: "YQ==" });

@@ -1,7 +1,8 @@
 /**
  * `node https-client.ts LOG NAME KINDS ADDRESS...`: sends requests for NAME to the addresses in turn, and logs them as traffic-client.ts
  * does. KINDS lists `h1`, `h2` and `ws`. Connections are kept alive, and no request is repeated, except one that crossed a GOAWAY
- * frame (RFC 9113, section 8.7), once. A WebSocket is never opened again.
+ * frame (RFC 9113, section 8.7), once. A WebSocket is never opened again. The kind `h1-busy` leaves no connection idle, and `h1-close`
+ * opens one for each request.
  */
 import { once } from "node:events";
 import { appendFileSync } from "node:fs";
@@ -13,20 +14,23 @@ import { WebSocket } from "ws";
 const [log, name, kinds, ...addresses] = process.argv.slice(2);
 const intervalMs = 25;
 const timeoutMs = 30_000;
-const agent = new Agent({ keepAlive: true });
 
 function checked(status: number, body: string): string {
   if (status !== 200) throw new Error(`status ${status}: ${body.slice(0, 60)}`);
   return body;
 }
 
+const overHttp1 = (agent: Agent) => (host: string) => async (method: string, path: string) => {
+  const options = { host, servername: name, headers: { host: name }, method, path, agent };
+  const sent = request({ ...options, signal: AbortSignal.timeout(timeoutMs) });
+  const [response] = await once(sent.end(method === "POST" ? "data" : undefined), "response");
+  return checked(response.statusCode, await text(response));
+};
+
 const senders = {
-  h1: (host: string) => async (method: string, path: string) => {
-    const options = { host, servername: name, headers: { host: name }, method, path, agent };
-    const sent = request({ ...options, signal: AbortSignal.timeout(timeoutMs) });
-    const [response] = await once(sent.end(method === "POST" ? "data" : undefined), "response");
-    return checked(response.statusCode, await text(response));
-  },
+  h1: overHttp1(new Agent({ keepAlive: true })),
+  "h1-busy": overHttp1(new Agent({ keepAlive: true, scheduling: "fifo" })),
+  "h1-close": overHttp1(new Agent()),
   h2(host: string) {
     let session: ClientHttp2Session;
     return async function send(method: string, path: string, isRepeat = false): Promise<string> {

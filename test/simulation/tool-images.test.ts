@@ -1,9 +1,9 @@
 /** The record of HAProxy's image, with seeded restarts, store faults, registry outages and a tag that moves. */
 import { test } from "tap";
 import { knownImages, requestedImage } from "../../src/apps/images/core/records.ts";
-import { toolVersion } from "../../src/apps/images/core/tools.ts";
+import { toolImage, toolVersion } from "../../src/apps/images/core/tools.ts";
 import { ImageRecords } from "../../src/apps/images/shell/image-records.ts";
-import { pinTool } from "../../src/apps/images/shell/tool-pins.ts";
+import { pinTool, refreshTool } from "../../src/apps/images/shell/tool-pins.ts";
 import { AgentError } from "../../src/base/errors.ts";
 import { silent } from "../../src/base/ports.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";
@@ -54,4 +54,31 @@ test("every server hands out and keeps the image that was last acknowledged", as
     for (const { view } of hosts) view.close();
     t.same([problems, acknowledged > 0], [[], true], `seed ${seed}`);
   }
+});
+
+test("only a refresh moves a refreshed image", async (t) => {
+  const kv = new MemoryKv();
+  const view = new RegistryView({ kv, clock, logger: silent });
+  t.teardown(() => view.close());
+  const records = new ImageRecords({ kv, view, clock });
+  const finding = (letter: string, source = "pushed", type = "found") => ({
+    records,
+    resolver: {
+      lookUp: async () => ({
+        type,
+        pin: { digest: `sha256:${letter.repeat(64)}`, architectures: [], source },
+      }),
+    },
+    chosenImages: () => ["haproxy"],
+  });
+  await refreshTool("haproxy", 100, finding("a"));
+  t.match(await refreshTool("haproxy", 50, finding("b")), [{ refreshedAt: 101 }], "with a slower clock");
+  await pinTool({ tool: "haproxy", name: "haproxy" }, finding("c"));
+  await t.rejects(
+    refreshTool("haproxy", 200, finding("d", "registry")),
+    /agent image push/,
+    "a pushed image stays",
+  );
+  await t.rejects(refreshTool("haproxy", 200, finding("e", "pushed", "known")), "the registry is down");
+  t.match(toolImage(records.registry, "haproxy"), { refreshedAt: 101, pin: { digest: /bbb/ } });
 });

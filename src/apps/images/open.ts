@@ -104,7 +104,7 @@ export function openImages(context: Context): { images: OpenImages } {
       findBackup,
       addTool(tool, chosenImages) {
         tools.set(tool, chosenImages);
-        return async (image, signal) => (await images()).tools.fetch(tool, image, signal);
+        return async (image, signal, tryOut) => (await images()).tools.fetch(tool, image, signal, tryOut);
       },
       problems: async () => (await images.opened)?.server?.copies.problems() ?? [],
       backUp: async (wanted, save) =>

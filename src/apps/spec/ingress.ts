@@ -9,6 +9,9 @@ import { ipNetwork, routeLimits } from "./route.ts";
 
 /** The unit that runs HAProxy on a host. It is in no registry. */
 export const ingressUnit = "argosy-ingress.service";
+/** It serves while the main unit changes its image. */
+export const handoverUnit = "argosy-ingress-handover.service";
+export const ingressUnits: readonly string[] = [ingressUnit, handoverUnit];
 export const ingressSettingsKey = "ingress/settings";
 /** A separate record, because a host of release 0.3.0 stops updating its proxy if the settings have an unknown field. */
 export const ingressAddressKey = "ingress/address";

@@ -73,6 +73,22 @@ export const image: Group = {
       examples: [["image prune", "Remove the images that no kept version and no pushed tag uses"]],
       load: async () => (await handlers()).handlePrune,
     },
+    {
+      name: "refresh",
+      summary: "Update the images of HAProxy and restic on the hosts that run them",
+      positionals: "",
+      options: {
+        tool: {
+          type: "string",
+          choices: ["haproxy", "restic"],
+          noVariable: true,
+          describe: "Update only the image of this program",
+        },
+        ...common,
+      },
+      examples: [["image refresh", "Look up both tags again, and replace the proxies while they serve"]],
+      load: async () => (await import("../ingress/refresh.ts")).handleRefresh,
+    },
   ],
 };
 

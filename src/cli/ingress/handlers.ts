@@ -108,11 +108,12 @@ function addressText(view: AddressView): string {
   return table + (view.problem ? escaping`problem: ${view.problem}\n` : "");
 }
 
-function proxiesText(proxies: readonly ProxyView[]): string {
+export function proxiesText(proxies: readonly ProxyView[]): string {
   return columns(proxies, {
     HOST: ({ host }) => host,
     STATE: ({ state }) => state,
     PROGRAM: ({ program }) => program ?? "",
+    VERSION: ({ version }) => version ?? "",
     PROBLEM: ({ problem }) => problem ?? "",
   });
 }

@@ -31,9 +31,9 @@ export function isReservedUnitName(name: string): boolean {
   return name.startsWith(reservedPrefix);
 }
 
-/** The proxy's unit is reserved too, but the agent runs it through the driver. */
+/** The proxy's units are reserved too, but the agent runs them through the driver. */
 export function isRejectedByDrivers(name: string): boolean {
-  return isReservedUnitName(name) && name !== `${reservedPrefix}ingress.service`;
+  return isReservedUnitName(name) && !/^argosy-ingress(-handover)?\.service$/.test(name);
 }
 
 /** The parts of `foo@bar.service`: name `foo@bar`, prefix `foo`, instance `bar`, type `service`. */

@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { messageOf } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import type { Program } from "../../../host/command/program.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
@@ -12,6 +13,7 @@ import { unavailable } from "../../spec/errors.ts";
 import { type Access, locationOf, resticError } from "../core/repository.ts";
 
 export interface ResticHost {
+  readonly logger?: Logger;
   /** For files that last as long as one command. */
   readonly runDirectory: string;
   readonly cacheDirectory: string;
@@ -124,7 +126,7 @@ async function supervise(
 async function commandLine(
   { repository, image, credentials }: Access,
   { args, directory, signal }: Invocation,
-  { commands, cacheDirectory, fetchImage, files }: ResticHost & { readonly files: string },
+  { commands, cacheDirectory, fetchImage, logger, files }: ResticHost & { readonly files: string },
 ): Promise<{ words: string[]; environment: Record<string, string> }> {
   const { password, s3AccessKey, s3SecretKey, s3Region, s3Cacert, sshKey, sshKnownHosts } = credentials;
   const location = locationOf(repository);
@@ -160,9 +162,31 @@ async function commandLine(
     };
   }
   if (!commands.find("podman")) throw unavailable("neither restic nor podman is installed; install restic");
+  const tryOut = async (name: string): Promise<void> => {
+    const words = [
+      "run",
+      "--rm",
+      "--pull=never",
+      "--log-driver=none",
+      "--network=none",
+      "--entrypoint=restic",
+    ];
+    const { status, errors } = await commands.run("podman", [...words, "--", name, "version"], {
+      environment,
+      timeoutMs: 60_000,
+    });
+    if (status !== 0) throw unavailable(`restic version failed: ${errors.trim()}`);
+  };
   const localName = await fetchImage(image, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     throw unavailable(`${messageOf(error)}; or install restic, or run agent backup setup --image`);
+  });
+  await fetchImage(image, signal, tryOut).catch((error: unknown) => {
+    signal.throwIfAborted();
+    logger?.warn(
+      { image, problem: messageOf(error) },
+      "cannot use the refreshed image of restic; using the previous one",
+    );
   });
   // podman saves a container's environment on disk.
   const profile = `[default]\naws_access_key_id="""${s3AccessKey}"""\naws_secret_access_key="""${s3SecretKey}"""`;

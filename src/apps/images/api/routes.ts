@@ -3,6 +3,7 @@ import type { Readable } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { grantOf } from "../../../api/connection-user.ts";
 import {
+  admins,
   deployers,
   type Grant,
   operators,
@@ -30,6 +31,7 @@ import { ServiceError } from "../../spec/errors.ts";
 import { assertProject, hasProject, projectOfImage } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import { ImageError, statusOfImageError } from "../core/errors.ts";
+import { type RefreshedTool, tools } from "../core/tools.ts";
 import type { ImageList, ImageView, LoginView, PruneResult } from "../core/views.ts";
 import type { ImageServer } from "../shell/images.ts";
 
@@ -135,6 +137,26 @@ export const imageRoutes = {
         problems,
       }),
       handle: async ({ body }, { server }) => (await server()).commands.prune(body.all === true),
+    }),
+    route("POST /argosy/v1/tool-images/refresh", {
+      summary: "Look up the image of HAProxy or restic again, and have the hosts change to it",
+      roles: admins,
+      bodyLimit: 32 * 1024,
+      body: closed({ tool: choice(...tools) }, { tool: "restic" }),
+      response: object({
+        images: list(
+          view<RefreshedTool>("RefreshedTool", {
+            tool: choice(...tools),
+            image: text("docker.io/library/haproxy:3.2"),
+            digest: text(`sha256:${"0".repeat(64)}`),
+            refreshedAt: integer(
+              1_800_000_000_000,
+              "In milliseconds since 1970. Each proxy reports it once it has tried the image.",
+            ),
+          }),
+        ),
+      }),
+      handle: async ({ body }, { server }) => ({ images: await (await server()).refreshTool(body.tool) }),
     }),
     route("GET /argosy/v1/registries", {
       summary: "List the registry logins, without their passwords",

@@ -7,8 +7,12 @@ import { type ImagePin, isDigest } from "../../spec/image.ts";
 export const tools = ["haproxy", "restic"] as const;
 export type Tool = (typeof tools)[number];
 
-/** Puts an image into this host's podman, and returns its name there. Rejects with AgentError. */
-export type FetchTool = (image: string, signal: AbortSignal) => Promise<string>;
+/**
+ * Puts an image into this host's podman, and returns its name there. A refreshed image replaces the host's copy only once `tryOut` has
+ * resolved for it. Rejects with AgentError.
+ */
+export type FetchTool = (image: string, signal: AbortSignal, tryOut?: TryOut) => Promise<string>;
+export type TryOut = (localName: string) => Promise<void>;
 
 /** In a request for a part, this version makes the service's name that of a tool. Those of services start at 1. */
 export const toolVersion = 0;
@@ -17,6 +21,15 @@ export interface ToolImage {
   readonly format: 1;
   readonly name: string;
   readonly pin: ImagePin;
+  /** Set by `agent image refresh`. Hosts then replace their copies, and only the next refresh moves the pin. */
+  readonly refreshedAt?: number;
+}
+
+export interface RefreshedTool {
+  readonly tool: Tool;
+  readonly image: string;
+  readonly digest: string;
+  readonly refreshedAt: number;
 }
 
 export function toolKey(tool: string): RecordKey<ToolImage> {
@@ -32,4 +45,10 @@ export function toolImage(registry: Registry, tool: string): ToolImage | undefin
     isDigest(image.pin?.digest) &&
     Array.isArray(image.pin.architectures);
   return isValid ? image : undefined;
+}
+
+/** The tool's record, if the operator has refreshed it under this name. */
+export function refreshedImage(registry: Registry, tool: Tool, name: string): ToolImage | undefined {
+  const image = toolImage(registry, tool);
+  return image?.name === name && Number.isSafeInteger(image.refreshedAt) ? image : undefined;
 }

@@ -39,6 +39,10 @@ export class LocalImages {
     return (await this.#output(["image", "exists", "--", image])) !== null;
   }
 
+  async idOf(image: string): Promise<string | null> {
+    return (await this.#output(["image", "inspect", "--format={{.Id}}", "--", image]))?.trim() ?? null;
+  }
+
   /** The full name under which podman has the image. */
   async find(image: string): Promise<string | null> {
     for (const name of localNamesOf(image)) if (await this.has(name)) return name;

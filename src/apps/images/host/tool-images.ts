@@ -1,9 +1,9 @@
 /** Gets the image of HAProxy or restic into this host's podman. It keeps its own name there, so later starts need no server. */
 import { AgentError } from "../../../base/errors.ts";
 import type { PinnedImages } from "../../replicas/host/replica-host.ts";
-import { imageText, isDigest, localNamesOf, parseImage } from "../../spec/image.ts";
+import { type ImagePin, imageText, isDigest, localNamesOf, parseImage } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
-import { type Tool, toolImage, toolVersion } from "../core/tools.ts";
+import { refreshedImage, type Tool, type TryOut, toolImage, toolVersion } from "../core/tools.ts";
 import type { ImageHost } from "../shell/ports.ts";
 import { RegistryClient } from "../shell/registry-client.ts";
 import { type LocalImages, localName } from "./local-images.ts";
@@ -25,7 +25,21 @@ export class ToolImages {
   }
 
   /** Returns its name in podman. Rejects with AgentError, or with the signal's reason. */
-  async fetch(tool: Tool, image: string, signal: AbortSignal): Promise<string> {
+  async fetch(tool: Tool, image: string, signal: AbortSignal, tryOut?: TryOut): Promise<string> {
+    const { images, puller } = this.#modules;
+    const local = await this.#anyCopy(tool, image, signal);
+    const pin = refreshedImage(this.#host.records.registry, tool, image)?.pin;
+    if (!tryOut || !pin) return local;
+    const pinned = puller.nameOf(image, pin);
+    const id = await images.idOf(pinned);
+    if (id === null) await this.#pull(tool, image, pin, signal);
+    else if (id === (await images.idOf(local))) return local;
+    await tryOut(pinned);
+    // A name with a digest cannot be given, and never means another image.
+    return local.includes("@") ? local : this.#tag(pinned, local);
+  }
+
+  async #anyCopy(tool: Tool, image: string, signal: AbortSignal): Promise<string> {
     const { images, puller } = this.#modules;
     const name = parseImage(image);
     if (!name) return images.require(image, signal);
@@ -39,8 +53,12 @@ export class ToolImages {
     signal.throwIfAborted();
     const recorded = toolImage(this.#host.records.registry, tool);
     if (recorded?.name !== image) return this.#pullDirectly(image, obstacle, signal);
-    const { pin } = recorded;
-    const failure = await puller.fetch({
+    await this.#pull(tool, image, recorded.pin, signal);
+    return this.#tag(puller.nameOf(image, recorded.pin), local);
+  }
+
+  async #pull(tool: Tool, image: string, pin: ImagePin, signal: AbortSignal): Promise<void> {
+    const failure = await this.#modules.puller.fetch({
       service: tool,
       version: toolVersion,
       image,
@@ -48,8 +66,12 @@ export class ToolImages {
       signal,
       progress: () => {},
     });
-    if (!failure && (await images.tag(puller.nameOf(image, pin), local))) return local;
-    throw new ImageError("images.missing", failure?.problem ?? `podman did not keep ${image}`);
+    if (failure) throw new ImageError("images.missing", failure.problem);
+  }
+
+  async #tag(pinned: string, local: string): Promise<string> {
+    if (await this.#modules.images.tag(pinned, local)) return local;
+    throw new ImageError("images.missing", `podman did not keep ${local}`);
   }
 
   /** The servers may run an earlier release, or lack this host's login or mirror. */

@@ -3,7 +3,7 @@ import { AgentError } from "../../../base/errors.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
 import { knownImages } from "../core/records.ts";
-import type { Tool } from "../core/tools.ts";
+import type { RefreshedTool, Tool } from "../core/tools.ts";
 import { LocalImages } from "../host/local-images.ts";
 import { HostOperations } from "../host/operations.ts";
 import { Puller } from "../host/puller.ts";
@@ -19,7 +19,7 @@ import { Pushes } from "./pushes.ts";
 import { RegistryClient } from "./registry-client.ts";
 import { Resolver } from "./resolver.ts";
 import { type FindBackup, Restores } from "./restores.ts";
-import { type ChosenImages, pinTool } from "./tool-pins.ts";
+import { type ChosenImages, pinTool, refreshTool } from "./tool-pins.ts";
 import { Updates } from "./updates.ts";
 
 export interface ServerModules {
@@ -38,6 +38,7 @@ export interface ImageServer {
   readonly copies: Copies;
   readonly updates: Updates;
   pinTool(tool: Tool, name: string): Promise<number>;
+  refreshTool(tool: Tool): Promise<RefreshedTool[]>;
 }
 
 export interface Images {
@@ -122,6 +123,8 @@ function openServer(
         );
       return lookups.get(key)!;
     },
+    refreshTool: (tool) =>
+      refreshTool(tool, host.clock.wallMs(), { records: host.records, resolver, chosenImages }),
     updates: new Updates(host, { resolver, cache, services }),
   };
 }

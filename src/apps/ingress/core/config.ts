@@ -171,7 +171,7 @@ function commonSections(input: ConfigInput, script: string | null): string {
     );
   return [
     section("global", [
-      `stats socket ${directory}/${proxyFiles.workerSocket} mode 600 level admin`,
+      `stats socket ${directory}/${proxyFiles.workerSocket} mode 600 level admin expose-fd listeners`,
       `fd-hard-limit ${openFilesMax}`,
       "hard-stop-after 24h",
       "mworker-max-reloads 50",

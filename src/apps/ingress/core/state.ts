@@ -33,6 +33,8 @@ export interface ProxyState {
   /** Of the ACME account's key. HTTP-01 challenges are answered from it, without any state. */
   readonly thumbprint: string | null;
   readonly settings: IngressSettings;
+  /** When the operator last refreshed the image of the settings. */
+  readonly refreshedAt?: number;
   /** Connections to replicas must come from this address, the host's gateway, to pass their isolation. Null without an overlay. */
   readonly source: string | null;
 }
@@ -57,7 +59,17 @@ export interface RequestTally extends RequestCounts {
 /** By BACKEND, and by BACKEND/SERVER. */
 export type Tallies = ReadonlyMap<string, RequestTally>;
 
-export interface ProxyStatus {
+/** Empty unless the proxy runs from an image. */
+export interface ImageStatus {
+  /** Of the last refresh that the host has applied or failed to apply, or 0. */
+  readonly refreshedAt?: number;
+  /** Why it still runs an earlier image. Its routes are current, so it can hold the ingress address. */
+  readonly imageProblem?: string;
+}
+
+export interface ProxyStatus extends ImageStatus {
+  /** As the running process reports it. */
+  readonly version?: string | null;
   /** Such as `haproxy 2.6.12`, or the image. Null while it does not run. */
   readonly program: string | null;
   /** Why the host serves nothing or something outdated, with advice. */

@@ -1,5 +1,6 @@
 /** The unit that runs HAProxy, and the command that checks a configuration with the same program. */
 import { argument } from "../../replicas/core/quoting.ts";
+import { handoverUnit, ingressUnit } from "../../spec/ingress.ts";
 import { proxyFiles } from "./names.ts";
 
 /** Also its group. Neither Debian nor systemd assigns this ID (https://systemd.io/UIDS-GIDS/), so it needs no account. */
@@ -15,16 +16,30 @@ export type ProxyProgram =
       readonly image: string;
       /** What podman calls it. Earlier releases did not save this. */
       readonly localName?: string;
+      /** Of the last `agent image refresh` that it has followed. */
+      readonly refreshedAt?: number;
       readonly podman: string;
       readonly cgroups: "split" | "disabled";
     };
 
+export type ImageProgram = Extract<ProxyProgram, { type: "image" }>;
+export type ProxyUnitName = typeof ingressUnit | typeof handoverUnit;
+
 export interface UnitOptions {
+  readonly name?: ProxyUnitName;
+  /** `taking-over` gets its sockets from the running HAProxy. `stopping` must not run HAProxy again once it has exited. */
+  readonly phase?: "taking-over" | "stopping";
   readonly directory: string;
   readonly openFiles: number;
 }
 
-const container = "argosy-ingress";
+export function containerOf(name: ProxyUnitName): string {
+  return name.replace(".service", "");
+}
+
+export function otherUnit(name: ProxyUnitName): ProxyUnitName {
+  return name === ingressUnit ? handoverUnit : ingressUnit;
+}
 
 /** systemd's User= needs an account, and the embedded supervisor has no ambient capabilities, so setpriv drops the privileges. */
 function command(program: ProxyProgram, directory: string, podmanFlags: readonly string[]): string[] {
@@ -53,7 +68,11 @@ export function checkCommand(program: ProxyProgram, directory: string, config: s
   return [...inRoot, ...command(program, directory, flags), "-c", "-n", "100", "-f", config];
 }
 
-export function renderUnit(program: ProxyProgram, { directory, openFiles }: UnitOptions): string {
+export function renderUnit(
+  program: ProxyProgram,
+  { name = ingressUnit, phase, directory, openFiles }: UnitOptions,
+): string {
+  const container = containerOf(name);
   const line = (words: readonly string[]): string => words.map(argument).join(" ");
   const sockets = `${directory}/${proxyFiles.sockets}`;
   const isImage = program.type === "image";
@@ -67,14 +86,14 @@ export function renderUnit(program: ProxyProgram, { directory, openFiles }: Unit
     ...command(program, directory, flags),
     ...["-W", "-db", "-f", `${directory}/${proxyFiles.config}`],
     ...["-S", `${directory}/${proxyFiles.masterSocket},mode,600`],
+    ...(phase === "taking-over" ? ["-x", `${directory}/${proxyFiles.workerSocket}`] : []),
   ];
   return [
     "[Unit]",
     "Description=Argosy ingress (HAProxy)",
     "StartLimitIntervalSec=0",
     "[Service]",
-    `ExecStart=${line(start)}`,
-    "Restart=always",
+    ...(phase === "stopping" ? ["ExecStart=/bin/true"] : [`ExecStart=${line(start)}`, "Restart=always"]),
     "RestartSec=250ms",
     "TimeoutStopSec=10",
     "SuccessExitStatus=143",

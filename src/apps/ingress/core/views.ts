@@ -2,7 +2,7 @@
 import { printable } from "../../../base/printable.ts";
 import type { CertificateView } from "../../certificates/core/views.ts";
 import { type Route, routeId, routeLimits, routeUrl } from "../../spec/route.ts";
-import type { ProxyRoute, RouteCounts } from "./state.ts";
+import type { ImageStatus, ProxyRoute, RouteCounts } from "./state.ts";
 
 /** `pending` waits for a proxy or its first certificate. `down` has no healthy replica. `failed` needs the operator. */
 export const routeStates = ["ready", "pending", "down", "failed"] as const;
@@ -27,6 +27,8 @@ export interface ProxyView {
   readonly host: string;
   readonly state: (typeof proxyStates)[number];
   readonly program: string | null;
+  readonly version?: string;
+  readonly refreshedAt?: number;
   readonly problem: string | null;
 }
 
@@ -57,7 +59,8 @@ export interface RouteList {
 }
 
 /** A host's response to the leader. */
-export interface HostStatus {
+export interface HostStatus extends ImageStatus {
+  readonly version?: string | null;
   readonly program: string | null;
   readonly problem: string | null;
   readonly routeProblems: readonly (readonly [id: string, problem: string])[];
@@ -104,6 +107,9 @@ export function readHostStatus(json: unknown): HostStatus {
   return {
     program: line(given.program),
     problem: line(given.problem),
+    ...(typeof given.version === "string" && { version: line(given.version) }),
+    ...(typeof given.refreshedAt === "number" && { refreshedAt: amount(given.refreshedAt) }),
+    ...(typeof given.imageProblem === "string" && { imageProblem: line(given.imageProblem)! }),
     routeProblems: entries(given.routeProblems).map(([id, problem]) => [id, line(problem) ?? ""]),
     ...(Array.isArray(given.pendingRoutes) && {
       pendingRoutes: given.pendingRoutes
@@ -142,8 +148,32 @@ export function routeListOf(
 
 function proxyViewOf({ name: host, status }: ProxyHost): ProxyView {
   if (typeof status === "string") return { host, state: "unknown", program: null, problem: status };
-  const { program, problem } = status;
-  return { host, state: problem ? "failed" : program ? "serving" : "starting", program, problem };
+  const { program, version, refreshedAt, problem, imageProblem = null } = status;
+  return {
+    host,
+    state: problem ? "failed" : program ? "serving" : "starting",
+    program,
+    ...(version && { version }),
+    ...(refreshedAt !== undefined && { refreshedAt }),
+    problem: problem ?? imageProblem,
+  };
+}
+
+/** The name of an image has no space. */
+export function runsPackage({ program }: ProxyView): boolean {
+  return program?.startsWith("haproxy ") ?? false;
+}
+
+/** How far a proxy is with the refresh of its image at `refreshedAt`. */
+export function refreshProgress(
+  proxy: ProxyView,
+  refreshedAt: number,
+): "done" | "pending" | "failed" | "unsupported" {
+  if (runsPackage(proxy)) return "done";
+  if (proxy.program === null) return proxy.state === "starting" ? "pending" : "failed";
+  if (proxy.refreshedAt === undefined) return "unsupported";
+  if (proxy.refreshedAt < refreshedAt) return "pending";
+  return proxy.problem ? "failed" : "done";
 }
 
 function stateOf(

@@ -1,5 +1,6 @@
 /** A running HAProxy and the files that it would be restarted from. Calls must not overlap. They reject with operating errors. */
-import type { Clock, Logger } from "../../../base/ports.ts";
+import type { Logger } from "../../../base/ports.ts";
+import { ingressUnit } from "../../spec/ingress.ts";
 import {
   type CertificateChanges,
   certificateChanges,
@@ -29,26 +30,31 @@ import {
   withServers,
 } from "../core/servers.ts";
 import type { RouteCounts, Tallies } from "../core/state.ts";
-import { type ProxyProgram, renderUnit } from "../core/unit.ts";
+import {
+  type ImageProgram,
+  otherUnit,
+  type ProxyProgram,
+  type ProxyUnitName,
+  renderUnit,
+} from "../core/unit.ts";
 import { isDown, ProxyError } from "./errors.ts";
-import type { ProxyUnit } from "./ingress-unit.ts";
+import { Handover, type HandoverModules } from "./handover.ts";
 import { Master, waitFor } from "./master.ts";
 import { Meter } from "./meter.ts";
 import { assertPortsFree, openFilesLimit } from "./program.ts";
-import type { RunDirectory } from "./run-directory.ts";
 import { RuntimeApi } from "./runtime-api.ts";
 
-export interface HaproxyModules {
-  readonly files: RunDirectory;
-  readonly unit: ProxyUnit;
-  readonly clock: Clock;
+export interface HaproxyModules extends HandoverModules {
   readonly logger: Logger;
-  readonly signal: AbortSignal;
 }
 
 /** What the next agent needs in order to adopt the process. */
 interface Saved {
   readonly program: ProxyProgram | null;
+  /** The unit that serves. */
+  readonly unit: ProxyUnitName;
+  /** What the process in the other unit is doing. */
+  readonly other: "starting" | "stopping" | "draining" | null;
   readonly certificates: readonly Presented[];
   /** The files may differ from what the worker has loaded. */
   readonly needsReload: boolean;
@@ -57,6 +63,8 @@ interface Saved {
 }
 
 const savedFile = "state.json";
+/** The time that a replaced process gets to finish its requests, as long as a replica gets to respond. */
+const drainMs = 300_000;
 const startMs = 120_000;
 const reloadMs = { base: 20_000, perRouteOrCertificate: 20 } as const;
 /** More changes are faster with a reload, and would delay target changes for longer. */
@@ -65,10 +73,21 @@ const showBackends = "show stat -1 2 -1";
 
 export class Haproxy {
   readonly master: Master;
+  /** From the latest response of a worker. A restart by the service manager can change it too. */
+  lastVersion: string | null = null;
   readonly #modules: HaproxyModules;
   readonly #api: RuntimeApi;
-  readonly #meter: Meter;
-  #saved: Saved = { program: null, certificates: [], needsReload: true, counts: [] };
+  readonly #handover: Handover;
+  #meter: Meter;
+  #drainUntil: number | null = null;
+  #saved: Saved = {
+    program: null,
+    unit: ingressUnit,
+    other: null,
+    certificates: [],
+    needsReload: true,
+    counts: [],
+  };
   #config: string | null = null;
   #configFile: string | null = null;
   /** During a reload, what the previous worker has. */
@@ -81,11 +100,21 @@ export class Haproxy {
     this.#modules = modules;
     this.#api = new RuntimeApi(modules.files.path);
     this.#meter = new Meter(this.#api);
+    this.#handover = new Handover(modules);
     this.master = new Master(this.#api, modules);
   }
 
   get saved(): Saved {
     return this.#saved;
+  }
+
+  get isHandingOver(): boolean {
+    return this.#saved.other !== null || this.#saved.unit !== ingressUnit;
+  }
+
+  /** The master of a replaced process that may still have requests. */
+  get previousMaster(): Master | null {
+    return this.#saved.other === "draining" ? this.#handover.previous : null;
   }
 
   /** Without servers. */
@@ -105,12 +134,15 @@ export class Haproxy {
     this.#saved = { ...this.#saved, ...JSON.parse((await files.read(savedFile)) ?? "{}") };
     this.#configFile = await files.read(proxyFiles.config);
     this.#config = this.#configFile && withoutServers(this.#configFile);
+    // Commands could reach either of two processes until then. `continueHandover` repeats it, and reports a failure.
+    await this.#leaveOneListening().catch(() => {});
   }
 
   /** Null if it does not run. It may overlap other calls. */
   async version(): Promise<string | null> {
     try {
-      return supportedVersion(await this.#api.worker("show info")) ?? "of an unknown version";
+      this.lastVersion = supportedVersion(await this.#api.worker("show info"));
+      return this.lastVersion ?? "of an unknown version";
     } catch (error) {
       if (isDown(error)) return null;
       throw error;
@@ -119,7 +151,10 @@ export class Haproxy {
 
   /** The requests that have ended since the previous call. It may overlap calls of other methods. */
   async newRequests(): Promise<Tallies> {
-    return this.#meter.read(parseActivity(await this.#api.worker("show info", "show stat -1 1 -1")));
+    if (this.#saved.other === "starting" || this.#saved.other === "stopping") return new Map();
+    const output = await this.#api.worker("show info", "show stat -1 1 -1");
+    this.lastVersion = supportedVersion(output);
+    return this.#meter.read(parseActivity(output));
   }
 
   async setServers(all: WantedServers): Promise<void> {
@@ -166,7 +201,7 @@ export class Haproxy {
     this.#outgoing = null;
     await assertPortsFree();
     await this.#install(config, wanted);
-    await this.#save({ program, counts: [] });
+    await this.#save({ program, unit: ingressUnit, other: null, counts: [] });
     await unit.start(renderUnit(program, { directory: files.path, openFiles: await openFilesLimit() }));
     await waitFor("start", startMs, this.#modules, async () => {
       if (await this.version().catch(() => null)) return true;
@@ -177,6 +212,53 @@ export class Haproxy {
     await this.#save({ needsReload: false });
     await files.keepOnly(proxyFiles.maps, config.maps.keys());
     logger.info({ program: program.type === "host" ? program.path : program.image }, "proxy started");
+  }
+
+  /** Replaces the running process without closing its sockets. If the new one does not start, the running one stays. */
+  async handOver(program: ImageProgram): Promise<void> {
+    const unit = otherUnit(this.#saved.unit);
+    const counts = [...(await this.counts())].filter(([, { requests }]) => requests > 0);
+    await this.#handover.prepare();
+    await this.#save({ other: "starting" });
+    try {
+      this.lastVersion = await this.#handover.start(unit, program);
+      await this.#save({ program, unit, other: "stopping", counts });
+    } finally {
+      await this.#leaveOneListening();
+    }
+    this.#modules.logger.info({ program: program.image, unit }, "proxy replaced");
+  }
+
+  /** Removes the replaced process once it is done, and then returns to the main unit. */
+  async continueHandover(): Promise<void> {
+    const { unit, clock } = this.#modules;
+    await this.#leaveOneListening();
+    if (this.#saved.other === "draining") {
+      this.#drainUntil ??= clock.now() + drainMs;
+      if (clock.now() < this.#drainUntil && !(await this.#handover.hasPreviousExited())) return;
+      await unit.remove(otherUnit(this.#saved.unit));
+      await this.#save({ other: null });
+    }
+    const { program } = this.#saved;
+    if (this.#saved.unit !== ingressUnit && program?.type === "image") await this.handOver(program);
+  }
+
+  /** Records another name or refresh of the image that already runs. */
+  relabel(program: ImageProgram): Promise<void> {
+    return this.#save({ program });
+  }
+
+  async #leaveOneListening(): Promise<void> {
+    const { program, unit, other } = this.#saved;
+    if (other === "starting") await this.#handover.cancel(otherUnit(unit));
+    else if (other === "stopping" && program?.type === "image")
+      await this.#handover.stopPrevious(otherUnit(unit), program);
+    else return;
+    this.#servers = null;
+    this.#drainUntil = null;
+    // Workers in different containers can have the same process ID.
+    this.#meter = new Meter(this.#api);
+    await this.#save({ other: other === "starting" ? null : "draining" });
   }
 
   /** Writes the files for `master.reload`. Servers can still be changed until `finishReload`. */

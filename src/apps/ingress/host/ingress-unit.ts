@@ -1,16 +1,18 @@
 /** The proxy's unit. It runs through the host's unit driver, but is in no registry, so the machine reconciler must not see it. */
 import type { UnitDriver } from "../../../units/core/driver.ts";
 import { UnitsError } from "../../../units/core/errors.ts";
-import { ingressUnit } from "../../spec/ingress.ts";
+import { ingressUnit, ingressUnits } from "../../spec/ingress.ts";
 import { ProxyError } from "./errors.ts";
 
 /** Methods reject with AgentError. */
 export interface ProxyUnit {
   /** The program has exited since the last `start`. */
   readonly hasExited: boolean;
-  start(text: string): Promise<void>;
-  /** Stops and unloads it. */
-  remove(): Promise<void>;
+  start(text: string, name?: string): Promise<void>;
+  /** Replaces the file of a unit, which keeps running. */
+  redefine(text: string, name: string): Promise<void>;
+  /** Stops and unloads one unit, or both. */
+  remove(name?: string): Promise<void>;
   /** Sets the function that stops the proxy when this host leaves the cluster. */
   onLeave(stop: () => Promise<void>): void;
 }
@@ -22,26 +24,29 @@ export class IngressUnit implements ProxyUnit {
   #driver: UnitDriver | null = null;
   #stop: (() => Promise<void>) | null = null;
   #hasLeft = false;
+  #lastStarted: string = ingressUnit;
 
   /** Uses `inner` from now on, and returns the driver for all other units. */
   share(inner: UnitDriver): UnitDriver {
     this.#driver = inner;
-    const reject = async (step: "load" | "start" | "stop"): Promise<void> => {
-      const detail = { code: "units.driver-failed", unit: ingressUnit, step } as const;
-      throw new UnitsError(`the name ${ingressUnit} is reserved; rename your unit`, detail);
+    const reject = async (unit: string, step: "load" | "start" | "stop"): Promise<void> => {
+      const detail = { code: "units.driver-failed", unit, step } as const;
+      throw new UnitsError(`the name ${unit} is reserved; rename your unit`, detail);
     };
     return {
-      inventory: async () => (await inner.inventory()).filter(({ name }) => name !== ingressUnit),
-      load: (unit, text, fenced) => (unit === ingressUnit ? reject("load") : inner.load(unit, text, fenced)),
-      start: (unit, order) => (unit === ingressUnit ? reject("start") : inner.start(unit, order)),
-      stop: (unit) => (unit === ingressUnit ? reject("stop") : inner.stop(unit)),
-      unload: (unit) => (unit === ingressUnit ? Promise.resolve() : inner.unload(unit)),
+      inventory: async () => (await inner.inventory()).filter(({ name }) => !ingressUnits.includes(name)),
+      load: (unit, text, fenced) =>
+        ingressUnits.includes(unit) ? reject(unit, "load") : inner.load(unit, text, fenced),
+      start: (unit, order) =>
+        ingressUnits.includes(unit) ? reject(unit, "start") : inner.start(unit, order),
+      stop: (unit) => (ingressUnits.includes(unit) ? reject(unit, "stop") : inner.stop(unit)),
+      unload: (unit) => (ingressUnits.includes(unit) ? Promise.resolve() : inner.unload(unit)),
       arm: (until) => inner.arm(until),
       listen: (listener) =>
         inner.listen((event) => {
-          if (event.type !== "state" || event.unit !== ingressUnit) listener(event);
+          if (event.type !== "state" || !ingressUnits.includes(event.unit)) listener(event);
           else if (event.state.sub === "auto-restart" || event.state.active === "failed")
-            this.hasExited = true;
+            this.hasExited ||= event.unit === this.#lastStarted;
         }),
       close: () => {
         if (this.#driver === inner) this.#driver = null;
@@ -50,19 +55,26 @@ export class IngressUnit implements ProxyUnit {
     };
   }
 
-  async start(text: string): Promise<void> {
+  async start(text: string, name: string = ingressUnit): Promise<void> {
     if (this.#hasLeft)
       throw new ProxyError("this host has left the cluster; restart the agent to serve routes");
     if (!this.#driver)
       throw new ProxyError("cannot start HAProxy, because this host runs no units; see agent status on it");
     const driver = this.#driver;
-    await driver.load(ingressUnit, text, false);
+    await driver.load(name, text, false);
+    this.#lastStarted = name;
     this.hasExited = false;
-    await driver.start(ingressUnit, 0);
+    await driver.start(name, 0);
   }
 
-  async remove(): Promise<void> {
-    await this.#driver?.unload(ingressUnit);
+  async redefine(text: string, name: string): Promise<void> {
+    if (!this.#driver)
+      throw new ProxyError(`cannot change ${name}, because this host runs no units; see agent status on it`);
+    await this.#driver.load(name, text, false);
+  }
+
+  async remove(name?: string): Promise<void> {
+    for (const each of name ? [name] : ingressUnits) await this.#driver?.unload(each);
   }
 
   onLeave(stop: () => Promise<void>): void {

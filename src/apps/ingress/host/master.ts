@@ -5,7 +5,7 @@ import { type Processes, parseSessions, type ServerUse, type Session } from "../
 import { ProxyError } from "./errors.ts";
 import type { RuntimeApi } from "./runtime-api.ts";
 
-interface Lifetime {
+export interface Lifetime {
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -22,8 +22,11 @@ const stepMsMax = 3500;
 export class Master {
   readonly #api: RuntimeApi;
   readonly #lifetime: Lifetime;
+  readonly #isReplaced: boolean;
 
-  constructor(api: RuntimeApi, lifetime: Lifetime) {
+  /** All workers of a master that has been replaced count as earlier ones. */
+  constructor(api: RuntimeApi, lifetime: Lifetime, isReplaced = false) {
+    this.#isReplaced = isReplaced;
     this.#api = api;
     this.#lifetime = lifetime;
   }
@@ -51,7 +54,10 @@ export class Master {
 
   /** The open requests of earlier workers. */
   async oldSessions(): Promise<OldSession[]> {
-    const oldWorkers = async (): Promise<readonly number[]> => (await this.processes(2000)).old;
+    const oldWorkers = async (): Promise<readonly number[]> => {
+      const { current, old } = await (this.#isReplaced ? this.#api.processes() : this.processes(2000));
+      return this.#isReplaced && current !== null ? [current, ...old] : old;
+    };
     const uses: OldSession[][] = [];
     for (const pid of await oldWorkers()) {
       const sessions = await this.#api.master(`@!${pid} show sess`).catch(async (error: unknown) => {

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
-import { podmanDisablesCgroups } from "../../replicas/host/programs.ts";
+import { podmanDisablesCgroups, podman as runPodman } from "../../replicas/host/programs.ts";
 import { supportedVersion } from "../core/output.ts";
 import { openFilesMax, type ProxyProgram } from "../core/unit.ts";
 import { ProxyError } from "./errors.ts";
@@ -28,6 +28,21 @@ export async function findProgram(
   });
   const hasCgroup = driver === "systemd" && !(await podmanDisablesCgroups());
   return { type: "image", image, localName, podman, cgroups: hasCgroup ? "split" : "disabled" };
+}
+
+/** Null if podman does not have the object. */
+export async function inspect(
+  type: "container" | "image",
+  name: string,
+  field: string,
+  commands: Pick<Commands, "run">,
+): Promise<string | null> {
+  const { status, output } = await runPodman(
+    commands,
+    [type, "inspect", `--format={{.${field}}}`, "--", name],
+    60_000,
+  );
+  return status === 0 ? output.trim() : null;
 }
 
 export function hasIpv6(): boolean {

@@ -25,6 +25,7 @@ import type { ProxyProgram } from "../core/unit.ts";
 import { Checker } from "./checker.ts";
 import { isDown, isStuck } from "./errors.ts";
 import { Haproxy } from "./haproxy.ts";
+import { ImageUpdater } from "./image-updater.ts";
 import type { ProxyUnit } from "./ingress-unit.ts";
 import { Planner, secretsOf } from "./planner.ts";
 import { findProgram } from "./program.ts";
@@ -74,8 +75,9 @@ export class Reconciler {
   readonly #secrets: SecretCache;
   readonly #planner: Planner;
   readonly #haproxy: Haproxy;
+  readonly #updater: ImageUpdater;
   readonly #targets = new SharedRun(() => this.#applyTargets());
-  readonly #routes = new SharedRun(() => this.#applyRoutes());
+  readonly #routes = new SharedRun(() => this.#inTurn(() => this.#applyRoutes()));
   readonly #counting = new SharedRun(() => this.#count());
   readonly #ending = new SharedRun(() => this.#endOldRequests());
   /** The backends with Primary= at the last `#endOldRequests`. Null if that failed. */
@@ -85,6 +87,7 @@ export class Reconciler {
   /** The state without its targets. */
   #fingerprint = "";
   #queue: Promise<unknown>;
+  #processQueue: Promise<void> = Promise.resolve();
   #isAdopted = false;
   /** Null while a tick runs. */
   #timer: Timer | null = null;
@@ -101,7 +104,11 @@ export class Reconciler {
   #needsRestart = false;
   /** What HAProxy has, apart from its targets. Null until the first attempt has succeeded. */
   #loaded: ProxyState | null = null;
-  readonly #busy: Record<"current" | "old", ServerUse[]> = { current: [], old: [] };
+  readonly #busy: Record<"current" | "old" | "replaced", ServerUse[]> = {
+    current: [],
+    old: [],
+    replaced: [],
+  };
   #counts: ReadonlyMap<string, RouteCounts> = new Map();
 
   /** It changes nothing before `after` has resolved. */
@@ -113,7 +120,13 @@ export class Reconciler {
     this.#files = new RunDirectory(options.runDirectory);
     this.#secrets = new SecretCache(this.#files, modules.fetchSecrets);
     this.#planner = new Planner(options.runDirectory, this.#secrets);
-    this.#haproxy = new Haproxy({ ...modules, files: this.#files, signal: this.#ended.signal });
+    const shared = { ...modules, files: this.#files, commands: this.#commands, signal: this.#ended.signal };
+    this.#haproxy = new Haproxy(shared);
+    this.#updater = new ImageUpdater({
+      ...shared,
+      haproxy: this.#haproxy,
+      exclusive: (work) => this.#inTurn(() => this.#exclusive(work)),
+    });
     this.#scheduleTick();
   }
 
@@ -143,7 +156,11 @@ export class Reconciler {
       isDown(error) ? [] : busy.current,
     );
     busy.old = await this.#haproxy.master.oldSessions().catch((error) => (isDown(error) ? [] : busy.old));
-    const removed = [...busy.current, ...busy.old].filter(
+    busy.replaced =
+      (await this.#haproxy.previousMaster
+        ?.oldSessions()
+        .catch((error) => (isDown(error) ? [] : busy.replaced))) ?? [];
+    const removed = [...busy.current, ...busy.old, ...busy.replaced].filter(
       ({ backend, server }) => !this.#wanted.get(backend)?.names.includes(server),
     );
     return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
@@ -177,6 +194,13 @@ export class Reconciler {
     return result;
   }
 
+  /** A reload spans several calls of `#exclusive`, and its master must not be replaced in between. */
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const result = this.#processQueue.then(work);
+    this.#processQueue = result.catch(() => {});
+    return result;
+  }
+
   async #count(): Promise<void> {
     if (this.#needsRestart) return;
     this.#counts = await this.#exclusive(() => this.#haproxy.counts()).catch(() => new Map());
@@ -196,9 +220,10 @@ export class Reconciler {
     const primaries = new Map([...this.#wanted].filter(([, { primaryOnly }]) => primaryOnly));
     if (this.#ended.signal.aborted || isDeepStrictEqual(primaries, this.#primaries)) return;
     try {
-      await this.#haproxy.master.endOldSessions(
-        ({ backend, server }) => primaries.get(backend)?.names.includes(server) === false,
-      );
+      for (const master of [this.#haproxy.master, this.#haproxy.previousMaster])
+        await master?.endOldSessions(
+          ({ backend, server }) => primaries.get(backend)?.names.includes(server) === false,
+        );
       this.#primaries = primaries;
     } catch (error) {
       this.#primaries = null;
@@ -323,12 +348,12 @@ export class Reconciler {
     }
   }
 
-  /** A running proxy keeps its program unless its image is changed, because a restart closes connections. */
+  /** A running proxy keeps its program, because a restart closes connections. `ImageUpdater` changes its image. */
   async #program({ settings }: ProxyState, isRunning: boolean): Promise<ProxyProgram> {
     const { image = defaultProxyImage } = settings;
     const current = isRunning ? this.#haproxy.saved.program : null;
     this.#isPulling = false;
-    if (current && (current.type === "host" || current.image === image)) return current;
+    if (current) return current;
     const program = await findProgram({ ...this.#options, image }, this.#commands, async () => {
       this.#isPulling = true;
       const fetching = this.#modules.fetchImage(image, this.#ended.signal);
@@ -373,6 +398,8 @@ export class Reconciler {
       this.#retryAt !== null &&
       (now >= this.#retryAt || (this.#secrets.hasArrivals && !this.#problems.routes));
     if (hasStopped || isDue) void this.#routes.run();
+    if (!hasStopped && this.#version !== null && !this.#needsRestart)
+      void this.#updater.step(this.#state).then(() => this.#report());
     if (now < this.#sweepAt) return;
     this.#sweepAt = now + sweepMs;
     await this.#exclusive(() => this.#haproxy.sweep()).catch(() => {});
@@ -391,8 +418,11 @@ export class Reconciler {
   #report(): void {
     if (this.#ended.signal.aborted) return;
     const { program } = this.#haproxy.saved;
+    const version = this.#version && (this.#haproxy.lastVersion ?? this.#version);
     this.#modules.report({
-      program: this.#version && (program?.type === "image" ? program.image : `haproxy ${this.#version}`),
+      ...this.#updater.status,
+      version,
+      program: version && (program?.type === "image" ? program.image : `haproxy ${version}`),
       problem: this.#problems.routes ?? this.#problems.targets,
       routeProblems: this.#routeProblems,
       pendingRoutes: this.#pendingRoutes,

@@ -14,10 +14,13 @@ const workerIsGone = "Can't find the target PID";
 
 export class RuntimeApi {
   readonly #directory: string;
+  readonly #suffix: string;
   /** Until such a process responds again, calls fail after a second, so that those in the queue do not delay its restart. */
   readonly #isSilent = { worker: false, master: false };
 
-  constructor(directory: string) {
+  /** `suffix` is appended to the names of the sockets. */
+  constructor(directory: string, suffix = "") {
+    this.#suffix = suffix;
     this.#directory = directory;
   }
 
@@ -43,7 +46,7 @@ export class RuntimeApi {
   #send(process: "worker" | "master", line: string): Promise<string> {
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = [];
-      const socket = connect(`${this.#directory}/${proxyFiles[`${process}Socket`]}`);
+      const socket = connect(`${this.#directory}/${proxyFiles[`${process}Socket`]}${this.#suffix}`);
       let silentSeconds = 0;
       const timer = setInterval(() => {
         if (++silentSeconds < silenceSecondsMax[process] && !this.#isSilent[process]) return;

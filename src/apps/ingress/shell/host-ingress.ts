@@ -7,8 +7,9 @@ import type { IngressReport, TrafficReport } from "../../../units/core/report.ts
 import { reportLimits } from "../../../units/core/report-validation.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { certificatesPrefix, servedCertificates, thumbprintIn } from "../../certificates/core/served.ts";
+import { refreshedImage, toolKey } from "../../images/core/tools.ts";
 import type { Directory, DirectoryChange } from "../../services/shell/directory.ts";
-import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
+import { defaultProxyImage, ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
 import { routeId } from "../../spec/route.ts";
 import type { ProxyPort, ProxyState } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
@@ -67,7 +68,7 @@ export class HostIngress {
     });
     view.onChange(({ records, metadata, everywhere }) => {
       const isOwn = (key: string): boolean =>
-        key === ingressSettingsKey || key.startsWith(certificatesPrefix);
+        key === ingressSettingsKey || key === toolKey("haproxy") || key.startsWith(certificatesPrefix);
       if (everywhere || metadata.size > 0 || [...records].some(isOwn)) this.refresh();
     });
     this.refresh();
@@ -87,15 +88,14 @@ export class HostIngress {
   async status(): Promise<HostStatus> {
     const { proxy, view } = this.#modules;
     const counts = [...(await proxy.counts())].filter(([, { requests }]) => requests > 0);
-    const { program, problem, routeProblems, pendingRoutes } = proxy.status;
+    const { problem, routeProblems } = proxy.status;
     const unreadable = ingressSettingsIn(view.registry.records)
       ? null
       : "it cannot read the ingress settings, and ignores all changes; upgrade it, or run agent ingress set --reset";
     return {
-      program,
+      ...proxy.status,
       problem: unreadable ?? problem,
       routeProblems: [...routeProblems],
-      pendingRoutes,
       counts,
     };
   }
@@ -161,7 +161,9 @@ export class HostIngress {
     if (!runsProxy(settings, registry.metadataOf({ id: this.#machine, metadata: metadata() }))) return null;
     this.#certificates ??= servedCertificates(registry.records, this.table.secureHosts, clock.wallMs());
     const thumbprint = thumbprintIn(registry.records);
-    return { routes, certificates: this.#certificates, thumbprint, settings, source: gateway() };
+    const refreshedAt =
+      refreshedImage(registry, "haproxy", settings.image ?? defaultProxyImage)?.refreshedAt ?? 0;
+    return { routes, certificates: this.#certificates, thumbprint, settings, refreshedAt, source: gateway() };
   }
 
   /** Counts only once the proxy and the balancer open nothing new to the withdrawn replicas. */

@@ -6,7 +6,7 @@ import { repeat } from "../../../base/repeat.ts";
 import type { PassHolder } from "../../../units/shell/ports.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { visibleServices } from "../../spec/grant.ts";
-import { ingressUnit } from "../../spec/ingress.ts";
+import { ingressUnits } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { logLimits, parseLogQuery } from "../core/records.ts";
@@ -66,7 +66,7 @@ export class LogStreams {
   /** Adds the project to the bare name of a service or replica. A project's own name stands for all its services. */
   async #fullName(name: string): Promise<string> {
     const [, service, replica = ""] = /^([\w-]+(?:\.default)?)(@\d+)?$/.exec(name) ?? [];
-    if (service === undefined || `${name}.service` === ingressUnit) return name;
+    if (service === undefined || ingressUnits.includes(`${name}.service`)) return name;
     if (await this.#modules.hasUnit(`${name}.service`)) return name;
     const services = await this.#modules.services();
     const full = resolveName(service, services);
@@ -85,7 +85,8 @@ export class LogStreams {
           `${target.project} is not a named project; see agent project list`,
         );
       }
-      if ("unit" in target && (target.unit === ingressUnit || (await hasUnit(target.unit)))) return target;
+      if ("unit" in target && (ingressUnits.includes(target.unit) || (await hasUnit(target.unit))))
+        return target;
       const service = "unit" in target ? serviceOfName(target.unit) : target.service;
       if (service !== null && services.has(service)) return target;
     }

@@ -2,7 +2,7 @@
 import { test } from "tap";
 import { RouteTable, runsProxy } from "../../../../src/apps/ingress/core/table.ts";
 import { inheritedRoutes, pendingRoutes } from "../../../../src/apps/ingress/core/transition.ts";
-import { readHostStatus, routeListOf } from "../../../../src/apps/ingress/core/views.ts";
+import { readHostStatus, refreshProgress, routeListOf } from "../../../../src/apps/ingress/core/views.ts";
 import {
   encodedForHost,
   fetchFromLeader,
@@ -119,4 +119,25 @@ test("until the reload, a removed path is served only as its parent would serve 
     [[at("/", { host: "b.example.com" })], undefined],
   ])
     t.strictSame(inheritedRoutes(wanted, [at("/a/b")])[0]?.targets, targets);
+});
+
+test("a proxy's version, and its progress after a refresh", async (t) => {
+  const viewOf = (json: object) =>
+    routeListOf([], [{ name: "h1", status: readHostStatus(json) }], () => null).proxies[0];
+  const program = "haproxy:3.2";
+  const failed = { program, version: "3.2.1", refreshedAt: 5, imageProblem: "it exited" };
+  t.match(viewOf(failed), { state: "serving", version: "3.2.1", problem: "it exited" });
+  t.notOk(viewOf({ program, version: {} }).version);
+  t.notMatch(viewOf({ program, version: "3\nh2" }).version, /\n/);
+  for (const [status, progress] of [
+    [{ program: "haproxy 2.6.12" }, "done"],
+    [{ program, refreshedAt: 5 }, "done"],
+    [failed, "failed"],
+    [{ ...failed, refreshedAt: 4 }, "pending"],
+    [{}, "pending"],
+    [{ problem: "port 80 is in use" }, "failed"],
+    [{ program }, "unsupported"],
+    [{ program, refreshedAt: "5" }, "unsupported"],
+  ] as const)
+    t.equal(refreshProgress(viewOf(status), 5), progress, JSON.stringify(status));
 });
