@@ -104,8 +104,11 @@ test("failover", { skip: released.skip }, async (t) => {
     await inMembers(`echo kept >${marker}`);
     t.same(await versions(), ["3", "3", "3"]);
     await cluster.writeExample();
+    // A rollout takes over a minute, so this one carries the guide's change of the configuration too.
+    await cluster.shell(commandsOf("Change the configuration").split("\n")[0]!);
     await survives(t, "Patroni 4", () => cluster.shell(commandsOf("Update the image")));
     t.same(await versions(), ["4", "4", "4"]);
+    t.equal(await cluster.sql("SHOW shared_buffers"), "256MB");
     t.same(await inMembers(`cat ${marker}`), ["kept", "kept", "kept"]);
     t.equal(
       await cluster.sql("SELECT count(*) FROM pg_database WHERE datcollversion IS NOT NULL"),
@@ -177,11 +180,6 @@ for address in "old", "new":
         t.not((await cluster.holder()).name, host.name);
         await cluster.shell(undrain!);
       });
-  });
-
-  steps.add("the configuration changes", async (t) => {
-    await survives(t, "rollout", () => cluster.shell(commandsOf("Change the configuration")));
-    t.equal(await cluster.sql("SHOW shared_buffers"), "256MB");
   });
 
   const backup = steps.add("the third host is lost for good, and its slot starts empty", async (t) => {
