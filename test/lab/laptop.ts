@@ -1,8 +1,11 @@
 /** A lab host as an operator's machine: it has the npm client and BSD tar, and can connect only to ports 22 and 443. */
-import { existsSync, mkdtempDisposableSync } from "node:fs";
+import { existsSync, mkdtempDisposableSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { buildClient } from "../../build/client.ts";
+import manifest from "../../package.json" with { type: "json" };
+import { executable } from "./cluster.ts";
 import { must } from "./command.ts";
 import type { Host } from "./hosts.ts";
 
@@ -26,7 +29,11 @@ const firewall = `table inet laptop {
 export async function setUpLaptop(host: Host): Promise<void> {
   // The host may not see this machine's npm, and npm cannot write through host.root.
   using scratch = mkdtempDisposableSync(join(tmpdir(), "argosy-laptop-"));
-  const [archive, installed] = [await buildClient(scratch.path), "prefix"].map((name) =>
+  // As `npm run install-client` packs it.
+  const hostFiles = {
+    [`agent-${manifest.version}-linux-${process.arch}.gz`]: gzipSync(readFileSync(executable), { level: 1 }),
+  };
+  const [archive, installed] = [await buildClient(scratch.path, hostFiles), "prefix"].map((name) =>
     join(scratch.path, name),
   );
   await must(["npm", "install", "--global", "--offline", "--no-audit", `--prefix=${installed}`, archive]);

@@ -2,44 +2,27 @@
  * The first month of an application, as docs/guide/operations.md describes it. Every command runs on the laptop (laptop.ts), which is
  * outside the cluster. The other hosts have only sshd, podman and the public images.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import tap, { test } from "tap";
+import { noBrowser, openPage } from "../support/browser.ts";
 import { writeNextRelease } from "../support/next-release.ts";
-import { executable, skipReason } from "./cluster.ts";
+import { skipReason } from "./cluster.ts";
+import { browserOn } from "./dashboard-cluster.ts";
+import { buildToken, djangoSkipReason, writeDjangoSite } from "./django.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { laptopSkipReason, setUpLaptop, withClient } from "./laptop.ts";
 import { s3SkipReason, startS3, useCheapKeysInBucket } from "./s3.ts";
 import { call, run } from "./secured-hosts.ts";
-import { allowSsh, sshdSkipReason } from "./sshd.ts";
+import { allowSsh, sshCounts, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
 import { clearLog, requestsOn } from "./traffic.ts";
 
 tap.setTimeout(1_800_000);
 
 const files = {
-  "shop/Dockerfile": "FROM localhost/app:latest\nCOPY migrate.sql /app/\n",
-  "shop/migrate.sql": "create table orders (item text); insert into orders values ('anchor');\n",
-  "shop/motd.txt": "open\n",
-  "shop/password.txt": "correct horse",
-  "shop/compose.yaml": `services:
-  web:
-    build: .
-    volumes: ["./motd.txt:/app/motd.txt:ro"]
-    deploy: { replicas: "\${REPLICAS:-2}" }
-    x-argosy: { Route: "\${SITE:-shop}.internal:8000", Health: http 8000 /healthz, HealthyFor: 500ms }
-  db:
-    image: docker.io/library/postgres:15
-    environment: { POSTGRES_PASSWORD_FILE: /run/secrets/password, PGUSER: postgres }
-    secrets: [password]
-    volumes: ["data:/var/lib/postgresql/data"]
-    x-argosy: { Health: tcp 5432, HealthyFor: 500ms, DrainFor: 0 }
-secrets:
-  password: { file: password.txt }
-volumes:
-  data:
-`,
+  "shop/app/orders.sql": "create table orders (item text); insert into orders values ('anchor');\n",
   "webhook.cjs": `require("http").createServer((request, response) => {
     request.on("data", (chunk) => require("fs").appendFileSync("/root/alerts", chunk));
     request.on("end", () => { require("fs").appendFileSync("/root/alerts", "\\n"); response.end(); });
@@ -59,7 +42,8 @@ async function missingRequirement() {
     s3SkipReason() ??
     (await skipReason()) ??
     (await imagesSkipReason()) ??
-    false
+    (await djangoSkipReason()) ??
+    noBrowser
   );
 }
 
@@ -100,7 +84,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
 
   steps.setup("prepare the machines", async () => {
     await installImages(lab.hosts, ["postgres", "restic"]);
-    await installImages([laptop], ["app"]);
+    await installImages([laptop], ["python"]);
+    await writeDjangoSite(laptop, "/root/shop");
     for (const [name, text] of Object.entries(files)) laptop.write(`/root/${name}`, text);
     // No resolver listens there, so no query leaves the lab.
     for (const host of lab.hosts)
@@ -108,15 +93,52 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await Promise.all([setUpLaptop(laptop), ...[...servers, h4].map((host) => allowSsh(laptop, host))]);
   });
 
-  steps.setup("three hosts serve a built application on HTTPS after four commands", async (t) => {
-    await sh(`agent init --host root@${h1.ip} --executable ${executable}`);
-    await sh(`agent machine add root@${h2.ip} --role server`);
-    await sh(`agent machine add root@${h3.ip} --role server`);
-    t.match(await sh("agent deploy --build -p shop shop/compose.yaml"), "https://shop.internal");
+  /** Runs the script, and counts its logins to each server and the connections that it forwards. */
+  const counted = async (script: string) => {
+    const before = servers.map(sshCounts);
+    const output = await sh(script);
+    const added = (field: string) => servers.map((host, at) => sshCounts(host)[field] - before[at][field]);
+    return { output, logins: added("logins"), connections: added("connections").reduce((a, b) => a + b) };
+  };
+
+  steps.setup("three hosts serve Django on HTTPS after the README's four commands", async (t) => {
+    const readme = readFileSync(join(import.meta.dirname, "../../README.md"), "utf8");
+    const [init, second, third, deploy] = /^agent init --host.*?```/ms.exec(readme)[0].split("\n");
+    // As on Windows. The later steps share their logins.
+    laptop.write("/root/.ssh/config", "ControlMaster no\n");
+    t.same((await counted(init)).logins, [1, 0, 0]);
+    t.same((await counted(second)).logins, [1, 1, 0]);
+    t.same((await counted(third)).logins, [1, 0, 1]);
+    const { output, logins, connections } = await counted(`cd shop; ${deploy}`);
+    t.match(output, "https://shop.internal");
+    t.same(logins, [1, 0, 0]);
+    t.ok(connections > 0 && connections <= 4, `the deploy used ${connections} connections`);
+    t.match(await counted("agent exec web -- cat /app/token-length"), {
+      output: `${buildToken.length}`,
+      logins: [1, 0, 0],
+    });
+    await until("no ssh is left", async () => (await laptop.exec("pgrep -x ssh")).code === 1);
+    await sh("rm .ssh/config");
+    t.match(await counted(init), { output: /already a server/, logins: [1, 0, 0] });
 
     await sh("agent certificate ca >ca.pem");
     await served("shop", "open\n");
     t.match(await attempt(`curl -km 10 https://${h1.ip}:2379`), { code: 7 }, "the API's port is closed");
+    t.equal((await fetch("shop", "/users")).stdout, "0 users", "the migration has run");
+    t.match(await sh("agent exec web -- python -m django check --deploy"), "no issues");
+    t.notMatch(await sh("agent secret list"), "token", "the build secret stays on the laptop");
+  });
+
+  steps.add("open the dashboard", async (t) => {
+    laptop.spawn(withClient("echo $$ >ui.pid; exec argosy ui >ui"), laptop.consolePath);
+    await printed("ui", "login=");
+    await using browser = await browserOn(laptop);
+    const { page, errors } = await openPage(browser);
+    await page.goto(/http:\S+login=\S+/.exec(laptop.read("/root/ui"))[0]);
+    await page.locator('a[href*="web.shop"]').first().click();
+    await page.getByText("shop.internal").first().waitFor();
+    t.same(errors, []);
+    await sh("kill $(cat ui.pid)");
   });
 
   steps.setup("add a worker and a webhook", async (t) => {
@@ -133,8 +155,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
 
   steps.setup("migrate", async (t) => {
     await ready("db.shop");
-    const migration = await sh("agent service run web -- cat /app/migrate.sql");
-    t.equal(`${migration}\n`, files["shop/migrate.sql"], "a one-off replica has the built image");
+    const migration = await sh("agent service run web -- cat /app/orders.sql");
+    t.equal(`${migration}\n`, files["shop/app/orders.sql"], "a one-off replica has the built image");
     const psql = `sh -c 'PGPASSWORD=$(cat /run/secrets/password) exec psql -h db -v ON_ERROR_STOP=1'`;
     t.match(await attempt(`agent service run db -- ${psql}`), {
       code: 125,
@@ -246,7 +268,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     const { url, accessKey, secretKey } = await startS3(laptop);
     const keys = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
     await sh(`${keys} agent backup setup s3:${url}/argosy --password-file shop/password.txt`);
-    await useCheapKeysInBucket(laptop, "argosy", files["shop/password.txt"]);
+    await useCheapKeysInBucket(laptop, "argosy", laptop.read("/root/shop/password.txt"));
     await sh("agent backup run");
     t.match(await sh("agent backup list db.shop/data"), "db.shop/data");
   });

@@ -12,6 +12,7 @@ PasswordAuthentication no
 StrictModes no
 UsePAM yes
 PidFile none
+LogLevel DEBUG1
 `;
 
 /**
@@ -29,9 +30,18 @@ export async function allowSsh(client: Host, server: Host): Promise<void> {
     cat >>authorized_keys
     test -e host_key || ssh-keygen -q -t ed25519 -N "" -f host_key
     systemctl is-active -q lab-sshd ||
-      systemd-run -q --unit lab-sshd --service-type notify /usr/sbin/sshd -D -f ${directory}/config
+      systemd-run -q --unit lab-sshd --service-type notify /usr/sbin/sshd -D -E ${directory}/log -f ${directory}/config
     cat host_key.pub`,
     { input: clientKey },
   );
   await client.must("cat >>/root/.ssh/known_hosts", { input: `${server.name},${server.ip} ${hostKey}` });
+}
+
+/** The logins and forwarded connections that the host has accepted so far. */
+export function sshCounts(server: Host) {
+  const count = (text: string) => server.read(`${directory}/log`).split(text).length - 1;
+  return {
+    logins: count("Accepted publickey"),
+    connections: count("server_request_direct_tcpip: originator"),
+  };
 }
