@@ -1,7 +1,7 @@
 /** A command's login to one host, through the user's own ssh. It carries the shell of the setup commands, and connections to the API. */
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import type { Duplex } from "node:stream";
+import { Duplex, type Readable, type Writable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { isatty } from "node:tty";
@@ -103,7 +103,7 @@ export class SshLogin {
     const ssh = new SshProcess(["ssh", ...settings.words.toSpliced(-2, 0, "-W", target)], this.#ports, {
       detached,
     });
-    const socket = startTls(ssh.stream());
+    const socket = startTls(streamOf(ssh.child.stdout, ssh.child.stdin));
     const signal = AbortSignal.timeout(settings.loginMs);
     try {
       if (!(await Promise.race([handshake(socket, signal), ssh.ended.then(() => false)]))) {
@@ -134,7 +134,8 @@ export class SshLogin {
     const loginSignal = AbortSignal.timeout(settings.loginMs);
     const stream = await this.#forwarder.connect(target, loginSignal);
     if (!stream) throw this.#failed(ssh, loginSignal);
-    const socket = startTls(stream);
+    // On a real socket, Node 24.24 fails a request while the server's session tickets are unread.
+    const socket = startTls(streamOf(stream, stream)).once("close", () => stream.destroy());
     const signal = AbortSignal.timeout(handshakeMs);
     if (await handshake(socket, signal)) return socket;
     await pause(lastOutputMs);
@@ -147,6 +148,20 @@ export class SshLogin {
     if (isLoginRejected(output)) this.#failure = { error, untilMs: performance.now() + retryAfterMs };
     return error;
   }
+}
+
+/** An error ends the stream, and the output of ssh says why. */
+function streamOf(from: Readable, to: Writable): Duplex {
+  const stream = new Duplex({
+    // TLS inherits this. HTTP/2 and the pool notice a lost connection only when it closes.
+    allowHalfOpen: false,
+    read: () => void from.resume(),
+    write: (chunk, _encoding, done) => void to.write(chunk, () => done()),
+    final: (done) => void to.end(() => done()),
+  });
+  from.on("data", (chunk) => stream.push(chunk) || from.pause());
+  from.on("error", () => {}).once("close", () => stream.push(null));
+  return stream;
 }
 
 /** False if the connection ends or the time runs out first. Throws if TLS itself fails. */

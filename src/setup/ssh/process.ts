@@ -1,6 +1,5 @@
 /** One ssh process, and what it prints on standard error. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { Duplex } from "node:stream";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { notInstalled } from "../core/ssh-problem.ts";
 import { messageLines } from "../core/ssh-settings.ts";
@@ -56,19 +55,5 @@ export class SshProcess {
   markLoggedIn(): void {
     this.#isWaiting = false;
     this.#output = "";
-  }
-
-  /** Standard input and output, as one connection. */
-  stream(): Duplex {
-    const { stdin, stdout } = this.child;
-    const stream = new Duplex({
-      // TLS inherits this. HTTP/2 and the pool notice a lost connection only when it closes.
-      allowHalfOpen: false,
-      read: () => void stdout.resume(),
-      write: (chunk, _encoding, done) => void stdin.write(chunk, () => done()),
-      final: (done) => void stdin.end(() => done()),
-    });
-    stdout.on("data", (chunk) => stream.push(chunk) || stdout.pause()).once("close", () => stream.push(null));
-    return stream;
   }
 }
