@@ -44,5 +44,6 @@ export async function setUpLaptop(host: Host): Promise<void> {
   });
 }
 
-/** The script, in /root and with the client as `agent`. */
-export const withClient = (script: string): string => `set -e; cd /root; PATH=${prefix}/bin:$PATH\n${script}`;
+/** The script, in /root and with the client as `agent`. A lab host has no cgroups to give to the containers of a build. */
+export const withClient = (script: string): string =>
+  `set -e; cd /root; export BUILDAH_ISOLATION=chroot PATH=${prefix}/bin:$PATH\n${script}`;
