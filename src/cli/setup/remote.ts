@@ -1,3 +1,4 @@
+/** What the commands that set up another host share. */
 import { systemClock } from "../../host/clock.ts";
 import type { InstallPorts } from "../../setup/add-host.ts";
 import { RemoteShell } from "../../setup/remote-shell.ts";
