@@ -248,9 +248,11 @@ export class Puller implements PinnedImages {
     for (const server of servers) yield peers.part(server, part, records.registry.changeRevision);
   }
 
-  async #checkManifest(wanted: Wanted, signal: AbortSignal): Promise<Failure | null> {
+  /** The digest of this host's manifest, if it is safe. Given an index, podman could choose an entry that was not checked. */
+  async #checkedDigest(wanted: Wanted, signal: AbortSignal): Promise<string | Failure> {
     try {
-      if (!hasUnsafeFields((await this.#manifest(wanted, signal)).bytes)) return null;
+      const { digest, bytes } = await this.#manifest(wanted, signal);
+      if (!hasUnsafeFields(bytes)) return digest;
       return { problem: "its manifest has layer URLs or annotations for the runtime; build it without them" };
     } catch (error) {
       if (signal.aborted) return { problem: "it was cancelled" };
@@ -262,9 +264,9 @@ export class Puller implements PinnedImages {
   /** With this host's own settings, and still by digest. */
   async #pullDirectly(wanted: Wanted, signal: AbortSignal): Promise<Failure | null> {
     const { name, pin, local, isUntrusted } = wanted;
-    const refusal = isUntrusted && (await this.#checkManifest(wanted, signal));
-    if (refusal) return refusal;
-    const exact = imageText({ ...name, reference: pin.digest });
+    const reference = isUntrusted ? await this.#checkedDigest(wanted, signal) : pin.digest;
+    if (typeof reference !== "string") return reference;
+    const exact = imageText({ ...name, reference });
     const authFile = (await this.#host.settings.login({ ...name, isInsecure: false }))?.path;
     const environment = authFile ? { REGISTRY_AUTH_FILE: authFile } : {};
     const failure = await this.#images.pull(

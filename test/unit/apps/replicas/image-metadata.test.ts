@@ -1,6 +1,8 @@
 /** What a deployer's image may contain. */
 import { test } from "tap";
 import { hasUnsafeFields, minimalManifest } from "../../../../src/apps/images/core/untrusted-manifest.ts";
+import { Puller } from "../../../../src/apps/images/host/puller.ts";
+import { digestOf } from "../../../../src/apps/images/shell/content-store.ts";
 import { fetchImage } from "../../../../src/apps/replicas/host/image-facts.ts";
 
 async function launch(inspection, { confined = true, image = "app" } = {}) {
@@ -50,5 +52,41 @@ test("podman gets no annotations or layer URLs, however they are spelled", async
     const bytes = Buffer.from(manifest(top, layer));
     t.equal(minimalManifest(bytes), manifest("", ""));
     t.equal(hasUnsafeFields(bytes), isUnsafe);
+  }
+});
+
+test("when podman pulls an index itself, it gets the entry that was checked", async (t) => {
+  const documents = new Map();
+  const stored = (fields) => {
+    const bytes = Buffer.from(JSON.stringify({ schemaVersion: 2, ...fields }));
+    documents.set(digestOf(bytes), bytes);
+    return { digest: digestOf(bytes), size: bytes.length };
+  };
+  const entry = (variant, annotations) => ({
+    ...stored({ config: stored({}), layers: [], annotations }),
+    platform: { architecture: "arm64", variant },
+  });
+  const checked = entry("", {});
+  const { digest } = stored({ manifests: [entry("v8", { "run.oci.a": "1" }), checked] });
+  const { signal } = new AbortController();
+  const host = {
+    signal,
+    architecture: "arm64",
+    store: { temporaryPath: async () => "" },
+    settings: { acceptsUnsigned: async () => false, login: async () => null },
+  };
+  const cache = { part: async (part) => ({ read: () => [documents.get(part.digest)] }) };
+  for (const isUntrusted of [true, false]) {
+    const pulled = [];
+    const images = {
+      has: async () => false,
+      tag: async (name) => pulled.includes(name),
+      pull: async (words) => void pulled.push(words.at(-1)),
+      remove: async () => {},
+    };
+    const pin = { digest, source: "registry", architectures: ["arm64"] };
+    const fetch = { service: "web", version: 1, image: "registry.test/app", pin, isUntrusted, signal };
+    t.equal(await new Puller(host, { images, cache }).fetch(fetch), null);
+    t.same(pulled, [`registry.test/app@${isUntrusted ? checked.digest : digest}`]);
   }
 });
