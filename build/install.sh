@@ -47,6 +47,9 @@ install_executable() {
   esac
   prefix=${prefix:-/usr/local}
   can_write "$prefix/bin" || fail "cannot write to $prefix/bin; run as root, or pass --prefix"
+  if [ -e "$prefix/bin/agent" ] && ! grep -qF /argosy/v1 "$prefix/bin/agent"; then
+    fail "$prefix/bin/agent is another program; remove it, or pass --prefix"
+  fi
   fetch "agent-$version-linux-$arch.gz"
   gzip -dc <"$work/download" >"$work/agent"
   # A rename leaves a running agent its own file.
