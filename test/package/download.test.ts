@@ -137,6 +137,9 @@ test("a published release", async (t) => {
     t.match(await install(prefix), { code: 1, stderr: /cannot download/ });
     t.same(readdirSync(join(prefix, "bin")), []);
     fault = undefined;
+    writeFileSync(join(prefix, "bin/agent"), "another program");
+    t.match(await install(prefix, "--executable"), { code: 1, stderr: /is another program/ });
+    writeFileSync(join(prefix, "bin/agent"), executable(process.arch, "older"));
     t.match(await install(prefix, "--executable"), { code: 0 });
     t.match(await install(prefix), { code: 0, stdout: /Installed argosy in/ });
     t.same(readFileSync(join(prefix, "bin/agent")), executable(process.arch), "another agent stays");
@@ -153,7 +156,8 @@ test("a published release", async (t) => {
       offered = (await json(request)).executables.map((each) => each.sha256);
       return response.end(JSON.stringify({ hosts: [], attempt: 1 }));
     });
-    const upgrade = [...env, join(home, "bin/agent"), "upgrade", `--endpoint=${cluster}`];
+    const upgrade = [...env, join(home, "bin/agent"), "upgrade", `--endpoint=${cluster}`, "--match-client"];
+    t.match(await attempt(upgrade.slice(0, -1)), { code: 2 }, "not without being asked");
     const downloads = join(home, ".config/argosy/releases/downloads");
 
     const interrupted = spawn(upgrade[0], upgrade.slice(1));

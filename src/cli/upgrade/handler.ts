@@ -85,10 +85,16 @@ function modeOf(given: Arguments): "start" | (typeof modes)[number] {
     ...(given.list("file").length > 0 ? ["start" as const] : []),
     ...modes.filter((mode) => given.flag(mode)),
   ];
-  if (chosen.length === 0 && clientArchitectures().length > 0) return "start";
+  if (given.flag("match-client")) {
+    if (clientArchitectures().length === 0)
+      throw usageError(
+        "agent upgrade: --match-client needs the npm client of a release or of npm run install-client; pass the files instead",
+      );
+    chosen.push("start");
+  }
   if (chosen.length !== 1)
     throw usageError(
-      "agent upgrade: pass either files, or one of --status, --follow, --continue and --cancel",
+      "agent upgrade: pass either files, or one of --status, --follow, --continue, --cancel and --match-client",
     );
   if (given.flag("dry-run") && chosen[0] !== "start")
     throw usageError("agent upgrade: --dry-run needs files");

@@ -23,6 +23,10 @@ export const upgrade: Action = {
       describe: "Time for a restarted agent to become healthy before its host reverts",
       defaultDescription: "60s",
     },
+    "match-client": {
+      ...mode,
+      describe: "Upgrade to the version of this npm client, instead of naming files",
+    },
     status: { ...mode, describe: "Show the latest upgrade" },
     follow: { ...mode, describe: "Wait for the latest upgrade, and print its progress" },
     continue: { ...mode, describe: "Continue a stopped upgrade" },
@@ -32,7 +36,7 @@ export const upgrade: Action = {
   },
   examples: [
     ["upgrade agent-0.5.0-linux-x64.gz", "Upgrade the cluster"],
-    ["upgrade", "With the npm client, upgrade the cluster to the version of the client"],
+    ["upgrade --match-client", "With the npm client, upgrade the cluster to the version of the client"],
     ["upgrade dist/agent dist/agent-arm64", "Upgrade a cluster with hosts of both architectures"],
     ["upgrade --status", "Show each host's state, and why the upgrade stopped"],
     ["upgrade --cancel", "Undo an upgrade that is running or has stopped"],
