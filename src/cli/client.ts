@@ -329,7 +329,7 @@ export class ApiClient {
         // The pool dials too, if another request has taken the prepared connection.
         if (!isConnected || (error instanceof CliError && error.code === "cli.unreachable"))
           loginFailure ??= failure;
-        else if (!unheard.has(errnoOf(error))) throw failure;
+        else if (!wasNotSent(error)) throw failure;
         if (--left === 0) throw loginFailure ?? failure;
         this.#places = [...this.#places.filter((each) => each !== place), place];
       }
@@ -404,6 +404,13 @@ export class ApiClient {
       throw method === "GET" || method === "HEAD" ? new StaleConnection("", { cause: error }) : error;
     }
   }
+}
+
+/** An established connection can also report an unreachable host, after the request has arrived. */
+function wasNotSent(error: unknown): boolean {
+  return (
+    unheard.has(errnoOf(error)) && !["read", "write"].includes((error as NodeJS.ErrnoException).syscall ?? "")
+  );
 }
 
 function limitConnecting(socket: Socket): void {
