@@ -1,18 +1,22 @@
 /** `agent cp`: sends a tar archive through an exec session. Both sides unpack it apart first, so a broken transfer changes nothing. */
 import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import {
   chmodSync,
-  cpSync,
+  copyFileSync,
   createReadStream,
   createWriteStream,
   lstatSync,
+  lutimesSync,
   mkdirSync,
   readdirSync,
+  readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
 } from "node:fs";
 import { mkdir, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -147,7 +151,15 @@ function move(from: Buffer, to: Buffer): void {
   } catch (error) {
     // The destination can contain another file system.
     if (errnoOf(error) !== "EXDEV") throw error;
-    cpSync(from.toString(), to.toString(), { verbatimSymlinks: true, preserveTimestamps: true });
+    const next = inside(to.subarray(0, to.lastIndexOf(sep)), Buffer.from(`.agent-cp.${randomUUID()}`));
+    try {
+      if (lstatSync(from).isFile()) copyFileSync(from, next);
+      else symlinkSync(readlinkSync(from, "buffer"), next);
+      lutimesSync(next, new Date(), lstatSync(from).mtime);
+      renameSync(next, to);
+    } finally {
+      rmSync(next, { force: true });
+    }
   }
 }
 
