@@ -10,6 +10,8 @@ import { show } from "../output.ts";
 import { proxiesText } from "./handlers.ts";
 
 const pollMs = 1000;
+/** Longer than the leader waits for a registry. */
+const lookupMs = 30_000;
 /** Enough for an earlier change of the image to end, and for a pull. */
 const waitMs = 900_000;
 
@@ -24,7 +26,10 @@ export const handleRefresh: Handler = async (given, terminal) => {
   );
   const images: RefreshedTool[] = [];
   for (const tool of wanted)
-    images.push(...(await client.call("POST /argosy/v1/tool-images/refresh", { body: { tool } })).images);
+    images.push(
+      ...(await client.call("POST /argosy/v1/tool-images/refresh", { body: { tool }, timeoutMs: lookupMs }))
+        .images,
+    );
 
   const refreshedAt = images.find(({ tool }) => tool === "haproxy")?.refreshedAt ?? 0;
   const deadline = Date.now() + waitMs;
