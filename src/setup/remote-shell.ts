@@ -40,6 +40,7 @@ export class RemoteShell implements AsyncDisposable {
     this.login = login;
     this.#ssh = ssh;
     this.#signal = signal;
+    if (signal.aborted) ssh.child.kill();
     signal.addEventListener("abort", () => ssh.child.kill());
   }
 
