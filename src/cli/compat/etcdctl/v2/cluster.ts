@@ -141,7 +141,8 @@ export class V2Cluster {
 }
 
 function deadlineIn(ms: number): AbortSignal {
-  return AbortSignal.timeout(Math.min(Math.max(0, Math.ceil(ms)), timerMaxMs));
+  // A response can arrive before even the shortest timer fires.
+  return ms > 0 ? AbortSignal.timeout(Math.min(Math.ceil(ms), timerMaxMs)) : AbortSignal.abort();
 }
 
 /** Nothing was sent before it. */
