@@ -9,10 +9,11 @@ import { failure } from "../errors.ts";
 import { OutputQueue } from "../output-queue.ts";
 import type { Terminal } from "../terminal.ts";
 import { buildArguments, hasContexts, hasOwnBuildKit } from "./build-flags.ts";
+import { hasBindMount } from "./dockerfile.ts";
 import { type Builder, failureOf, imageArchitecture, ownArchitecture, query } from "./engine.ts";
 import { architecturesIn } from "./platform.ts";
 import { type BuiltImage, withScratch } from "./push.ts";
-import { dockerHubSearch, imageScheme, qualifiedContexts } from "./short-names.ts";
+import { dockerHubSearch, imageScheme, qualifiedContexts, textOf } from "./short-names.ts";
 
 interface Command {
   readonly words: string[];
@@ -109,6 +110,13 @@ export class LocalBuilder implements Disposable {
       source.startsWith(imageScheme + temporaryRepository),
     );
     if (builder.kind === "podman") {
+      // containers/buildah#5400, #6609 and #6957
+      if (!build.noCache && hasBindMount((await textOf(build.dockerfile ?? "")) ?? "")) {
+        this.#terminal.complain(
+          "agent: note: building without podman's cache, which can miss changes in a RUN's bind mount; use COPY or Docker to keep it",
+        );
+        build.noCache = true;
+      }
       if (hasContexts(builder)) build.contexts = await qualifiedContexts(builder.program, build, this.#tags);
       if (!builder.isRemote) Object.assign(env, await dockerHubSearch(scratch));
       // It replaces --pull=always, which fails for an image that no registry has.

@@ -57,3 +57,9 @@ export function imageReferences(text: string, args: Readonly<Record<string, stri
   );
   return new Map(images.slice(0, imageNamesMax));
 }
+
+/** A mount without a type is a bind mount. */
+export function hasBindMount(text: string): boolean {
+  const mounts = text.replace(/^[ \t]*#.*/gm, "").match(/\s--mount=\S+/g) ?? [];
+  return mounts.some((mount) => !/[=,"']type=(cache|secret|ssh|tmpfs)\b/.test(mount));
+}

@@ -13,7 +13,7 @@ export const imageScheme = "docker-image://";
 const fileBytesMax = 2 ** 20;
 
 /** Null for a file that is missing or too large, which is left to podman. */
-async function textOf(path: string): Promise<string | null> {
+export async function textOf(path: string): Promise<string | null> {
   const found = await stat(path).catch(() => null);
   return found?.isFile() && found.size <= fileBytesMax ? readFile(path, "utf8").catch(() => null) : null;
 }

@@ -26,7 +26,7 @@ case "$*" in ${branches} --version) echo "${version}";; "image inspect"*) echo a
   for (const program of ["podman", "docker"]) chmodSync(`${cwd}/${program}`, 0o755);
   const code = `import { LocalBuilder } from "${source}/build.ts";
     import { findBuilder } from "${source}/engine.ts";
-    using local = new LocalBuilder(await findBuilder(undefined, () => true), { environment: {} });
+    using local = new LocalBuilder(await findBuilder(undefined, () => true), { environment: {}, complain: console.error });
     await local.build("app", ${JSON.stringify({ ...plain, context: cwd, ...keys })});`;
   const env = { PATH: `${cwd}:${process.env.PATH}`, CONTAINERS_REGISTRIES_CONF: `${cwd}/registries.conf` };
   const result = spawnSync(process.execPath, ["--input-type=module", "-e", code], {
@@ -74,6 +74,18 @@ for (const [name, docker, expected] of [
   test(`if podman has no machine, ${name}`, async (t) => {
     const { calls, stderr } = build(t, { podman: "info*) echo no machine >&2; exit 125;;", docker });
     t.match(calls + stderr, expected);
+  });
+
+for (const [mount, isCached] of [
+  ["type=bind,target=/a", false],
+  ["target=/a", false],
+  ["target=/a,type=cache", true],
+])
+  test(`podman's cache with --mount=${mount}`, async (t) => {
+    const { calls, status } = build(t, {
+      keys: { dockerfileText: `FROM scratch\nRUN --mount=type=secret,id=a --mount=${mount} true` },
+    });
+    t.same([status, !calls.includes("--no-cache")], [0, isCached]);
   });
 
 test("the images of a Dockerfile", async (t) => {
