@@ -49,6 +49,9 @@ export function calendarOf(schedule: string): Translation {
     return rejected(
       `has an invalid ${invalid.name}; use *, or values and rising ranges from ${invalid.min} to ${invalid.max}`,
     );
+  const monthLengths = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+  if (values[3]!.every((month) => values[2]![0]! > monthLengths[month - 1]!))
+    return rejected("names a day that none of its months has; choose an earlier day");
   const [minute, hour, day, month] = fields.map((field, at) => fieldText(values[at]!, field));
   const days = [...new Set(values[4]!.map((value) => weekdays[value % 7]))];
   const expression = (weekday: string, dayOfMonth = "*"): Translation => ({

@@ -97,7 +97,7 @@ function* jobProblems(spec: ServiceSpec): Generator<Problem> {
   if (spec.schedule !== null && !parseCalendar(spec.schedule))
     yield [
       "schedule",
-      `"${spec.schedule}" is not a systemd calendar expression such as daily or "Mon *-*-* 03:00"`,
+      `"${spec.schedule}" is not a systemd calendar expression such as daily or "Mon *-*-* 03:00", nor a cron schedule such as "0 3 * * 1"`,
     ];
 }
 

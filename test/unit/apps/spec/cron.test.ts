@@ -40,6 +40,7 @@ test("errors name the cause", async (t) => {
     "*/90 * * * *": /invalid minute/,
     "*/0 * * * *": /invalid minute/,
     "0 22-2 * * *": /invalid hour/,
+    "0 0 31 2,4 *": /none of its months/,
     "0 0 L * *": /invalid day of the month/,
     "0 0 * * 1#2": /invalid day of the week/,
     "0 0 3 * * *": /five fields/,
