@@ -4,7 +4,6 @@ import type { Readable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { quoted } from "./core/remote-scripts.ts";
 import { sshProblem } from "./core/ssh-problem.ts";
-import { messageLines } from "./core/ssh-settings.ts";
 import { failure } from "./errors.ts";
 import type { SshLogin } from "./ssh/login.ts";
 import type { SshProcess } from "./ssh/process.ts";
@@ -81,14 +80,7 @@ export class RemoteShell implements AsyncDisposable {
     };
     const end = await Promise.race([finished(), ended]);
     if (this.#signal.aborted) throw failure("interrupted; run the same command again to finish");
-    if (end === "finished")
-      return {
-        code: stdout.code,
-        stdout: stdout.text,
-        stderr: messageLines(stderr.text)
-          .map((line) => `${line}\n`)
-          .join(""),
-      };
+    if (end === "finished") return { code: stdout.code, stdout: stdout.text, stderr: stderr.text };
     // A forced command can succeed in place of the shell.
     const outcome = {
       code: end || 1,
@@ -144,9 +136,11 @@ export class RemoteShell implements AsyncDisposable {
     this.#sudo = "sudo -k -S ";
     if (this.#password !== null) outcome = await this.run(check);
     if (outcome.code === 0) return;
-    const password =
-      this.#password === null ? "; a password needs a terminal here, or else set NOPASSWD" : "";
-    const advice = `log in as root, or allow this user to run sudo without requiretty${password}`;
+    const remedy = "log in as root, or allow this user to run sudo without requiretty";
+    const advice =
+      this.#password === null
+        ? `${remedy}; a password needs a terminal here, or else set NOPASSWD`
+        : `if the password was mistyped, repeat the command; otherwise ${remedy}`;
     throw failure(`sudo failed for ${destination} (${reasonOf(outcome)}); ${advice}`);
   }
 }

@@ -53,9 +53,8 @@ export function startsMaster(config: SshConfig): boolean {
 export function sshSettings(facts: SshFacts): SshSettings {
   const { config, probe, purpose, mayPrompt } = facts;
   const master = masterOf(facts);
-  const proxyMayPrompt = mayPrompt && (config.has("proxycommand") || config.has("proxyjump"));
   // The time that the user takes to log in to a proxy counts against this timeout.
-  const connectDefault = proxyMayPrompt ? authenticationSeconds.terminal : defaults[purpose].connect;
+  const connectDefault = proxyMayPrompt(facts) ? authenticationSeconds.terminal : defaults[purpose].connect;
   const connectSeconds = Number(config.get("connecttimeout")) || connectDefault;
   const attempts = Number(config.get("connectionattempts")) || 1;
   // Debian's default in batch mode is 300.
@@ -72,17 +71,22 @@ export function sshSettings(facts: SshFacts): SshSettings {
     "RemoteCommand=none",
     "PermitLocalCommand=no",
   ];
-  // With ControlPersist, ssh discards what a proxy prints, unless it is verbose.
-  const verbose = proxyMayPrompt && master === "argosy" && purpose === "api" ? ["-v"] : [];
   return {
-    words: [...verbose, ...options.flatMap((option) => ["-o", option])],
+    words: options.flatMap((option) => ["-o", option]),
     master,
     loginMs: (connectSeconds * attempts + authenticationSeconds[mayPrompt ? "terminal" : "batch"]) * 1000,
   };
 }
 
-function masterOf({ config, probe, hasMaster, controlPath }: SshFacts): SshSettings["master"] {
+function proxyMayPrompt({ config, mayPrompt }: SshFacts): boolean {
+  return mayPrompt && (config.has("proxycommand") || config.has("proxyjump"));
+}
+
+function masterOf(facts: SshFacts): SshSettings["master"] {
+  const { config, probe, hasMaster, controlPath, purpose } = facts;
   if (config.has("controlpath")) return hasMaster || startsMaster(config) ? "user" : null;
+  // With ControlPersist, ssh discards what a proxy prints. A Ctrl-C in the first command would also end the proxy for all others.
+  if (purpose === "api" && proxyMayPrompt(facts)) return null;
   return controlPath !== null && (probe.size === 0 || startsMaster(probe)) ? "argosy" : null;
 }
 
@@ -93,10 +97,4 @@ function sharingOptions(master: SshSettings["master"], { config, controlPath, pu
   const options = ["ControlMaster=auto", `ControlPath=${controlPath}`];
   if (purpose === "setup") return [...options, "ControlPersist=no"];
   return (config.get("controlpersist") ?? "no") === "no" ? [...options, "ControlPersist=60"] : options;
-}
-
-/** The lines that ssh has printed for the user, without those of -v. */
-export function messageLines(output: string): string[] {
-  const verbose = /^(debug\d: |OpenSSH_|Authenticated (to|using) |Transferred: |Bytes per second: )/;
-  return output.split(/[\r\n]+/).filter((line) => line.trim() !== "" && !verbose.test(line));
 }

@@ -2,7 +2,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { notInstalled } from "../core/ssh-problem.ts";
-import { messageLines } from "../core/ssh-settings.ts";
 
 export interface SshPorts {
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -31,7 +30,7 @@ export class SshProcess {
     child.stdin.on("error", () => {});
     child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
       this.#output = (this.#output + chunk).slice(-outputCharactersMax);
-      const lines = this.#isWaiting ? messageLines(chunk) : [];
+      const lines = this.#isWaiting ? (chunk.match(/[^\r\n]+/g) ?? []) : [];
       if (lines.length > 0)
         setTimeout(() => this.#isWaiting && ports.complain(...lines), showAfterMs).unref();
     });
@@ -48,7 +47,7 @@ export class SshProcess {
   }
 
   get output(): string {
-    return messageLines(this.#output).join("\n");
+    return this.#output.trim();
   }
 
   /** Drops the messages of the login, and shows no further ones. */

@@ -46,7 +46,7 @@ test("scripts share one session, and input never becomes a command", async (t) =
   await t.rejects(shell.run("cat", { bytes: 1, chunks: [Buffer.from("ab")] }), /the file changed/);
 });
 
-test("a wrong password", (t) => t.rejects(open(t, ":", "wrong"), /sudo failed for u@h2 .*Sorry/));
+test("a wrong password", (t) => t.rejects(open(t, ":", "wrong"), /sudo failed for u@h2 .*Sorry.*mistyped/));
 
 for (const code of [0, 142, 255])
   test(`a forced command that exits with ${code}`, (t) =>
