@@ -3,7 +3,7 @@
  * one anyway), installs the dependencies if they are missing or older than the lock file, and goes on with TASK.ts from build/
  * or test/runner/ under the pinned Node 24 from the dependencies. Plain JavaScript without dependencies, for that reason.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { existsSync, statSync } from "node:fs";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -49,11 +49,18 @@ async function install() {
   if (code !== 0) throw new Error(`npm ci failed with exit code ${code}`);
 }
 
+/** npm puts the pinned Node on the path, but the client runs on the user's. */
+function assertNodeRunsClient() {
+  const node = process.env.npm_node_execpath ?? process.execPath;
+  const version = execFileSync(node, ["--version"], { encoding: "utf8" }).trim();
+  if (version.localeCompare("v22.15", "en", { numeric: true }) < 0)
+    throw new Error(`Node ${version} is too old for the client; install Node 22.15 or later`);
+}
+
 async function main() {
   const script = ["build", "test/runner"].map((folder) => `${root}${folder}/${task}.ts`).find(existsSync);
   if (script === undefined) throw new Error(`unknown task ${task}: see the scripts in package.json`);
-  if (usesOwnNode && !(await import("node:module")).registerHooks)
-    throw new Error(`Node ${process.versions.node} is too old; install Node 22.15 or later`);
+  if (task === "install-client") assertNodeRunsClient();
   if (!isInstalled()) await install();
   if (usesOwnNode)
     return run(process.execPath, ["--no-warnings", "--import=./build/typescript-hook.mjs", script, ...args]);

@@ -66,7 +66,14 @@ test("install-client builds a working executable with only Node, npm and POSIX u
   ]);
   writeFileSync(asMac, 'Object.defineProperty(process, "platform", { value: "darwin" });');
   const esbuild = `ESBUILD_BINARY_PATH=${root}node_modules/@esbuild/linux-${process.arch}/bin/esbuild`;
-  const env = ["env", `--chdir=${clone}`, `PATH=${bin}`, `NODE_OPTIONS=--require ${asMac}`, esbuild];
+  const env = [
+    "env",
+    "--unset=npm_node_execpath",
+    `--chdir=${clone}`,
+    `PATH=${bin}`,
+    `NODE_OPTIONS=--require ${asMac}`,
+    esbuild,
+  ];
   await must([
     ...env,
     "node",
