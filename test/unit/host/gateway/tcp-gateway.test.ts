@@ -15,7 +15,7 @@ const host = "127.0.0.1";
 async function startServer(t: Test, name: string): Promise<{ server: Server; at: HostPort }> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on("error", () => {});
-    void text(socket).then((said) => socket.end(`${name}: ${said}`));
+    void text(socket.iterator({ destroyOnReturn: false })).then((said) => socket.end(`${name}: ${said}`));
   });
   // It may be used again after a pause.
   const port = await freePort();
