@@ -39,12 +39,20 @@ find /lib/systemd/system/*.target.wants -type l ! -name '*dbus*' ! -name 'system
 const skipKernelLog = `mkdir -p etc/systemd/journald.conf.d
 printf '[Journal]\\nReadKMsg=no\\n' >etc/systemd/journald.conf.d/lab.conf`;
 
+/** A user namespace may mount /proc only while one mount of it has no file covered, so a second one is added, as systemd-nspawn does. */
+const newBootId = `mkdir -p run/host/proc
+mount -t proc proc run/host/proc
+cat proc/sys/kernel/random/uuid >run/host/boot_id
+mount --bind run/host/boot_id proc/sys/kernel/random/boot_id`;
+
 export interface HostScriptOptions {
   readonly name: string;
   /** 32 hexadecimal digits. */
   readonly machineId: string;
-  /** Directory on this machine that holds the host: `upper` and `scratch` are its disk, `root` the mount point. */
+  /** Directory on this machine that has the mount point `root`. */
   readonly base: string;
+  /** Directory on this machine for everything that the host writes. */
+  readonly files: string;
   readonly init: Init;
   readonly system: System;
   /** Lines of /etc/hosts. */
@@ -52,27 +60,29 @@ export interface HostScriptOptions {
 }
 
 /** The script, for `sh`, to be run as the first process of new mount, pid, net, uts, ipc and cgroup namespaces. */
-export function hostScript({ name, machineId, base, init, system, hosts }: HostScriptOptions): string {
+export function hostScript({ name, machineId, base, files, init, system, hosts }: HostScriptOptions): string {
   const isStock = system !== "local";
   // On the first boot only, so that services enabled on the host start after a reboot.
   const disableServices = `grep -qs ${machineId} etc/machine-id || rm -rf etc/systemd/system/*.wants`;
   // The layers of containers cannot be stored on overlayfs.
-  const mountStorage = `mkdir -p ${base}/disk/containers ${base}/disk/docker var/lib/containers/storage var/lib/docker
-mount --bind ${base}/disk/containers var/lib/containers/storage
-mount --bind ${base}/disk/docker var/lib/docker`;
+  const mountStorage = `mkdir -p ${files}/disk/containers ${files}/disk/docker var/lib/containers/storage var/lib/docker
+mount --bind ${files}/disk/containers var/lib/containers/storage
+mount --bind ${files}/disk/docker var/lib/docker`;
   return `set -eu
 mount --make-rprivate /
-mount -t overlay overlay -o lowerdir=${isStock ? stockRoot : "/"},upperdir=${base}/upper,workdir=${base}/scratch ${base}/root
+mkdir -p ${files}/upper ${files}/scratch
+mount -t overlay overlay -o lowerdir=${isStock ? stockRoot : "/"},upperdir=${files}/upper,workdir=${files}/scratch ${base}/root
 cd ${base}/root
 mount -t proc proc proc
 mount -t sysfs sysfs sys
 mount -t tmpfs tmpfs run
+${newBootId}
 mount -t tmpfs tmpfs tmp
 mkdir -p .${project}
 mount --bind ${project} .${project}
 mount -o remount,bind,ro .${project}
-mkdir -p .${diskPath} .${sharedPath} ${base}/disk ${base}/../shared
-mount --bind ${base}/disk .${diskPath}
+mkdir -p .${diskPath} .${sharedPath} ${files}/disk ${base}/../shared
+mount --bind ${files}/disk .${diskPath}
 mount --bind ${base}/../shared .${sharedPath}
 mount --rbind /dev dev
 mount -t tmpfs tmpfs dev/shm
@@ -90,6 +100,7 @@ pivot_root . old
 umount -l /old
 ${isStock ? "mount --make-rshared /" : ""}
 ${!isStock && init === "systemd" ? trimSystemd : ""}
+${files === base ? "" : "sync --file-system /"}
 ip link set lo up
 exec env -i container=lab PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin ${initWords[init]}
 `;

@@ -1,12 +1,12 @@
 /**
  * One host of a lab: its own network stack, process tree, file system (a copy-on-write view of this machine's) and process
- * 1. `powerOff` kills everything at once; what was written to its disk stays for the next `boot`, including what only
- * the page cache held, so a lost fsync is the simulator's to find, not the lab's.
+ * 1. `powerOff` kills everything at once and keeps unsynced writes. A host with a drive can also lose them, with `cutPower`.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
+  closeSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -20,6 +20,7 @@ import { dirname, join } from "node:path";
 import { inTime, until } from "../support/until.ts";
 import { attempt, type CommandOptions, killGroup, must, type Outcome, patientEtcdctl } from "./command.ts";
 import { Dialogue } from "./dialogue.ts";
+import { Drive } from "./drive.ts";
 import { hostScript, type Init, type System } from "./host-script.ts";
 import { type Place, removeTree } from "./place.ts";
 import type { Switch } from "./switch.ts";
@@ -29,6 +30,7 @@ export interface HostOptions {
   readonly number: number;
   readonly init: Init;
   readonly system: System;
+  readonly hasDrive: boolean;
 }
 
 export class Host {
@@ -41,10 +43,13 @@ export class Host {
   readonly #place: Place;
   readonly #switch: Switch;
   readonly #base: string;
+  /** The directory that holds everything that the host writes. */
+  readonly #files: string;
+  readonly #drive: Drive | undefined;
   /** The `unshare` on this machine, and process 1 of the host as this machine numbers it; undefined while off. */
   #running: { readonly outer: ChildProcess; readonly pid: number } | undefined;
 
-  constructor({ number, init, system }: HostOptions, modules: { place: Place; switch: Switch }) {
+  constructor({ number, init, system, hasDrive }: HostOptions, modules: { place: Place; switch: Switch }) {
     this.#number = number;
     this.init = init;
     this.system = system;
@@ -53,11 +58,18 @@ export class Host {
     this.name = `h${number}`;
     this.ip = `${modules.switch.net}.${number}`;
     this.#base = join(modules.place.dir, this.name);
+    this.#drive = hasDrive ? new Drive(`${this.#base}-drive`) : undefined;
+    this.#files = this.#drive?.path ?? this.#base;
     this.machineId = createHash("md5").update(`${modules.place.tag}-${this.name}`).digest("hex");
   }
 
   get on(): boolean {
     return this.#running !== undefined;
+  }
+
+  get drive(): Drive {
+    if (!this.#drive) throw new Error(`${this.name} has no drive; list it in the option "drives" of Lab.up`);
+    return this.#drive;
   }
 
   /** The host's file system as this machine sees it. Only while it is on. */
@@ -67,12 +79,12 @@ export class Host {
 
   /** The host's `diskPath` on this machine. */
   get disk(): string {
-    return join(this.#base, "disk");
+    return join(this.#files, "disk");
   }
 
   /** The files that the host has written to its root file system, on this machine. */
   get written(): string {
-    return join(this.#base, "upper");
+    return join(this.#files, "upper");
   }
 
   /** The CPU time of all its processes since it booted, except those that `exec` and `spawn` started. */
@@ -89,7 +101,8 @@ export class Host {
   /** Starts the host on its disk and waits until its network is there and, with systemd, its start-up has finished. */
   async boot(): Promise<void> {
     if (this.#running) throw new Error(`${this.name} is on`);
-    for (const part of ["upper", "scratch", "root"]) mkdirSync(join(this.#base, part), { recursive: true });
+    await this.#drive?.mount();
+    mkdirSync(join(this.#base, "root"), { recursive: true });
     const script = join(this.#base, "start");
     const hosts = Array.from({ length: 32 }, (_, i) => `${this.#switch.net}.${i + 1} h${i + 1}`);
     const { name, machineId } = this;
@@ -97,6 +110,7 @@ export class Host {
       name,
       machineId,
       base: this.#base,
+      files: this.#files,
       init: this.init,
       system: this.system,
       hosts: ["127.0.0.1 localhost", ...hosts],
@@ -117,6 +131,7 @@ export class Host {
       detached: true,
       stdio: ["ignore", console, console],
     });
+    closeSync(console);
     outer.unref();
     const alive = () => {
       if (outer.exitCode === null && outer.signalCode === null) return;
@@ -166,6 +181,7 @@ export class Host {
     const [program, ...args] = this.#inside(command);
     const env = { ...process.env, ...patientEtcdctl };
     const child = spawn(program!, args, { detached: true, env, stdio: ["ignore", log, log] });
+    closeSync(log);
     child.unref();
     const ended = new Promise<number>((resolve) => child.on("exit", (code) => resolve(code ?? 255)));
     const wait = (): Promise<number> => {
@@ -216,6 +232,8 @@ export class Host {
     const { outer, pid } = this.#running;
     this.#running = undefined;
     killGroup(outer);
+    // A process cannot die while it waits for a drive that hangs.
+    await this.#drive?.resume();
     // What `exec` brought in from outside is in another cgroup; it dies with process 1, and the last of them takes the
     // mounts with it, which the next boot needs free.
     await until(`${this.name} is off`, () => !existsSync(`/proc/${pid}`));
@@ -224,12 +242,47 @@ export class Host {
       /populated 0/.test(readFileSync(join(cgroup, "cgroup.events"), "utf8")),
     );
     removeTree(cgroup);
+    // This replays the journal after a power cut, and ends the read-only state.
+    await this.#drive?.unmount();
+    await this.#drive?.mount();
+  }
+
+  /** A real power cut: unsynced writes are lost, and the host's connections are not closed. */
+  async cutPower(): Promise<void> {
+    const { drive } = this;
+    // No process may see its disk fail and tell another host.
+    this.#setFrozen(true);
+    await Promise.all([drive.stop(), this.cableOff()]);
+    await this.powerOff();
+  }
+
+  /** Cuts the power if the host is on, and boots it from a copy that `drive.save` made. */
+  async bootFrom(copy: string): Promise<void> {
+    if (this.on) await this.cutPower();
+    await this.drive.restore(copy);
+    await this.boot();
+  }
+
+  /**
+   * Suspends the host's processes, except those of `exec` and `spawn`. Its kernel still responds to pings and accepts connections. Returns
+   * the function that resumes them.
+   */
+  async freeze(): Promise<() => void> {
+    this.#setFrozen(true);
+    const events = join(this.#place.cgroup(this.name), "cgroup.events");
+    await until(`${this.name} is frozen`, () => readFileSync(events, "utf8").includes("frozen 1"));
+    return () => this.#setFrozen(false);
+  }
+
+  #setFrozen(isFrozen: boolean): void {
+    if (this.on) writeFileSync(join(this.#place.cgroup(this.name), "cgroup.freeze"), isFrozen ? "1" : "0");
   }
 
   /** Boots another machine under the same name and address, with empty disks. */
   async replace(): Promise<void> {
     await this.powerOff();
-    await must(["rm", "-rf", "--one-file-system", this.written, this.disk, join(this.#base, "scratch")]);
+    await must(["rm", "-rf", "--one-file-system", this.#base]);
+    await this.#drive?.erase();
     this.machineId = createHash("md5").update(this.machineId).digest("hex");
     await this.boot();
   }

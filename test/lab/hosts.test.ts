@@ -86,8 +86,9 @@ test("hosts with systemd", { skip: reason ?? false }, async (t) => {
 
 test("a lab whose process was killed leaves nothing behind", { skip: reason ?? false }, async (t) => {
   const script = `import { Lab } from ${JSON.stringify(join(import.meta.dirname, "hosts.ts"))};
-    const lab = await Lab.up(1, { init: "reaper" });
-    await lab.host(1).must("true");
+    const lab = await Lab.up(1, { init: "reaper", drives: [1] });
+    await lab.host(1).drive.hang();
+    await lab.host(1).must("touch /blocked >/dev/null 2>&1 &");
     console.log(process.pid);
     process.kill(process.pid, "SIGKILL");`;
   const outcome = await attempt([process.execPath, "--input-type=module", "-e", script]);

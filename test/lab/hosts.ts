@@ -9,7 +9,7 @@
 import { Host } from "./host.ts";
 import type { Init, System } from "./host-script.ts";
 import { Place } from "./place.ts";
-import { Switch, type Way } from "./switch.ts";
+import { type Repair, Switch, type Way } from "./switch.ts";
 
 export { until } from "../support/until.ts";
 export type { Outcome } from "./command.ts";
@@ -22,6 +22,8 @@ export interface LabOptions {
   readonly init?: Init;
   /** By host number. Default: local. For `debian-13`, call `stockRootSkipReason` first. */
   readonly systems?: Readonly<Record<number, System>>;
+  /** The numbers of the hosts that get a drive, for power cuts and disk faults. */
+  readonly drives?: readonly number[];
   /** The first three numbers of the lab's /24. Default: 10.79.x, x by this process's pid. */
   readonly subnet?: string;
 }
@@ -38,7 +40,10 @@ export class Lab implements AsyncDisposable {
   }
 
   /** Boots `count` hosts, all at once. A failure takes back what was made. */
-  static async up(count: number, { init = "systemd", systems, subnet }: LabOptions = {}): Promise<Lab> {
+  static async up(
+    count: number,
+    { init = "systemd", systems, drives = [], subnet }: LabOptions = {},
+  ): Promise<Lab> {
     const place = await Place.claim(`${process.pid}`);
     let hosts: Host[] = [];
     try {
@@ -46,7 +51,10 @@ export class Lab implements AsyncDisposable {
       hosts = Array.from(
         { length: count },
         (_, i) =>
-          new Host({ number: i + 1, init, system: systems?.[i + 1] ?? "local" }, { place, switch: wires }),
+          new Host(
+            { number: i + 1, init, system: systems?.[i + 1] ?? "local", hasDrive: drives.includes(i + 1) },
+            { place, switch: wires },
+          ),
       );
       await Promise.all(hosts.map((host) => host.boot()));
       return new Lab(place, wires, hosts);
@@ -65,14 +73,45 @@ export class Lab implements AsyncDisposable {
   }
 
   /** The two hosts no longer reach each other. */
-  cut(one: number, other: number): Promise<void> {
-    return this.#switch.cut(one, other);
+  cut(one: number, other: number): Promise<Repair> {
+    return this.lose([
+      [one, other],
+      [other, one],
+    ]);
   }
 
-  /** Loses `percent` of the frames that go these ways, until the end that is returned, which heals all others, too. */
-  async lose(ways: readonly Way[], percent = 100): Promise<() => Promise<void>> {
-    await this.#switch.lose(ways, percent);
-    return () => this.#switch.heal();
+  /** Packets from `from` no longer reach `to`. ARP still does, because the other direction would soon fail without it. */
+  cutOneWay(from: number, to: number): Promise<Repair> {
+    return this.#switch.drop([[from, to]], "ether type != arp");
+  }
+
+  /** Loses `percent` of the frames that go these ways. */
+  lose(ways: readonly Way[], percent = 100): Promise<Repair> {
+    return this.#switch.drop(ways, percent === 100 ? "" : `numgen random mod 100 < ${percent}`);
+  }
+
+  /** Loses `percent` of the frames to a host, and as many of those from it. */
+  loseAtRandom(number: number, percent: number): Promise<Repair> {
+    return this.lose(this.#waysOf(number), percent);
+  }
+
+  /** Silently drops a host's packets of more than `bytes`. Unlike `setMtu`, it also affects TCP, which a veth pair carries unsegmented. */
+  loseLargePackets(number: number, bytes = 1400): Promise<Repair> {
+    return this.#switch.drop(this.#waysOf(number), `meta length > ${bytes}`);
+  }
+
+  /** Silently drops the packets to one port of a host, like a cloud provider's firewall. */
+  blockPort(number: number, protocol: "tcp" | "udp", port: number): Promise<Repair> {
+    const inbound = this.#waysOf(number).filter(([, to]) => to === number);
+    return this.#switch.drop(inbound, `${protocol} dport ${port}`);
+  }
+
+  #waysOf(number: number): Way[] {
+    const others = ["up" as const, ...this.hosts.map((_, at) => at + 1)].filter((port) => port !== number);
+    return others.flatMap((other): Way[] => [
+      [other, number],
+      [number, other],
+    ]);
   }
 
   /** Sets the MTU of a host's port on the switch. */

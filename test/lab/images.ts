@@ -50,7 +50,7 @@ async function buildAll(set: ImageSet): Promise<string | undefined> {
   }
 }
 
-/** Configures podman on the hosts. Only the first unpacks the images; the others get hard links to its layers. */
+/** Configures podman on the hosts. Only the first unpacks the images; the others get hard links to its layers, or copies on a drive. */
 export async function installImages(hosts: readonly Host[], names: readonly ImageName[]): Promise<void> {
   const [first, ...others] = hosts;
   for (const host of hosts) configurePodman(host, { driver: "overlay", root: `${diskPath}/containers` });
@@ -59,7 +59,8 @@ export async function installImages(hosts: readonly Host[], names: readonly Imag
     first!.provide(archive);
     await first!.must(["podman", "load", "--quiet", "--input", archive]);
   }
-  const copy = 'mkdir -p "$2"; cp -al "$1/overlay" "$2"; cp -a "$1"/overlay-{images,layers} "$2"';
+  const copy = `mkdir -p "$2"; cp -a "$1"/overlay-{images,layers} "$2"
+    if [ "$(stat -c %d "$1")" = "$(stat -c %d "$2")" ]; then cp -al "$1/overlay" "$2"; else cp -a "$1/overlay" "$2"; fi`;
   for (const host of others) await bash(copy, "/", `${first!.disk}/containers`, `${host.disk}/containers`);
 }
 

@@ -1,7 +1,7 @@
 /**
  * What a lab occupies on this machine, all under one tag: a directory in the temporary folder, one network namespace that
- * is the switch, one cgroup per host. Processes die with the test process (their parent's death kills them), so a
- * crashed test leaves only these, and the next lab sweeps them away.
+ * is the switch, one cgroup per host, and the hosts' drives. Processes die with the test process (their parent's death kills them),
+ * so a crashed test leaves only these, and the next lab sweeps them away.
  */
 import {
   existsSync,
@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../support/until.ts";
 import { attempt, must } from "./command.ts";
+import { drivesIn } from "./drive.ts";
 
 const prefix = "argosy-lab-";
 
@@ -38,7 +39,7 @@ function signature(): string {
 /** Why no lab can be made here, or undefined. */
 export async function skipReason(): Promise<string | undefined> {
   if (process.getuid?.() !== 0) return "the lab needs root (namespaces, mounts)";
-  for (const tool of ["ip", "unshare", "nsenter", "setpriv", "nft", "mount", "ping"]) {
+  for (const tool of ["ip", "unshare", "nsenter", "setpriv", "nft", "mount", "ping", "mkfs.ext4"]) {
     if ((await attempt(["which", tool])).code !== 0) return `the lab needs the program ${tool}`;
   }
   if (!existsSync("/lib/systemd/systemd")) return "the lab needs systemd (Debian package systemd)";
@@ -95,11 +96,18 @@ export class Place {
 
   /** Gives everything back. Hosts must be off. */
   async release(): Promise<void> {
-    await removeCgroups(this.#cgroups, this.tag);
+    await removeHosts(this.dir, this.#cgroups, this.tag);
     if (this.#mounted) await attempt(["umount", this.#cgroups]);
     await attempt(["ip", "netns", "del", this.switch]);
     rmSync(this.dir, { recursive: true, force: true });
   }
+}
+
+async function removeHosts(dir: string, cgroups: string, tag: string): Promise<void> {
+  const drives = drivesIn(dir);
+  for (const drive of drives) await drive.resume();
+  await removeCgroups(cgroups, tag);
+  for (const drive of drives) await drive.unmount();
 }
 
 /** Removes the cgroup directories of a lab from the leaves up, killing what still runs in them. */
@@ -153,7 +161,7 @@ async function sweep(): Promise<void> {
     const tag = name.slice(prefix.length);
     const own = join(dir, "cgroup");
     const { root } = existsSync(own) ? { root: own } : await cgroupRoot(dir);
-    await removeCgroups(root, tag);
+    await removeHosts(dir, root, tag);
     await attempt(["umount", own]);
     await attempt(["ip", "netns", "del", name]);
     rmSync(dir, { recursive: true, force: true });

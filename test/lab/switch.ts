@@ -9,6 +9,9 @@ export type Port = number | "up";
 /** From one port to another; frames the other way are another way. */
 export type Way = readonly [from: Port, to: Port];
 
+/** Ends one fault, and leaves the others. */
+export type Repair = () => Promise<void>;
+
 function port(place: Port): string {
   return place === "up" ? "uplink" : `p${place}`;
 }
@@ -20,6 +23,7 @@ function port(place: Port): string {
 export class Switch {
   readonly #space: string;
   readonly net: string;
+  #faults = 0;
 
   private constructor(space: string, net: string) {
     this.#space = space;
@@ -34,7 +38,6 @@ export class Switch {
     await made.#ip("addr", "add", `${net}.254/24`, "dev", "br0");
     await made.#ip("link", "set", "br0", "up");
     await made.#nft("add table bridge lab");
-    await made.#nft("add chain bridge lab cuts { type filter hook forward priority 0; }");
     return made;
   }
 
@@ -88,21 +91,16 @@ export class Switch {
     await must(["ip", "netns", "exec", this.#space, "ethtool", "-K", port(number), "tx", "off"]);
   }
 
-  /** Loses every frame between the two, both ways. */
-  async cut(one: number, other: number): Promise<void> {
-    const ways: Way[] = [
-      [one, other],
-      [other, one],
-    ];
-    await this.lose(ways);
-  }
-
-  /** Loses `percent` of the frames that go these ways, until `heal`. */
-  async lose(ways: readonly Way[], percent = 100): Promise<void> {
-    const some = percent === 100 ? "" : `numgen random mod 100 < ${percent}`;
-    const rule = ([from, to]: Way): string =>
-      `add rule bridge lab cuts iifname ${port(from)} oifname ${port(to)} ${some} drop`;
-    await this.#nft(ways.map(rule).join("; "));
+  /** Drops the frames that go these ways and that the nft expression `match` selects. */
+  async drop(ways: readonly Way[], match = ""): Promise<Repair> {
+    const chain = `bridge lab fault${++this.#faults}`;
+    const rules = ways.map(
+      ([from, to]) => `add rule ${chain} iifname ${port(from)} oifname ${port(to)} ${match} drop`,
+    );
+    await this.#nft([`add chain ${chain} { type filter hook forward priority 0; }`, ...rules].join("; "));
+    return async () => {
+      await this.#nft(`flush chain ${chain}; delete chain ${chain}`);
+    };
   }
 
   /**
@@ -120,6 +118,6 @@ export class Switch {
 
   /** Undoes all cuts. */
   async heal(): Promise<void> {
-    await this.#nft("flush chain bridge lab cuts");
+    await this.#nft("flush table bridge lab");
   }
 }
