@@ -54,7 +54,9 @@ install_executable() {
   gzip -dc <"$work/download" >"$work/agent"
   # A rename leaves a running agent its own file.
   install -m 755 "$work/agent" "$prefix/bin/.agent.new"
+  sync "$prefix/bin/.agent.new"
   mv -f "$prefix/bin/.agent.new" "$prefix/bin/agent"
+  sync "$prefix/bin" "$prefix"
   echo "Installed agent in $prefix/bin"
 }
 

@@ -5,7 +5,7 @@
  * worlds, and the name called by (a symbolic link's, perhaps) is process.argv0. Run from source that is `node`, which no front has, and so
  * `agent`; whoever starts it may say another (`exec -a etcd node src/main.ts`).
  */
-import { fstatSync, type Stats, writeSync } from "node:fs";
+import { existsSync, fstatSync, fsyncSync, readlinkSync, type Stats, writeSync } from "node:fs";
 import { basename } from "node:path";
 import { text } from "node:stream/consumers";
 import { AgentError, errnoOf, messageOf } from "./base/errors.ts";
@@ -41,6 +41,17 @@ const terminal: Terminal = {
   },
   complain: (...lines) => output.push(stderr, Buffer.from(`${lines.map(errorLine).join("\n")}\n`)),
   flushed: () => output.flushed(),
+  async sync() {
+    await output.flushed();
+    if (!statOf(stdout)?.isFile()) return;
+    const { syncPath } = await import("./host/sync-directory.ts");
+    try {
+      fsyncSync(stdout);
+      if (existsSync("/proc/self/fd")) await syncPath(readlinkSync(`/proc/self/fd/${stdout}`));
+    } catch (error) {
+      terminal.complain(`warning: cannot sync standard output (${messageOf(error)}); check the file`);
+    }
+  },
   input: () => text(process.stdin),
   chunks: () => process.stdin,
   async secret(prompt) {

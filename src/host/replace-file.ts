@@ -4,6 +4,7 @@ import { type FileHandle, lstat, mkdir, open, readlink, rename, rm } from "node:
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { AgentError, errnoOf } from "../base/errors.ts";
 import { usesProc } from "./proc.ts";
+import { syncPath } from "./sync-directory.ts";
 
 /** Following the path would let another user choose where root writes. */
 export class UnsafePathError extends AgentError<{
@@ -55,7 +56,7 @@ export async function replaceFile(
     await rm(temporary, { force: true });
     throw error;
   }
-  await directory?.sync();
+  await (directory?.sync() ?? syncPath(dirname(target)));
 }
 
 /** The path without symbolic links. Its last components need not exist. For root, throws UnsafePathError at another user's link. */
@@ -92,6 +93,7 @@ async function openDirectory(path: string, createMode: number | undefined): Prom
     if (errnoOf(error) !== "ENOENT" || createMode === undefined) throw error;
     await using parent = await openDirectory(dirname(resolved), createMode);
     await mkdir(inside(parent, basename(resolved)), { recursive: true, mode: createMode });
+    await parent.sync();
     return await openIt();
   });
   if ((await readlink(inside(directory)).catch(() => null)) === resolved) return directory;

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { ClusterId, MemberId } from "../base/ids.ts";
 import type { InitialMember } from "../config/config.ts";
 import { readOrEmpty } from "../host/read-file.ts";
+import { syncPathBlocking } from "../host/sync-directory.ts";
 
 function firstEightBytes(digest: Buffer): bigint {
   return digest.readBigUInt64BE(0);
@@ -75,6 +76,7 @@ export function machineIdOf(dataDir: string): string {
   const aside = `${kept}.tmp`;
   writeFileSync(aside, `${id}\n`, { mode: 0o644, flush: true });
   renameSync(aside, kept);
+  syncPathBlocking(dataDir);
   return id;
 }
 

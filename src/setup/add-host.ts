@@ -189,7 +189,8 @@ async function installPodman(
   };
   progress.working("Installing podman and nftables");
   const refreshed = packageManager.refresh ? await runWhenUnlocked(packageManager.refresh) : undefined;
-  const outcome = await runWhenUnlocked(packageManager.install);
+  // Package managers do not sync all that they and the packages' scripts write.
+  const outcome = await runWhenUnlocked(`${packageManager.install} && sync -f /usr /etc /var`);
   if (outcome.code === 0) return progress.note("Installed podman and nftables");
   // The cause often precedes the last lines: an unreachable source, a conflict, or a package's own script.
   for (const text of [refreshed?.stderr ?? "", outcome.stdout, outcome.stderr])

@@ -6,6 +6,7 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { listenOn } from "../base/listen.ts";
+import { syncPath } from "../host/sync-directory.ts";
 import { Ipv4, type Prefix, parseIpv4, parsePrefix } from "../network/core/ipv4.ts";
 import { inspect } from "../storage/data-dir/data-directory.ts";
 import { TrustError } from "../trust/core/errors.ts";
@@ -87,6 +88,7 @@ export async function beginAttempt({ attemptPath }: HostFiles): Promise<string> 
 export async function endAttempt({ attemptPath, dataDir }: HostFiles): Promise<void> {
   await rm(attemptPath, { force: true });
   await rmdir(dataDir).catch(() => {});
+  await syncPath(dataDir);
 }
 
 /** Deletes what the setup and the agent have put into the data directory, except the attempt. Other files stay. */

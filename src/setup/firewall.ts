@@ -1,6 +1,9 @@
 /** Detects the host's firewalls, and opens ufw and firewalld for the cluster. */
+import { globSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import { messageOf } from "../base/errors.ts";
 import { Commands } from "../host/command/commands.ts";
+import { syncPath } from "../host/sync-directory.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
 import { objectsOf, textOf } from "../network/core/firewall/nft-json.ts";
 import { dropsTheRest } from "../network/core/firewall/obstacle.ts";
@@ -83,5 +86,11 @@ export async function applyRules(rules: FirewallRules, report: (line: string) =>
     if (status !== 0 && status !== nameConflict)
       throw failure(`${commandLine(words)} failed: ${(errors || output).trim().split("\n").at(-1)}`);
     report(`Ran ${commandLine(words)}`);
+  }
+  // Neither firewall syncs its files, and an empty one would lock the host out after a power cut.
+  try {
+    for (const path of globSync(["/etc/ufw/user*.rules", "/etc/firewalld/*/*.xml"])) await syncPath(path);
+  } catch (error) {
+    throw failure(`cannot sync the firewall's rules (${messageOf(error)}); check the disk of /etc`);
   }
 }

@@ -6,12 +6,14 @@ import { dirname } from "node:path";
 import { isSea } from "node:sea";
 import { promisify } from "node:util";
 import { messageOf } from "../base/errors.ts";
+import { syncPath } from "../host/sync-directory.ts";
 import { TrustError } from "../trust/core/errors.ts";
 import { isSystemdHost } from "../units/systemd/probe.ts";
 import { removeUpgradeFiles, upgradeFiles } from "../upgrade/host/files.ts";
 import { commandPath, copyPath, serviceMark, serviceUnit, unitPath } from "./core/service-unit.ts";
 
 const name = "argosy.service";
+const enabledDirectory = `${dirname(unitPath)}/multi-user.target.wants`;
 
 /** Throws TrustError if the service cannot be installed. Changes nothing. */
 export async function assertServiceInstallable(): Promise<void> {
@@ -42,8 +44,10 @@ export function isServiceInstalled(dataDir?: string): boolean {
 /** Installs, enables and starts it; restarts it if it is running. */
 export async function startService(dataDir: string): Promise<void> {
   const isNew = (await systemctl("show", "--property=LoadState", name)).includes("=not-found");
+  let executable: string;
   try {
-    const text = serviceUnit(await permanentExecutable(), dataDir, existsSync("/sys/fs/selinux/enforce"));
+    executable = await permanentExecutable();
+    const text = serviceUnit(executable, dataDir, existsSync("/sys/fs/selinux/enforce"));
     await writeFile(`${unitPath}.tmp`, text, { flush: true });
     await chmod(`${unitPath}.tmp`, 0o644);
     await rename(`${unitPath}.tmp`, unitPath);
@@ -56,9 +60,8 @@ export async function startService(dataDir: string): Promise<void> {
   if (!hasStarted) await systemctl("restart", name);
   // `serviceFailure` reads the restart count, and systemd can keep that of an earlier crash loop even after the unit's removal.
   await systemctl("reset-failed", name);
-  // A power cut must not leave the service with a truncated executable. Done last, so that it overlaps the agent's start.
-  if (existsSync(copyPath)) await run("sync", [copyPath, dirname(copyPath)]);
-  await run("sync", [dirname(unitPath)]);
+  // The user may just have written the executable or the settings. Done last, so that it overlaps the agent's start.
+  await sync(executable, dirname(commandPath), "/etc/default/argosy", "/etc/machine-id", enabledDirectory);
 }
 
 export async function removeService(dataDir: string): Promise<void> {
@@ -68,7 +71,19 @@ export async function removeService(dataDir: string): Promise<void> {
   await removeUpgradeFiles(upgradeFiles(dataDir, executable));
   await systemctl("disable", "--now", name);
   await rm(unitPath);
+  await sync(enabledDirectory);
   await systemctl("daemon-reload");
+}
+
+async function sync(...paths: string[]): Promise<void> {
+  for (const path of paths)
+    await syncPath(path).catch((cause: unknown) => {
+      throw new TrustError(
+        "trust.unavailable",
+        `cannot sync ${path} (${messageOf(cause)}); check its disk`,
+        cause,
+      );
+    });
 }
 
 /** The end of the agent's log if it has exited or keeps failing; null while it runs. */

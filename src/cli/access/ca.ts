@@ -69,6 +69,7 @@ export const handleRecoveryKey: Handler = async (given, terminal) => {
     word ? "POST /argosy/v1/recovery-key/rotate" : "POST /argosy/v1/recovery-key",
   );
   const code = show(given, terminal, { key }, () => `${key}\n`);
+  await terminal.sync?.();
   if (!word) return code;
   for (
     const end = clock.now() + rotationWaitMs;

@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
+import { syncPathBlocking } from "../../host/sync-directory.ts";
 import type { Arguments } from "../command.ts";
 import { CliError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
@@ -97,6 +98,7 @@ export function savePrivate(path: string, text: string, mode = 0o600): void {
     try {
       writeFileSync(temporary, text, { mode, flag: "wx", flush: true });
       renameSync(temporary, path);
+      syncPathBlocking(path);
     } finally {
       rmSync(temporary, { force: true });
     }

@@ -6,6 +6,7 @@ import { isSea } from "node:sea";
 import { errnoOf } from "../../base/errors.ts";
 import { agentVersion } from "../../base/version.ts";
 import { readOrEmpty } from "../../host/read-file.ts";
+import { syncPath } from "../../host/sync-directory.ts";
 import {
   type ExecutableFile,
   inspectFile,
@@ -122,8 +123,10 @@ export async function keepExecutables(
     try {
       await mkdir(dirname(plain), { recursive: true, mode: 0o700 });
       await copyFile(path, temporary);
+      await syncPath(temporary);
       if (!path.endsWith(".gz")) await rm(`${plain}.gz`, { force: true });
       await rename(temporary, path.endsWith(".gz") ? `${plain}.gz` : plain);
+      await syncPath(dirname(plain));
     } catch (error) {
       terminal.complain(
         `warning: cannot copy ${path} to ${dirname(plain)} (${errnoOf(error)}); pass --executable to agent machine add`,

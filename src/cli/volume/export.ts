@@ -1,13 +1,16 @@
 /** `agent volume export`. */
 
+import { execFile } from "node:child_process";
 import { mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { pipeline, Readable } from "node:stream";
+import { promisify } from "node:util";
 import { createGzip } from "node:zlib";
 import { errnoOf, unlessMissing } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { replaceFile } from "../../host/replace-file.ts";
+import { syncPath } from "../../host/sync-directory.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
@@ -117,7 +120,13 @@ async function unpackPrivately(archive: Archive, path: string, name: string): Pr
     return Buffer.alloc(0);
   });
   await unpack(entries, pathOf(directory, path), name);
-  return root !== undefined && (await saveRoot(directory, root));
+  const hasRoot = root !== undefined && (await saveRoot(directory, root));
+  // tar syncs nothing, and the user may delete the volume next.
+  if (process.platform === "linux")
+    await promisify(execFile)("sync", ["-f", resolve(path)]).catch((error: unknown) => {
+      if (errnoOf(error) !== "ENOENT") throw failure(`cannot sync ${name}; check its disk`);
+    });
+  return hasRoot;
 }
 
 async function createDirectory(archive: Archive, path: string): Promise<boolean> {
@@ -125,6 +134,7 @@ async function createDirectory(archive: Archive, path: string): Promise<boolean>
   try {
     const hasRoot = await unpackPrivately(archive, partial, path);
     await rename(partial, resolve(path));
+    await syncPath(path);
     return hasRoot;
   } finally {
     await rm(partial, { recursive: true, force: true });

@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
+import { syncPathBlocking } from "../sync-directory.ts";
 import { makeCertificate } from "./certificate.ts";
 import { TlsFileError } from "./client-tls.ts";
 import type { CertificateFiles, SelfSigned } from "./port-tls.ts";
@@ -52,4 +53,5 @@ function isGood(path: string): boolean {
 function write(path: string, text: string, mode: number): void {
   writeFileSync(`${path}.tmp`, text, { mode, flush: true });
   renameSync(`${path}.tmp`, path);
+  syncPathBlocking(path);
 }

@@ -83,5 +83,6 @@ export function installScript(sha256: string): string {
     `sync $new; mv -f $new ${copyPath}`,
     // Another program of that name is left alone.
     `ln -s ${copyPath} ${commandPath} 2>/dev/null || true`,
+    `sync "$(dirname ${copyPath})" "$(dirname ${copyPath})/.."`,
   ].join("; ");
 }

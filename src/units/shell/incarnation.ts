@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
+import { syncPathBlocking } from "../../host/sync-directory.ts";
 
 const bootIdPath = "/proc/sys/kernel/random/boot_id";
 
@@ -28,6 +29,7 @@ export function incarnationOf(
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   writeFileSync(`${path}.new`, `${made} ${bootId} ${kept ?? ""}\n`, { mode: 0o600, flush: true });
   renameSync(`${path}.new`, path);
+  syncPathBlocking(directory);
   return named(made, kept);
 }
 

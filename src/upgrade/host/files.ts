@@ -4,6 +4,7 @@ import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { DiskReserveError, guardSpace } from "../../host/disk-reserve.ts";
 import { heldFormatsPath } from "../../host/format-gate.ts";
+import { syncPath } from "../../host/sync-directory.ts";
 import { UpgradeError } from "../core/errors.ts";
 import { watchdogUnit } from "../core/watchdog.ts";
 import { run } from "./programs.ts";
@@ -40,9 +41,11 @@ export async function removeUpgradeFiles(files: UpgradeFiles): Promise<void> {
   if (existsSync(watchdogUnitPath)) {
     await run("systemctl", "disable", "--now", "--no-reload", watchdogUnit);
     await rm(watchdogUnitPath);
+    await syncPath(join(dirname(watchdogUnitPath), "multi-user.target.wants"));
   }
   for (const path of [files.trial, files.executables, files.heldFormats, files.id])
     await rm(path, { recursive: true, force: true });
+  for (const path of [files.executables, files.data]) await syncPath(path);
 }
 
 /** Has `save` write the chunks while `directory` has space for them. Throws UpgradeError, and what `save` throws. */

@@ -1,5 +1,5 @@
 /** The agent's side of the watchdog (core/watchdog.ts). */
-import { link, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { link, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { replaceFile } from "../../host/replace-file.ts";
 import { type Trial, trialStates } from "../core/records.ts";
@@ -49,6 +49,7 @@ export async function beginTrial(
   const units = dirname(watchdogUnitPath);
   await run(
     "sync",
+    plan.previous,
     files.executables,
     dirname(files.executables),
     files.data,
@@ -73,7 +74,6 @@ export async function acceptTrial({ trial }: UpgradeFiles): Promise<void> {
 /** Records a trial that could not begin. */
 export async function failTrial({ trial }: UpgradeFiles, id: string, reason: string): Promise<void> {
   await rm(trial, { recursive: true, force: true });
-  await mkdir(trial, { recursive: true, mode: 0o700 });
-  await writeFile(join(trial, "reason"), reason);
-  await writeFile(join(trial, "reverted"), id);
+  await replaceFile(join(trial, "reason"), reason, privately);
+  await replaceFile(join(trial, "reverted"), id, privately);
 }

@@ -5,6 +5,7 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { hex } from "../../base/ids.ts";
+import { syncPath } from "../../host/sync-directory.ts";
 import { cancel, type ResumeRequest, resume, type StartRequest, start } from "../core/commands.ts";
 import { UpgradeError } from "../core/errors.ts";
 import { executableBytesMax } from "../core/executable.ts";
@@ -112,7 +113,7 @@ export class UpgradeOperations {
 
   async #removeOldUploads(): Promise<void> {
     const kept = [...this.#recent, ...(await this.#inUse())];
-    await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+    if (await mkdir(this.#directory, { recursive: true, mode: 0o700 })) await syncPath(this.#directory);
     for (const name of await readdir(this.#directory))
       if (!kept.includes(name)) await rm(join(this.#directory, name), { force: true });
   }

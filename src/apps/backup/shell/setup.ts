@@ -3,6 +3,7 @@ import { randomUUID } from "node:crypto";
 import { rm, stat, writeFile } from "node:fs/promises";
 import { utf8 } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { syncPath } from "../../../host/sync-directory.ts";
 import { nextTick } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
@@ -56,6 +57,7 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
   const repositoryId = await restic.repositoryId().catch(async (error: unknown) => {
     if (!(error instanceof ServiceError) || error.code !== "services.not-found") throw error;
     await restic.init();
+    if (isDirectory) await syncPath(`${repository}/data`);
     job.notes.push(`Created a restic repository at ${repository}`);
     return restic.repositoryId();
   });

@@ -125,7 +125,9 @@ export async function giveToUser(
   const [, , uid = name, gid = "0"] =
     entries.find((fields) => name !== "" && [fields[0], fields[2]].includes(name)) ?? [];
   const isId = (id: string): boolean => /^\d{1,9}$/.test(id);
-  if (isId(uid)) await chown(directory, Number(uid), Number([group, gid, "0"].find(isId)));
+  if (!isId(uid)) return;
+  await chown(directory, Number(uid), Number([group, gid, "0"].find(isId)));
+  await syncDirectory(directory);
 }
 
 /** The image's USER; empty if it has none. */

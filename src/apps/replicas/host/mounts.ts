@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
+import { syncPath } from "../../../host/sync-directory.ts";
 import { unavailable } from "../../spec/errors.ts";
 import { podMountPoint } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
@@ -132,6 +133,7 @@ async function prepareHostPath(
   // The agent's umask must not keep the container's user out.
   for (let path = source; path.length >= first.length && path !== "/"; path = dirname(path))
     await chmod(path, 0o755);
+  await syncPath(source);
   return null;
 }
 
@@ -145,6 +147,7 @@ async function giveToProgram(
   const { owner } = await processSettingsOf(unit);
   if (owner) await chown(path, owner.uid, owner.gid);
   else if (isNew) await chmod(path, 0o777);
+  if (isNew) await syncPath(path);
 }
 
 function missing(volume: Volume): string {

@@ -3,19 +3,10 @@
  * use (flannel.md 4.5). Peers know the host by the public key, so it must survive a restart.
  */
 import { createPrivateKey, createPublicKey, randomBytes } from "node:crypto";
-import {
-  closeSync,
-  fsyncSync,
-  linkSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
+import { syncPathBlocking } from "../../../host/sync-directory.ts";
 import type { KeyRotation } from "../../core/backends/backend.ts";
 import { WireguardError } from "./errors.ts";
 
@@ -64,12 +55,7 @@ function replaceFile(path: string, text: string): void {
   rmSync(draft, { force: true });
   writeFileSync(draft, text, { mode: 0o400, flag: "wx", flush: true });
   renameSync(draft, path);
-  const directory = openSync(dirname(path), "r");
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
+  syncPathBlocking(path);
 }
 
 function randomKey(): string {
@@ -94,8 +80,9 @@ function makeKey(path: string): string {
   const draft = `${path}.${randomBytes(4).toString("hex")}`;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-    writeFileSync(draft, key, { mode: 0o400, flag: "wx" });
+    writeFileSync(draft, key, { mode: 0o400, flag: "wx", flush: true });
     linkSync(draft, path);
+    syncPathBlocking(path);
     return key;
   } catch (error) {
     const made = (error as NodeJS.ErrnoException).code === "EEXIST" ? readKey(path) : null;
