@@ -149,6 +149,7 @@ async function load(directory: string, context: Context, serverModules: ServerMo
     joinedCount: async () => (await context.security?.hostAddresses())?.length ?? 0,
     leader: () => context.leader.leader(),
     commands: new Commands(),
+    imageChecker: context.runtime.imageChecker,
     logger: context.logger.child({ module: "images" }),
   };
   return startImages(host, context.server && serverModules);

@@ -5,6 +5,7 @@ import { serveRoutes } from "../../api/serve-routes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
 import { hex } from "../../base/ids.ts";
+import { lazy } from "../../base/lazy.ts";
 import { agentVersion } from "../../base/version.ts";
 import type { AgentConfig } from "../../config/config.ts";
 import type { AgentContext } from "../../context/context.ts";
@@ -40,6 +41,7 @@ import type {
   Admission,
   CheckCounts,
   ClusterDns,
+  ImageChecker,
   PinnedImages,
   StoreAccess,
 } from "../replicas/host/replica-host.ts";
@@ -63,6 +65,7 @@ export interface Runtime extends UnitsStatusSource {
   readonly admission: ExtensionPoint<Admission>;
   readonly storeAccess: ExtensionPoint<StoreAccess>;
   readonly images: ExtensionPoint<() => Promise<PinnedImages>>;
+  readonly imageChecker: () => Promise<ImageChecker>;
   readonly checks: Readonly<CheckCounts>;
   /** For the ports that serve only fleet's API. */
   readonly fleetRoutes: readonly FastifyPluginAsync[];
@@ -116,7 +119,12 @@ export async function openRuntime(context: Context): Promise<Opened> {
     },
     isSoleWriter: (service, version, path) => isSoleWriter(units.view.registry, service, version, path),
   };
+  const imageChecker = lazy(async () => {
+    const { ImageIntegrity } = await import("../replicas/host/image-integrity.ts");
+    return new ImageIntegrity({ clock, logger });
+  });
   const replicaModules = {
+    imageChecker,
     local,
     cluster,
     clock,
@@ -198,6 +206,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
   context.serve(...fleetRoutes, serveRoutes(engineRoutes, { units }), serveRoutes(machineRoutes, { hosts }));
   const runtime: Runtime = {
     ...points,
+    imageChecker,
     replicas: local,
     cluster,
     checks,

@@ -4,8 +4,9 @@ import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { explained } from "../../replicas/core/causes.ts";
+import { findStorage } from "../../replicas/host/podman-storage.ts";
 import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
-import type { Failure } from "../../replicas/host/replica-host.ts";
+import type { Failure, ImageChecker } from "../../replicas/host/replica-host.ts";
 import { type ImageName, isDigest, localNamesOf, pushedRepository } from "../../spec/image.ts";
 import { qualifiedImage } from "../../spec/spec.ts";
 import { ImageError } from "../core/errors.ts";
@@ -20,9 +21,10 @@ export function localName(name: ImageName, digest: string): string {
 
 export class LocalImages {
   readonly #commands: Commands;
-  #storageDirectory: string | null = null;
+  readonly #storage: ImageChecker["storage"];
 
-  constructor(commands: Commands) {
+  constructor(commands: Commands, storage: ImageChecker["storage"] = () => findStorage(commands)) {
+    this.#storage = storage;
     this.#commands = commands;
   }
 
@@ -117,9 +119,7 @@ export class LocalImages {
   }
 
   async storageDirectory(): Promise<string | null> {
-    this.#storageDirectory ??=
-      (await this.#output(["info", "--format={{.Store.GraphRoot}}"]))?.trim() ?? null;
-    return this.#storageDirectory;
+    return (await this.#storage().catch(() => null))?.root ?? null;
   }
 
   /** Null if it fails, or podman is not installed. */

@@ -36,6 +36,7 @@ interface Wanted extends Pick<PartRequest, "service" | "version"> {
   readonly pin: ImagePin;
   readonly local: string;
   readonly isUntrusted: boolean;
+  readonly storageFlags: readonly string[];
 }
 
 /** Shared by the replicas that wait for one image. It ends when the last of them is stopped. */
@@ -68,13 +69,22 @@ export class Puller implements PinnedImages {
   }
 
   async fetch(fetch: ImageFetch): Promise<Failure | null> {
-    const { service, version, image, pin, signal, isUntrusted = false } = fetch;
+    const { service, version, image, pin, signal, isUntrusted = false, storageFlags = [] } = fetch;
     const local = this.nameOf(image, pin);
-    const running = this.#pulls.get(local);
+    const key = [local, ...storageFlags].join(" ");
+    const running = this.#pulls.get(key);
     const pull =
       running?.abort.signal.aborted === false
         ? running
-        : this.#start({ service, version, pin, local, isUntrusted, name: parseImage(image)! });
+        : this.#start(key, {
+            service,
+            version,
+            pin,
+            local,
+            isUntrusted,
+            storageFlags,
+            name: parseImage(image)!,
+          });
     const leave = (): void => {
       pull.waiting.delete(fetch);
       if (pull.waiting.size === 0) pull.abort.abort();
@@ -87,7 +97,7 @@ export class Puller implements PinnedImages {
     return failure && { ...failure, problem: `failed to pull image ${image} (${failure.problem})` };
   }
 
-  #start(wanted: Wanted): Pull {
+  #start(key: string, wanted: Wanted): Pull {
     const [abort, waiting] = [new AbortController(), new Set<ImageFetch>()];
     let total = 0;
     const transfer = {
@@ -98,10 +108,10 @@ export class Puller implements PinnedImages {
       },
     };
     const result = this.#pull(wanted, transfer).finally(
-      () => this.#pulls.get(wanted.local) === pull && this.#pulls.delete(wanted.local),
+      () => this.#pulls.get(key) === pull && this.#pulls.delete(key),
     );
     const pull: Pull = { abort, waiting, result };
-    this.#pulls.set(wanted.local, pull);
+    this.#pulls.set(key, pull);
     return pull;
   }
 
@@ -110,12 +120,13 @@ export class Puller implements PinnedImages {
     const { architecture, settings, store } = this.#host;
     if (!runsOn(pin.architectures, architecture))
       return { problem: wrongArchitecture(pin.architectures, [architecture]).message };
-    if (await this.#images.has(local)) return null;
+    const isRepair = wanted.storageFlags.length > 0;
+    if (!isRepair && (await this.#images.has(local))) return null;
     // Marks the host as one that has images to clean up.
     await store.temporaryPath().catch(() => {});
     const hasRegistry = pin.source === "registry";
     const exact = imageText({ ...name, reference: pin.digest });
-    if (hasRegistry && (await this.#images.tag(exact, local))) return null;
+    if (!isRepair && hasRegistry && (await this.#images.tag(exact, local))) return null;
     // podman applies its policy to the name that it pulls, and a policy may list the registries that it accepts.
     const relayed = { ...name, registry: loopbackRegistry, repository: pushedRepository(name) };
     const accepted = await Promise.all([name, relayed].map((each) => settings.acceptsUnsigned(each)));
@@ -177,7 +188,7 @@ export class Puller implements PinnedImages {
       using loopback = await openLoopback(serve);
       const signal = AbortSignal.any([transfer.signal, failed.signal]);
       const failure = await this.#images.pull(
-        ["--tls-verify=false", "--", local],
+        [...wanted.storageFlags, "--tls-verify=false", "--", local],
         loopback.environment,
         signal,
       );
@@ -270,11 +281,11 @@ export class Puller implements PinnedImages {
     const authFile = (await this.#host.settings.login({ ...name, isInsecure: false }))?.path;
     const environment = authFile ? { REGISTRY_AUTH_FILE: authFile } : {};
     const failure = await this.#images.pull(
-      ["--", exact],
+      [...wanted.storageFlags, "--", exact],
       environment,
       AbortSignal.any([signal, AbortSignal.timeout(podmanMs)]),
     );
-    if (failure) return failure;
+    if (failure || wanted.storageFlags.length > 0) return failure;
     if (!(await this.#images.tag(exact, local))) return { problem: "podman did not keep it" };
     // The cleanup removes an image only with its last name.
     await this.#images.remove(exact);

@@ -1,6 +1,7 @@
 /** Gets the image of HAProxy or restic into this host's podman. It keeps its own name there, so later starts need no server. */
 import { AgentError } from "../../../base/errors.ts";
-import type { PinnedImages } from "../../replicas/host/replica-host.ts";
+import { pullAgain } from "../../replicas/host/images.ts";
+import type { Failure, PinnedImages, Refetch } from "../../replicas/host/replica-host.ts";
 import { type ImagePin, imageText, isDigest, localNamesOf, parseImage } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import { refreshedImage, type Tool, type TryOut, toolImage, toolVersion } from "../core/tools.ts";
@@ -28,15 +29,43 @@ export class ToolImages {
   async fetch(tool: Tool, image: string, signal: AbortSignal, tryOut?: TryOut): Promise<string> {
     const { images, puller } = this.#modules;
     const local = await this.#anyCopy(tool, image, signal);
+    await this.#prepare(tool, image, local, signal);
     const pin = refreshedImage(this.#host.records.registry, tool, image)?.pin;
     if (!tryOut || !pin) return local;
     const pinned = puller.nameOf(image, pin);
     const id = await images.idOf(pinned);
     if (id === null) await this.#pull(tool, image, pin, signal);
     else if (id === (await images.idOf(local))) return local;
+    await this.#prepare(tool, image, pinned, signal);
     await tryOut(pinned);
     // A name with a digest cannot be given, and never means another image.
-    return local.includes("@") ? local : this.#tag(pinned, local);
+    if (!local.includes("@")) await this.#prepare(tool, image, await this.#tag(pinned, local), signal);
+    return local;
+  }
+
+  /** An image that cannot be repaired is still tried, because it may be the only copy. */
+  async #prepare(tool: Tool, image: string, name: string, signal: AbortSignal): Promise<void> {
+    const { records, commands, logger, imageChecker } = this.#host;
+    const { images, puller } = this.#modules;
+    const fetch = async (refetch: Refetch): Promise<Failure | null> => {
+      await records.sync();
+      const recorded = toolImage(records.registry, tool);
+      const pin = recorded?.name === image && recorded.pin;
+      if (!pin || (await images.idOf(puller.nameOf(image, pin))) !== (await images.idOf(name)))
+        return pullAgain({ image, mayPull: true }, refetch, commands);
+      const { storageFlags } = refetch;
+      return puller.fetch({
+        service: tool,
+        version: toolVersion,
+        image,
+        pin,
+        signal,
+        storageFlags,
+        progress: () => {},
+      });
+    };
+    const damage = await (await imageChecker()).prepare({ name, hasFailed: false, fetch });
+    if (damage) logger.warn({ image, problem: damage.problem }, "using a damaged image");
   }
 
   async #anyCopy(tool: Tool, image: string, signal: AbortSignal): Promise<string> {

@@ -58,7 +58,7 @@ const cleanupMs = [6000, 12_000, 60_000, 300_000];
 const repairMs = { failed: 15_000, idle: 600_000 } as const;
 
 export function startImages(host: ImageHost, modules: ServerModules | null): Images {
-  const images = new LocalImages(host.commands);
+  const images = new LocalImages(host.commands, async () => (await host.imageChecker()).storage());
   const server = modules && openServer(host, modules);
   const operations = new HostOperations(host, images);
   let cleanups = 0;

@@ -1,6 +1,7 @@
 /** What the parts of this subsystem share on one host. */
 import type { Clock, Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
+import type { ImageChecker } from "../../replicas/host/replica-host.ts";
 import type { ContentStore } from "./content-store.ts";
 import type { HostSettings } from "./host-settings.ts";
 import type { ImageRecords } from "./image-records.ts";
@@ -22,6 +23,7 @@ export interface ImageHost {
   /** Null while there is none. */
   readonly leader: () => Promise<{ readonly url: string; readonly self: boolean } | null>;
   readonly commands: Commands;
+  readonly imageChecker: () => Promise<ImageChecker>;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
   readonly clock: Clock;

@@ -11,9 +11,9 @@ import { uncoveredPaths } from "../core/volume-gate.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
-import { imageSourceOf, localImage } from "./images.ts";
+import { imageSourceOf, localImage, pullAgain } from "./images.ts";
 import { podman } from "./programs.ts";
-import type { Failure, ReplicaHost } from "./replica-host.ts";
+import type { Failure, Refetch, ReplicaHost } from "./replica-host.ts";
 
 export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck" | "image">>;
 
@@ -36,6 +36,7 @@ const configBytesMax = 4 * 2 ** 20;
 interface FetchOptions {
   /** The exact image of the replica's previous launch, for when the registry is not at hand. */
   readonly previous: string | null;
+  readonly hasFailed: boolean;
   readonly signal: AbortSignal;
   /** Called if the image has to be pulled first, with the bytes received so far. */
   readonly pulling: (bytes: number) => void;
@@ -44,7 +45,7 @@ interface FetchOptions {
 export async function fetchImage(
   unit: ReplicaUnit,
   host: ReplicaHost,
-  { previous, signal, pulling }: FetchOptions,
+  { previous, hasFailed, signal, pulling }: FetchOptions,
 ): Promise<ImageFacts | Failure> {
   const { name, settings } = unit;
   if (!settings.container) return { imageVolumes: [], imageCheck: null, image: null };
@@ -57,6 +58,21 @@ export async function fetchImage(
   const names = localNamesOf(image);
   const keyOf = (exact: string): string => `${service} ${version} ${exact}`;
   let exact = pin && images ? images.nameOf(image, pin) : (previous ?? build?.id ?? names[0]!);
+  const request = { service, version, image, isUntrusted, signal, progress: pulling };
+  const fetch = (refetch: Refetch): Promise<Failure | null> =>
+    pin && images
+      ? images.fetch({ ...request, pin, storageFlags: refetch.storageFlags })
+      : pullAgain({ image, mayPull }, refetch, host.commands);
+  const prepare = async (): Promise<Failure | null> => {
+    const damage = (await (await host.imageChecker?.())?.prepare({ name: exact, hasFailed, fetch })) ?? null;
+    if (!damage || images) return damage;
+    // There may be no other copy, and the damaged files may not be needed.
+    host.logger.warn({ unit: name, problem: damage.problem }, "starting a replica from a damaged image");
+    return null;
+  };
+  // Before the inspection, which fails for some damage.
+  const damage = await prepare();
+  if (damage) return damage;
   // A name may mean another build by now.
   let found = !images && build && !isImageId(exact) ? null : await inspect(keyOf(exact), exact, host);
   if (found === null) {
@@ -64,10 +80,13 @@ export async function fetchImage(
     else if (!build && !names.includes(exact))
       throw new Error("the store has no record of this version's image");
     const fetched = await (pin && images
-      ? images.fetch({ service, version, image, pin, isUntrusted, signal, progress: pulling })
+      ? images.fetch({ ...request, pin })
       : localImage({ image, mayPull, build }, host, () => pulling(0)));
     if (typeof fetched === "string") exact = fetched;
     else if (fetched) return fetched;
+    // The pull may have reused damaged layers.
+    const inherited = await prepare();
+    if (inherited) return inherited;
     // An inspection that is under way may have begun before the image arrived.
     host.inspections.delete(keyOf(exact));
     found = await inspect(keyOf(exact), exact, host);

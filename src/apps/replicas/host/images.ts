@@ -5,9 +5,11 @@ import type { Commands } from "../../../host/command/commands.ts";
 import {
   type Build,
   type ImagePin,
+  imageText,
   isDigest,
   isImageId,
   localNamesOf,
+  parseImage,
   shortDigest,
 } from "../../spec/image.ts";
 import { qualifiedImage } from "../../spec/spec.ts";
@@ -16,7 +18,7 @@ import type { ClusterView } from "../core/volume-gate.ts";
 import { LocalBuilds } from "./builds.ts";
 import { hostArchitecture } from "./offer.ts";
 import { podman } from "./programs.ts";
-import type { Failure, ReplicaHost } from "./replica-host.ts";
+import type { Failure, Refetch, ReplicaHost } from "./replica-host.ts";
 
 const pullTimeoutMs = 30 * 60_000;
 const lookupTimeoutMs = 60_000;
@@ -90,9 +92,25 @@ async function findOrPull(
   return (await pull) ?? qualifiedImage(image);
 }
 
-async function pullImage(image: string, commands: Commands): Promise<Failure | null> {
+/** Fetches a damaged image without a pin from its registry. By digest, because the tag may have moved. */
+export async function pullAgain(
+  { image, mayPull }: { readonly image: string; readonly mayPull: boolean },
+  { storageFlags, digest }: Refetch,
+  commands: Commands,
+): Promise<Failure | null> {
+  const name = parseImage(image);
+  if (!name || !mayPull || image.startsWith("localhost/"))
+    return { problem: `remove ${image} with podman rmi, then build or load it again` };
+  return pullImage(imageText({ ...name, reference: digest }), commands, storageFlags);
+}
+
+async function pullImage(
+  image: string,
+  commands: Commands,
+  flags: readonly string[] = [],
+): Promise<Failure | null> {
   const reference = qualifiedImage(image);
-  const output = await podman(commands, ["pull", "--quiet", "--", reference], pullTimeoutMs).then(
+  const output = await podman(commands, ["pull", "--quiet", ...flags, "--", reference], pullTimeoutMs).then(
     ({ status, errors }) => (status === 0 ? null : errors),
     messageOf,
   );

@@ -113,7 +113,8 @@ export class Launch {
       monitor.progress(`pulling image ${unit.settings.container?.image}`);
       report(bytes);
     };
-    return fetchImage(unit, host, { previous: resources.record.image ?? null, signal, pulling });
+    const hasFailed = monitor.state.health === "unhealthy";
+    return fetchImage(unit, host, { previous: resources.record.image ?? null, hasFailed, signal, pulling });
   }
 
   #verdict(): GateVerdict {

@@ -58,6 +58,28 @@ export interface ImageFetch {
   readonly signal: AbortSignal;
   /** Called with the bytes received so far. */
   readonly progress: (bytes: number) => void;
+  /** podman's flags for another store, into which the image is pulled even if this host has it. */
+  readonly storageFlags?: readonly string[];
+}
+
+export interface Refetch {
+  /** podman's flags for an empty store. */
+  readonly storageFlags: readonly string[];
+  /** Of the damaged image's manifest. */
+  readonly digest: string;
+}
+
+export interface ImageUse {
+  /** podman's ID or full name. */
+  readonly name: string;
+  /** The previous start may have failed because of the image. */
+  readonly hasFailed: boolean;
+  readonly fetch: (refetch: Refetch) => Promise<Failure | null>;
+}
+
+export interface ImageChecker {
+  storage(): Promise<{ readonly root: string }>;
+  prepare(use: ImageUse): Promise<Failure | null>;
 }
 
 /** Gets the exact images of versions into podman. */
@@ -79,6 +101,7 @@ export interface ReplicaHostModules {
   readonly storeAccess?: () => StoreAccess;
   readonly dns?: ClusterDns;
   readonly images?: () => Promise<PinnedImages>;
+  readonly imageChecker?: () => Promise<ImageChecker>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves when the agent's network has started; to null if replicas cannot be attached to an overlay. */
