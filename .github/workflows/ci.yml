@@ -11,7 +11,11 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3]
     # The tests need Debian's packages and root. The lab's overlay mounts cannot write to the container's own file system.
     container:
       image: node:24-bookworm
@@ -28,7 +32,7 @@ jobs:
           cache: false
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 
   build-on-macos:
     runs-on: macos-latest

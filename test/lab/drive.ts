@@ -31,7 +31,8 @@ export class Drive {
       fs.truncateSync(this.#image, driveBytes);
       await must(["mkfs.ext4", "-q", "-E", "lazy_journal_init", this.#image]);
     }
-    await must(["mount", "-o", "loop,errors=remount-ro,noinit_itable", this.#image, this.path]);
+    // A write that has reached the loop device survives `stop`, so it need not wait for this machine's disk.
+    await must(["mount", "-o", "loop,nobarrier,errors=remount-ro,noinit_itable", this.#image, this.path]);
   }
 
   /** Returns when the kernel has released the image, so that the old mount cannot write into a new one. */

@@ -3,6 +3,7 @@
  * root, its own /proc, /sys, /run, /tmp, /dev/shm and cgroup tree, its own name and machine id; then the init becomes process 1.
  */
 import { resolve } from "node:path";
+import process from "node:process";
 import { stockRoot } from "./stock-root.ts";
 
 /**
@@ -45,6 +46,12 @@ mount -t proc proc run/host/proc
 cat proc/sys/kernel/random/uuid >run/host/boot_id
 mount --bind run/host/boot_id proc/sys/kernel/random/boot_id`;
 
+/**
+ * Set by the test runner, and not by benchmarks. Hosts without a drive share this machine's file system, where one host's fsync waits for
+ * the large writes of all other tests. They never lose a write, so their root can ignore fsync.
+ */
+const skipsSyncs = process.env.TEST_LAB_VOLATILE === "1";
+
 export interface HostScriptOptions {
   readonly name: string;
   /** 32 hexadecimal digits. */
@@ -61,6 +68,8 @@ export interface HostScriptOptions {
 
 /** The script, for `sh`, to be run as the first process of new mount, pid, net, uts, ipc and cgroup namespaces. */
 export function hostScript({ name, machineId, base, files, init, system, hosts }: HostScriptOptions): string {
+  const hasDrive = files !== base;
+  const volatile = skipsSyncs && !hasDrive ? "volatile," : "";
   const isStock = system !== "local";
   // On the first boot only, so that services enabled on the host start after a reboot.
   const disableServices = `grep -qs ${machineId} etc/machine-id || rm -rf etc/systemd/system/*.wants`;
@@ -71,7 +80,8 @@ mount --bind ${files}/disk/docker var/lib/docker`;
   return `set -eu
 mount --make-rprivate /
 mkdir -p ${files}/upper ${files}/scratch
-mount -t overlay overlay -o lowerdir=${isStock ? stockRoot : "/"},upperdir=${files}/upper,workdir=${files}/scratch ${base}/root
+rm -rf ${files}/scratch/work/incompat/volatile
+mount -t overlay overlay -o ${volatile}lowerdir=${isStock ? stockRoot : "/"},upperdir=${files}/upper,workdir=${files}/scratch ${base}/root
 cd ${base}/root
 mount -t proc proc proc
 mount -t sysfs sysfs sys
@@ -100,7 +110,7 @@ pivot_root . old
 umount -l /old
 ${isStock ? "mount --make-rshared /" : ""}
 ${!isStock && init === "systemd" ? trimSystemd : ""}
-${files === base ? "" : "sync --file-system /"}
+${hasDrive ? "sync --file-system /" : ""}
 ip link set lo up
 exec env -i container=lab PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin ${initWords[init]}
 `;

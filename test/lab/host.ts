@@ -46,6 +46,7 @@ export class Host {
   /** The directory that holds everything that the host writes. */
   readonly #files: string;
   readonly #drive: Drive | undefined;
+  #earlierCpuMs = 0;
   /** The `unshare` on this machine, and process 1 of the host as this machine numbers it; undefined while off. */
   #running: { readonly outer: ChildProcess; readonly pid: number } | undefined;
 
@@ -87,10 +88,10 @@ export class Host {
     return join(this.#files, "upper");
   }
 
-  /** The CPU time of all its processes since it booted, except those that `exec` and `spawn` started. */
+  /** The CPU time of all its processes in all its boots, except those that `exec` and `spawn` started. */
   get cpuMs(): number {
     const stat = readFileSync(join(this.#place.cgroup(this.name), "cpu.stat"), "utf8");
-    return Number(/usage_usec (\d+)/.exec(stat)![1]) / 1000;
+    return this.#earlierCpuMs + Number(/usage_usec (\d+)/.exec(stat)![1]) / 1000;
   }
 
   get #pid(): number {
@@ -241,6 +242,7 @@ export class Host {
     await until(`${cgroup} is empty`, () =>
       /populated 0/.test(readFileSync(join(cgroup, "cgroup.events"), "utf8")),
     );
+    this.#earlierCpuMs = this.cpuMs;
     removeTree(cgroup);
     // This replays the journal after a power cut, and ends the read-only state.
     await this.#drive?.unmount();

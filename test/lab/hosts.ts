@@ -10,6 +10,7 @@ import { Host } from "./host.ts";
 import type { Init, System } from "./host-script.ts";
 import { Place } from "./place.ts";
 import { type Repair, Switch, type Way } from "./switch.ts";
+import { reportUsage } from "./usage.ts";
 
 export { until } from "../support/until.ts";
 export type { Outcome } from "./command.ts";
@@ -146,6 +147,8 @@ export class Lab implements AsyncDisposable {
   /** Powers all hosts off and removes every trace. */
   async down(): Promise<void> {
     await Promise.allSettled(this.hosts.map((host) => host.powerOff()));
+    const cpuSeconds = this.hosts.reduce((sum, host) => sum + host.cpuMs / 1000, 0);
+    reportUsage({ hosts: this.hosts.length, cpuSeconds });
     await this.#place.release();
   }
 

@@ -9,8 +9,6 @@ export interface Group {
   readonly filesPerProcess: number;
   /** Whether its tests run dist/agent. */
   readonly needsExecutable: boolean;
-  /** Whether its tests mostly wait, for hosts, leases and timeouts, and so can run beside tests that keep the CPUs busy. */
-  readonly mostlyWaits: boolean;
 }
 
 export const groups: readonly Group[] = [
@@ -27,10 +25,8 @@ export const groups: readonly Group[] = [
   }),
   group("lab", "multi-host tests in network namespaces; requires root", {
     needsExecutable: true,
-    mostlyWaits: true,
   }),
   group("chaos", "fault injection on real processes; uses the lab when run as root", {
-    mostlyWaits: true,
     needsExecutable: true,
   }),
   group(
@@ -59,7 +55,6 @@ function group(name: string, about: string, options: Partial<Omit<Group, "name" 
     about,
     filesPerProcess: 1,
     needsExecutable: false,
-    mostlyWaits: false,
     ...options,
   };
 }

@@ -1,73 +1,71 @@
 /** Runs test files side by side and prints what came of them. Shared by `npm test` and `npm run check`. */
 import { availableParallelism } from "node:os";
-import { SpareCpu } from "./cpu-time.ts";
-import { secondsOf } from "./durations.ts";
+import { setTimeout as pause } from "node:timers/promises";
+import { idleSeconds } from "./cpu-time.ts";
+import { costOf, secondsOf } from "./durations.ts";
 import { type Group, groupOf } from "./groups.ts";
+import { divide, type Job, nextJob } from "./schedule.ts";
 import { type Failure, type FileOutcome, runTogether, type Skip } from "./test-run.ts";
 
 /** Files that share a process. */
-interface Task {
-  readonly files: string[];
-  readonly group: Group;
-  seconds: number;
+interface Task extends Job {
+  readonly files: readonly string[];
+  readonly seconds: number;
 }
 
 /** One more than there are CPUs, because even the busy tests wait at times. */
 export const busyProcesses = availableParallelism() + 1;
 /** Several short tasks spread better over the CPUs than one long task. */
-const sharedSecondsMax = 20;
+const sharedSecondsMax = 40;
+/** CPU time is spare if so many CPUs were idle for so long. */
+const spare = { cpus: 0.3, seconds: 0.7 };
 
-/**
- * Runs the longest tasks first, so that the short ones fill the gaps at the end. A line is printed at the end of each file. Beyond one
- * task per CPU, a task starts only while CPU time is spare: a cluster uses CPU time for as long as it exists, so overload adds work.
- */
+/** Runs the longest tasks first, so that the short ones fill the gaps at the end. A line is printed at the end of each file. */
 export async function runFiles(files: readonly string[]): Promise<FileOutcome[]> {
   const outcomes: FileOutcome[] = [];
-  const tasks = [...Map.groupBy(files, groupOf)]
+  const queue = [...Map.groupBy(files, groupOf)]
     .flatMap(([group, own]) => tasksOf(group, own))
     .sort((a, b) => b.seconds - a.seconds);
-  const waiting = tasks.filter(({ group }) => group.mostlyWaits);
-  const busy = tasks.filter(({ group }) => !group.mostlyWaits);
-  const spareCpu = new SpareCpu();
-  const work = async (queues: readonly Task[][], { needsSpareCpu = false } = {}): Promise<void> => {
-    const next = () => queues.find((queue) => queue.length > 0);
-    while (next()) {
-      if (needsSpareCpu) await spareCpu.claim(() => next() !== undefined);
-      const task = next()?.shift();
-      if (!task) return;
-      await runTogether(task.files.sort(), (outcome) => {
-        outcomes.push(outcome);
-        console.log(line(outcome));
-        // The full report follows only at the end of the run.
-        if (outcome.failures[0]) console.log(indent(failure(outcome.failures[0]).trim().slice(0, 400)));
-      });
-    }
+  const running = new Map<Task, Promise<unknown>>();
+  const report = (outcome: FileOutcome): void => {
+    outcomes.push(outcome);
+    console.log(line(outcome));
+    // The full report follows only at the end of the run.
+    if (outcome.failures[0]) console.log(indent(failure(outcome.failures[0]).trim().slice(0, 2000)));
   };
-  const processes = (count: number, run: () => Promise<void>) => Array.from({ length: count }, run);
-  await Promise.all([
-    // The waiting tests should end first: by themselves, they would leave the CPUs idle.
-    ...processes(availableParallelism(), () => work([waiting, busy])),
-    // At most two of them per CPU: clusters that are idle at one moment may all be busy at the next.
-    ...processes(availableParallelism(), () => work([busy, waiting], { needsSpareCpu: true })),
-    work([busy], { needsSpareCpu: true }),
-  ]);
+  let hasSpareCpu = false;
+  while (queue.length > 0) {
+    const task = nextJob(queue, [...running.keys()], { cpus: availableParallelism(), hasSpareCpu });
+    if (task) {
+      queue.splice(queue.indexOf(task), 1);
+      running.set(
+        task,
+        runTogether(task.files, report).then(() => running.delete(task)),
+      );
+      hasSpareCpu = false;
+    } else {
+      hasSpareCpu = await Promise.race([measureSpareCpu(), Promise.race(running.values()).then(() => false)]);
+    }
+  }
+  await Promise.all(running.values());
   return outcomes;
+}
+
+async function measureSpareCpu(): Promise<boolean> {
+  const before = idleSeconds();
+  await pause(spare.seconds * 1000);
+  return idleSeconds() - before >= spare.cpus * spare.seconds;
 }
 
 /** Deals the files out to processes of about equal duration. */
 function tasksOf(group: Group, files: readonly string[]): Task[] {
-  const seconds = files.reduce((sum, file) => sum + secondsOf(file), 0);
-  const wanted = Math.ceil(Math.max(files.length / group.filesPerProcess, seconds / sharedSecondsMax));
-  const tasks = Array.from(
-    { length: Math.min(wanted, files.length) },
-    (): Task => ({ files: [], group, seconds: 0 }),
-  );
-  for (const file of files.toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
-    const shortest = tasks.reduce((one, other) => (other.seconds < one.seconds ? other : one));
-    shortest.files.push(file);
-    shortest.seconds += secondsOf(file);
-  }
-  return tasks;
+  const total = (some: readonly string[]): number => some.reduce((sum, file) => sum + secondsOf(file), 0);
+  const wanted = Math.ceil(Math.max(files.length / group.filesPerProcess, total(files) / sharedSecondsMax));
+  return divide(files, Math.min(wanted, files.length), secondsOf).map((part) => ({
+    files: part,
+    seconds: total(part),
+    hosts: Math.max(...part.map((file) => costOf(file).hosts ?? 0)),
+  }));
 }
 
 function line({ file, passed, failures, skipped, seconds }: FileOutcome): string {

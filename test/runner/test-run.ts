@@ -1,8 +1,10 @@
 /** Runs test files in a process of their own (test-process.ts): their TAP read as it comes, what became of each told when it ends. */
 import { spawn } from "node:child_process";
+import { tmpdir } from "node:os";
 import process from "node:process";
 import { type FinalResults, Parser, type Result } from "tap-parser";
 import { root } from "../../build/platform.ts";
+import { type LabUsage, takeUsage } from "../lab/usage.ts";
 import { cpuSeconds } from "./cpu-time.ts";
 
 /** What came of a test file. Counts are of single assertions. */
@@ -17,6 +19,7 @@ export interface FileOutcome {
   seconds: number;
   /** Processor time, with that of every process that the file started and waited for. */
   cpuSeconds: number;
+  readonly lab: LabUsage;
 }
 
 export interface Skip {
@@ -44,7 +47,10 @@ export async function runTogether(
   files: readonly string[],
   onEnd: (outcome: FileOutcome) => void,
 ): Promise<void> {
-  const reader = new TapReader(files, onEnd);
+  // The build and the static checks are no part of the first file.
+  if (processes === 0) childrenSecondsSeen = cpuSeconds().children;
+  const usagePath = `${tmpdir()}/argosy-usage-${process.pid}-${processes}`;
+  const reader = new TapReader(files, (outcome) => onEnd({ ...outcome, lab: takeUsage(usagePath) }));
   // The number tells the process from others: tap names the directories of its tests after the command line.
   const child = spawn(process.execPath, [`${root}test/runner/test-process.ts`, String(++processes)], {
     cwd: root,
@@ -55,6 +61,8 @@ export async function runTogether(
     env: {
       ...process.env,
       TEST_FILES: JSON.stringify(files),
+      TEST_LAB_USAGE: usagePath,
+      TEST_LAB_VOLATILE: "1",
       TAP: "1",
       TAP_TIMEOUT: String(fileSecondsMax),
       // What V8 made of tap and of src/ is not made again by every process.
@@ -168,5 +176,14 @@ class TapReader {
 }
 
 function begun(file: string): FileOutcome {
-  return { file, passed: 0, skipped: [], failures: [], stderr: "", seconds: 0, cpuSeconds: 0 };
+  return {
+    file,
+    passed: 0,
+    skipped: [],
+    failures: [],
+    stderr: "",
+    seconds: 0,
+    cpuSeconds: 0,
+    lab: { hosts: 0, cpuSeconds: 0 },
+  };
 }

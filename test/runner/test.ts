@@ -3,8 +3,10 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { root } from "../../build/platform.ts";
 import { bringUpToDate, executablePath } from "../../build/up-to-date.ts";
-import { recordDurations } from "./durations.ts";
+import { idleSeconds } from "./cpu-time.ts";
+import { costOf, recordDurations } from "./durations.ts";
 import { groupOf, groups, testFiles } from "./groups.ts";
+import { divide, parseShard } from "./schedule.ts";
 import { runStaticChecks } from "./static-checks.ts";
 import { printOutcomes, runFiles } from "./suite.ts";
 import { changedSince, limit, testsOf } from "./targets.ts";
@@ -13,14 +15,15 @@ import { tiers } from "./tiers.ts";
 import { describeTimes } from "./times.ts";
 
 const usage = `
-npm test -- [GROUP | FOLDER | FILE ...] [--rest] [--changed] [--base main] [--all] [--long] [--step TEXT] [--times] [--record]
+npm test -- [GROUP | FOLDER | FILE ...] [--rest] [--changed] [--base main] [--all] [--long] [--shard I/N] [--step TEXT] [--times] [--record]
     Without arguments, run the type checker, the linter and the first tier of tests. A source folder or file
     selects the tests that depend on it. A selection is limited to two minutes, but a named test file always runs.
     --rest       Run the tests of Argosy that are not in the first tier
     --changed    Run the type checker, the linter and the tests that depend on changed files
     --base REF   Commit or branch that --changed compares the working tree with
-    --all        Run the whole selection, without the time limit
+    --all        Run the whole selection, without the time limit; without a selection, run both tiers
     --long       Use four times as many seeds; without a selection, run both tiers and the tests of etcd itself
+    --shard I/N  Run only part I of N parts with about equal CPU time; part 1 has the type checker and the linter
     --step TEXT  In lab tests that have steps, run only the steps with TEXT in their name, and the steps that they need
     --times      List the CPU time of each group and of the slowest files
     --record     Update test/runner/durations.json with the durations of this run
@@ -42,6 +45,7 @@ await runTask(usage, async () => {
       base: { type: "string", default: "main" },
       all: flag,
       long: flag,
+      shard: { type: "string", default: "1/1" },
       step: { type: "string" },
       times: flag,
       record: flag,
@@ -49,25 +53,35 @@ await runTask(usage, async () => {
   });
   const isFullRun = targets.length === 0 && !values.changed;
   if (values.rest && !isFullRun) exitWithUsageError("--rest cannot be combined with a selection");
-  const { files, notice } = isFullRun ? fullRun(values) : select(targets, values);
+  const shard =
+    parseShard(values.shard) ??
+    exitWithUsageError("--shard must be I/N, such as 2/4, with 1 <= I <= N <= 99");
+  const { files: selected, notice } = isFullRun ? fullRun(values) : select(targets, values);
+  const files = divide(selected, shard.count, (file) => costOf(file).cpu)[shard.index - 1];
+  const hasStaticChecks = (isFullRun && !values.rest) || values.changed;
+  const idleBefore = idleSeconds();
   process.env.TEST_SHORT = values.long ? "0" : "1";
   if (values.step !== undefined) process.env.TEST_STEP = values.step;
   if (process.getuid?.() !== 0)
     console.log("Not running as root: tests that require root are skipped and listed at the end.");
   const [found] = await Promise.all([
-    (isFullRun && !values.rest) || values.changed ? runStaticChecks() : [],
+    hasStaticChecks && shard.index === 1 ? runStaticChecks() : [],
     files.some((file) => groupOf(file).needsExecutable) && build(),
   ]);
   const outcomes = await runFiles(files);
-  if (values.times) console.log(`\n${describeTimes(outcomes)}`);
+  if (values.times) console.log(`\n${describeTimes(outcomes, idleSeconds() - idleBefore)}`);
   if (values.record) recordDurations(outcomes, testFiles);
   if (notice) console.log(`\n${notice}`);
   process.exitCode = printOutcomes(outcomes, found);
 });
 
-function fullRun(flags: { rest?: boolean; long?: boolean }): { files: readonly string[]; notice?: string } {
+function fullRun(flags: { rest?: boolean; long?: boolean; all?: boolean }): {
+  files: readonly string[];
+  notice?: string;
+} {
   if (flags.rest) return { files: tiers.rest };
   if (flags.long) return { files: testFiles };
+  if (flags.all) return { files: [...tiers.first, ...tiers.rest] };
   const names = [...new Set(tiers.rest.map((file) => groupOf(file).name))].join(", ");
   const notice = `Left out: ${tiers.rest.length} files in ${names}; run them with npm test -- --rest`;
   return { files: tiers.first, notice };

@@ -1,31 +1,33 @@
-/** `npm test -- --times`: where the processor time of the tests went. */
+/** `npm test -- --times`: where the CPU time of the tests went. */
 import { groupOf, groups } from "./groups.ts";
 import type { FileOutcome } from "./test-run.ts";
 
 const filesShown = 30;
 
-/** The groups, and the files that took most: processor time with that of all that they started, and how long they ran. */
-export function describeTimes(outcomes: readonly FileOutcome[]): string {
+const cpuOf = ({ cpuSeconds, lab }: FileOutcome): number => cpuSeconds + lab.cpuSeconds;
+
+/** Lists the groups, and the files that used most. */
+export function describeTimes(outcomes: readonly FileOutcome[], idleSeconds: number): string {
   const inGroups = groups.flatMap((group) => {
     const own = outcomes.filter(({ file }) => groupOf(file) === group);
-    if (own.length === 0) return [];
-    return row(`${group.name} (${own.length} files)`, sum(own, "cpuSeconds"), sum(own, "seconds"));
+    return own.length === 0 ? [] : row(`${group.name} (${own.length} files)`, own);
   });
-  const files = outcomes.toSorted((a, b) => b.cpuSeconds - a.cpuSeconds).slice(0, filesShown);
+  const files = outcomes.toSorted((a, b) => cpuOf(b) - cpuOf(a)).slice(0, filesShown);
   return [
-    `The run took ${Math.round(performance.now() / 1000)} s.`,
-    "CPU time (without the services of lab hosts) and wall-clock time, in seconds:",
+    `The run took ${Math.round(performance.now() / 1000)} s, and left ${Math.round(idleSeconds)} CPU seconds idle.`,
+    "CPU time, the lab hosts' part of it, and wall-clock time, in seconds:",
     ...inGroups,
-    row("all", sum(outcomes, "cpuSeconds"), sum(outcomes, "seconds")),
+    row("all", outcomes),
     "",
-    ...files.map(({ file, cpuSeconds, seconds }) => row(file, cpuSeconds, seconds)),
+    ...files.map((outcome) => row(outcome.file, [outcome])),
   ].join("\n");
 }
 
-function row(name: string, ...seconds: readonly number[]): string {
-  return `${seconds.map((value) => value.toFixed(1).padStart(8)).join("")}  ${name}`;
-}
-
-function sum(outcomes: readonly FileOutcome[], what: "cpuSeconds" | "seconds"): number {
-  return outcomes.reduce((total, outcome) => total + outcome[what], 0);
+function row(name: string, outcomes: readonly FileOutcome[]): string {
+  const column = (of: (outcome: FileOutcome) => number): string =>
+    outcomes
+      .reduce((sum, outcome) => sum + of(outcome), 0)
+      .toFixed(1)
+      .padStart(8);
+  return `${column(cpuOf)}${column(({ lab }) => lab.cpuSeconds)}${column(({ seconds }) => seconds)}  ${name}`;
 }
