@@ -1,8 +1,10 @@
 /** The short form of `npm run sim -- --edits`, and the minimized sequences that have found bugs. */
+import { readFileSync } from "node:fs";
 import { test } from "tap";
 import { seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { simulatedDriver } from "./edits/client.ts";
+import { exemptions } from "./edits/exemptions.ts";
 import { nextFault } from "./edits/generator.ts";
 import { Model } from "./edits/model.ts";
 import { simulate } from "./edits/simulate.ts";
@@ -182,6 +184,12 @@ test("the model detects each broken rule", async (t) => {
     "empty start": (model) => model.observe([start("b", 1, [])]),
     "wrong data": (model) => model.observe([{ type: "stop", id: "a" }, start("b", 1, ["a"])]),
     "silent empty start": (model) => model.apply(scale("web", 2), done, [start("b", 2, [])]),
+    "data replaced": (model) =>
+      model.apply(
+        { type: "restore", volume: "web.shop/uploads", copy: null },
+        { outcome: "done", volumes: ["web.shop/uploads", "db.shop/data"] },
+        [],
+      ),
     "data deleted": (model) => model.checkNothingDeleted([]),
   };
   for (const [rule, violate] of Object.entries(cases)) {
@@ -189,4 +197,16 @@ test("the model detects each broken rule", async (t) => {
     model.apply(deploy(web), done, [start("a", 1, [])]);
     t.throws(() => violate(model), { rule }, rule);
   }
+  const model = new Model();
+  const warned = { ...done, changes: [{ ...done.changes[0], warnings: ["its uploads may be empty"] }] };
+  model.apply(deploy(web), warned, [start("a", 1, [])]);
+  t.throws(() => model.observe([start("b", 1, [])]), { rule: "empty start" }, "a warning excuses no loss");
+});
+
+test("each exemption of the model quotes the user documentation", async (t) => {
+  for (const [name, { quotes }] of Object.entries(exemptions))
+    for (const [page, sentences] of Object.entries(quotes)) {
+      const text = readFileSync(new URL(`../../docs/${page}`, import.meta.url), "utf8").replace(/\s+/g, " ");
+      for (const sentence of sentences) t.ok(text.includes(sentence), `${name}: ${page} says "${sentence}"`);
+    }
 });

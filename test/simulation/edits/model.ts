@@ -1,8 +1,9 @@
 /**
  * Checks the three promises of docs/guide/volumes.md. It imports nothing from the product, and knows only the files, the responses, and
  * the tokens that each process found in its directories. A process appends its ID to each writable mount when it starts, and `ID.end`
- * when it stops.
+ * when it stops. All exceptions to the promises are in exemptions.ts.
  */
+import { exemptions } from "./exemptions.ts";
 import {
   type Command,
   type ComposeFile,
@@ -12,6 +13,7 @@ import {
   type Service,
   type Sharing,
   sourcesOf,
+  writes,
 } from "./steps.ts";
 
 export interface Start {
@@ -69,10 +71,10 @@ interface Volume {
   replacesData: boolean;
   /** The number of slots that may start empty, because a command said so or there was no data. */
   announced: number;
-  /** The services that were warned that they may not get this host path's data. */
-  readonly apart: Set<string>;
   /** The services that were deployed with this host path before any service kept data in it. */
   readonly unbound: Set<string>;
+  /** The services whose later slots cannot run on the host of this path. */
+  readonly spread: Set<string>;
 }
 
 const projectOf = (service: string): string => service.split(".")[1] ?? "default";
@@ -83,8 +85,10 @@ const hasData = ({ directories }: Volume): boolean =>
 const isSame = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((each) => b.includes(each));
 
-export const writes = ({ mounts }: Pick<Service, "mounts">, source: string): boolean =>
-  mounts.some((mount) => mount.source === source && !mount.readOnly);
+function parseId(id: string): { owner: string; source: string; slot: number } {
+  const [, owner, source, slot = 1] = /^([^/:]+)[/:]([^@]+)(?:@(\d+))?$/.exec(id)!;
+  return { owner: owner!, source: source!, slot: Number(slot) };
+}
 
 export class Model {
   /** The last file that was deployed successfully, and all that were accepted. */
@@ -94,6 +98,8 @@ export class Model {
   readonly services = new Map<string, Service>();
   readonly previous = new Map<string, Service>();
   drained: string | null = null;
+  /** A restore has left a host path on a lost host, and only the user can copy it. */
+  needsUser = false;
   /** By the mounts of a version. A rollback undoes a change of Sharing, and an orphan does not get it. */
   readonly #kindsWhenDeployed = new Map<Service["mounts"], (readonly [Volume, Sharing])[]>();
   readonly #versions = new Map<string, number>();
@@ -101,8 +107,8 @@ export class Model {
   readonly #running = new Map<string, Start & { readonly outputs: string[][] }>();
   /** Each token, with the number of directories that it was written to. */
   readonly #written = new Map<string, number>();
-  /** The services that have had several replicas, which a host path does not keep apart. */
-  readonly #replicated = new Set<string>();
+  /** The most replicas that each service has had. */
+  readonly #replicasMax = new Map<string, number>();
 
   volume(service: string, source: string): Volume {
     const key = `${projectOf(service)} ${source}`;
@@ -113,14 +119,15 @@ export class Model {
         writers: [],
         replacesData: false,
         announced: 0,
-        apart: new Set(),
         unbound: new Set(),
+        spread: new Set(),
       });
     return this.#volumes.get(key)!;
   }
 
   /** `events` are those since the command began. */
-  apply(command: Command, result: Result, events: readonly ProcessEvent[]): void {
+  apply(command: Command, result: Result, events: readonly ProcessEvent[], hasFault = false): void {
+    if (command.type === "restore") this.#checkRestore(command, result.volumes ?? [], hasFault);
     const finish = result.outcome === "refused" ? undefined : this.#begin(command, result);
     this.observe(events);
     finish?.();
@@ -178,7 +185,7 @@ export class Model {
     if ("host" in command) this.drained = command.type === "drain" ? command.host : null;
     if ("volume" in command && result.outcome === "done")
       for (const id of result.volumes!) this.#replace(id, command);
-    if ("service" in command)
+    if ("service" in command && exemptions.sharingOfVersion.applies(command))
       for (const [volume, kind] of this.#kindsWhenDeployed.get(this.goalOf(command).mounts) ?? [])
         if (volume.kinds.size > 0) volume.kinds.add(kind);
     if ("service" in command)
@@ -206,7 +213,6 @@ export class Model {
     );
     for (const { source, target } of service.mounts) {
       const volume = this.volume(name, source);
-      if (change.warnings?.some((text) => text.includes(`${source} may be empty`))) volume.apart.add(name);
       if (!hasData(volume) && service.replicas > 0 && !before?.mounts.some((each) => each.source === source))
         volume.replacesData = twins.some(([other, { mounts }]) =>
           mounts.some(
@@ -221,16 +227,12 @@ export class Model {
       if (warnings.some((text) => text.includes(source)) || !(hasData(volume) || volume.replacesData))
         volume.announced = Math.max(volume.announced, service.replicas);
     }
-    // A host path is not shared if the others were told they may not get it, or if another volume spreads the replicas.
-    for (const { source } of service.mounts) {
-      const { apart, kinds } = this.volume(name, source);
-      if (
-        (apart.size > 0 || service.mounts.length > 1) &&
-        warnings.some((text) => text.includes(`only slot 1 stays with the data in ${source}`))
-      )
-        kinds.add("per-replica");
-    }
-    if (service.replicas > 1) this.#replicated.add(name);
+    const isPerReplica = (source: string): boolean => this.volume(name, source).kinds.has("per-replica");
+    for (const { source } of service.mounts)
+      if (exemptions.spreadReplicas.applies(source, service, isPerReplica))
+        this.volume(name, source).spread.add(name);
+      else if (result.outcome === "done") this.volume(name, source).spread.delete(name);
+    this.#replicasMax.set(name, Math.max(service.replicas, this.#replicasMax.get(name) ?? 0));
     if (result.outcome !== "done" && !isFinal) return;
     const { version } = change;
     if (before && version !== this.#versions.get(name)) this.previous.set(name, before);
@@ -260,8 +262,12 @@ export class Model {
     for (const service of file.services) {
       const mounts = [...service.mounts];
       const volumes = mounts.map(({ source }) => this.volume(fullName(service), source));
-      for (const { kinds, unbound } of isDone ? volumes : [])
-        unbound[kinds.size === 0 ? "add" : "delete"](fullName(service));
+      for (const { source } of isDone ? mounts : []) {
+        const { kinds, unbound } = this.volume(fullName(service), source);
+        if (exemptions.earlierFile.applies(source, { isVolume: kinds.size > 0 }))
+          unbound.add(fullName(service));
+        else unbound.delete(fullName(service));
+      }
       this.#kindsWhenDeployed.set(
         mounts,
         volumes.flatMap((volume) =>
@@ -288,19 +294,41 @@ export class Model {
     if (isDone) this.file = file;
     return () => {
       for (const [volume, kinds] of finalKinds) volume.kinds = kinds;
-      // A failed deploy makes no volume of a host path that it has not written to, or that services had before.
-      for (const source of isDone ? [] : sourcesOf(file.services).filter(isPath)) {
+      for (const source of isDone ? [] : sourcesOf(file.services)) {
         const volume = this.volume(names[0]!, source);
-        if (volume.directories.size > 0 && !(werePlain.has(source) && volume.unbound.size > 0)) continue;
+        const wasMounted = volume.directories.size > 0;
+        const hadOnlyPlainUsers = werePlain.has(source) && volume.unbound.size > 0;
+        if (!exemptions.failedDeploy.applies(source, { wasMounted, hadOnlyPlainUsers })) continue;
         volume.kinds.clear();
         volume.directories.clear();
       }
     };
   }
 
+  /** `ids` are the volumes that the product says it replaces. */
+  #checkRestore(
+    command: Extract<Command, { type: "restore" }>,
+    ids: readonly string[],
+    hasFault: boolean,
+  ): void {
+    const groups = this.files.flatMap(({ services }) => services.map((each) => sourcesOf([each])));
+    const together = new Set([parseId(command.volume).source]);
+    for (const source of together)
+      for (const other of groups.filter((group) => group.includes(source)).flat()) together.add(other);
+    for (const id of ids) {
+      const isMountedTogether = together.has(parseId(id).source);
+      if (!exemptions.restoredVolume.applies(id, command, { isMountedTogether, hasFault }))
+        throw new Violation("data replaced", `the restore of ${command.volume} also replaces ${id}`);
+    }
+    this.needsUser = exemptions.pathOnLostHost.applies(
+      ids.map((id) => parseId(id).source),
+      { hasFault },
+    );
+  }
+
   #replace(id: string, command: Extract<Command, { volume: string }>): void {
-    const [, owner, source, slot = 1] = /^([^/:]+)[/:]([^@]+)(?:@(\d+))?$/.exec(id)!;
-    const directory = this.#directory(this.volume(owner!, source!), Number(slot));
+    const { owner, source, slot } = parseId(id);
+    const directory = this.#directory(this.volume(owner, source), slot);
     directory.copies.push(...(directory.restored ?? [[...directory.tokens], directory.tokens]));
     if (command.type === "restore") directory.restored = command.copy === null ? [[]] : [...directory.copies];
   }
@@ -316,9 +344,9 @@ export class Model {
       if (other.host !== start.host || !found.includes(other.id)) continue;
       const isAllowed =
         other.service === start.service
-          ? (other.slot !== start.slot && kinds.has("shared")) ||
-            (isPath(source) && this.#replicated.has(start.service))
-          : writers.some((group) => group.includes(start.service) && group.includes(other.service));
+          ? exemptions.sharedVolume.applies(start.slot, other.slot, { isShared: kinds.has("shared") }) ||
+            exemptions.replicasOnPath.applies(source, this.#replicasMax.get(start.service)!)
+          : exemptions.writersOfOneFile.applies(start.service, other.service, writers);
       if (!isAllowed)
         throw new Violation("two writers", `${start.id} started on ${source} beside ${other.id}`);
     }
@@ -331,8 +359,9 @@ export class Model {
     events: readonly ProcessEvent[],
   ): string[] {
     const volume = this.volume(service, source);
-    if (volume.kinds.size === 0 || volume.apart.has(service) || volume.unbound.has(service)) return [];
+    if (volume.kinds.size === 0 || volume.unbound.has(service)) return [];
     const numbers = [...volume.kinds].map((kind) => (kind === "shared" ? 1 : slot)).sort();
+    if (volume.spread.has(service) && !numbers.includes(slot)) numbers.push(slot);
     // Two empty directories look alike, but only replicas on one host can share one.
     const isFirstSlot = (other: ProcessEvent): other is Start =>
       other.type === "start" &&
@@ -350,15 +379,14 @@ export class Model {
         volume.announced = Math.max(volume.announced, number);
       }
       const { tokens } = directory;
-      if (!(isPath(source) ? tokens.every((token) => found.includes(token)) : isSame(tokens, found)))
-        continue;
+      if (!tokens.every((token) => found.includes(token))) continue;
+      if (found.length !== tokens.length && !exemptions.foreignData.applies(source)) continue;
       if (found.length === 0 && volume.announced < number)
         throw new Violation(
           "silent empty start",
           `${id} in slot ${slot} got an empty ${source} on ${host} without a warning`,
         );
-      // Only the first slot stays with a host path.
-      return isPath(source) && number > 1 ? [] : tokens;
+      return exemptions.laterSlot.applies(source, number) ? [] : tokens;
     }
     const { tokens } = this.#directory(volume, numbers[0]!);
     throw new Violation(
@@ -371,7 +399,6 @@ export class Model {
 /** The kind that a volume gets if this file creates it. Null for a host path in which no service keeps data. */
 export function kindIn({ services, sharing }: ComposeFile, source: string): Sharing | null {
   const users = services.filter(({ mounts }) => mounts.some((mount) => mount.source === source));
-  if (isPath(source) && !users.some((each) => !each.isJob && each.replicas === 1 && writes(each, source)))
-    return null;
+  if (exemptions.plainPath.applies(source, users)) return null;
   return sharing[source] ?? (users.length > 1 ? "shared" : "per-replica");
 }

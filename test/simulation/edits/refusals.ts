@@ -1,6 +1,6 @@
 /** The reasons for which a command may be refused or fail. Each needs its message, and a situation in which that can be true. */
-import { kindIn, type Model, type Result, writes } from "./model.ts";
-import { type Command, isPath, type Service, sourcesOf } from "./steps.ts";
+import { kindIn, type Model, type Result } from "./model.ts";
+import { type Command, isPath, type Service, sourcesOf, writes } from "./steps.ts";
 
 interface Case {
   readonly command: Command;

@@ -31,8 +31,6 @@ export class Sequence {
   /** For each command, its type and how it ended. */
   readonly outcomes: string[] = [];
   readonly #model = new Model();
-  /** A restore has left a host path on a lost host. Only the user can copy it, so the sequence ends. */
-  #needsUser = false;
   readonly #driver: Driver;
   readonly #log: (() => string[])[] = [];
 
@@ -72,7 +70,7 @@ export class Sequence {
   }
 
   async #take(step: Step): Promise<void> {
-    if (this.#needsUser) return;
+    if (this.#model.needsUser) return;
     const { command, fault } = step;
     this.steps.push(step);
     if (fault) {
@@ -109,11 +107,9 @@ export class Sequence {
       ),
     );
     const reason = outcome === "done" ? outcome : reasonFor(command, result, model, hasFault);
-    model.apply(command, result, await this.#events());
+    model.apply(command, result, await this.#events(), hasFault);
     if (reason === null) throw new Violation(`safe ${command.type} ${outcome}`, problem);
     this.outcomes.push(`${command.type}: ${reason}`);
-    this.#needsUser =
-      hasFault && command.type === "restore" && Boolean(result.volumes?.some((id) => id.includes(":")));
     if (!hasFault) model.checkRunning();
     return { reason, problem };
   }
@@ -122,7 +118,7 @@ export class Sequence {
     await this.#driver.faults?.awaitEnd();
     this.#log.push(() => ["# all hosts are up"]);
     this.#model.observe(await this.#events());
-    if (!this.#needsUser) this.#model.checkRunning();
+    if (!this.#model.needsUser) this.#model.checkRunning();
     this.#model.checkNothingDeleted(await this.#driver.tokens());
   }
 

@@ -55,6 +55,9 @@ export interface Step {
 
 export const isPath = (source: string): boolean => source.startsWith("/");
 
+export const writes = ({ mounts }: Pick<Service, "mounts">, source: string): boolean =>
+  mounts.some((mount) => mount.source === source && !mount.readOnly);
+
 export const mountText = ({ source, target, readOnly }: Mount): string =>
   `${source}:${target}${readOnly ? ":ro" : ""}`;
 

@@ -1,0 +1,111 @@
+/**
+ * Every case in which the model does not apply a rule of docs/guide/volumes.md. Each quotes the user documentation that it follows from,
+ * and edits.test.ts checks the quotations. The conditions use only files, commands, whether those succeeded, and the injected faults.
+ * They never use a message of the product: a warning does not excuse the loss of data.
+ */
+import { type Command, isPath, type Service, writes } from "./steps.ts";
+
+interface Exemption {
+  /** By page, relative to docs/. */
+  readonly quotes: Readonly<Record<string, readonly string[]>>;
+  readonly applies: (...facts: never[]) => boolean;
+}
+
+const guide = "guide/volumes.md";
+const reference = "reference/volumes.md";
+const pathIsVolume = "A writable host path of a service with one replica is a volume";
+const othersFollow =
+  "The file's other services and jobs that mount it, or a path above or below it, then run on its host.";
+const onlySlot1 = "If you scale the service up, only slot 1 stays with the path.";
+const lostHost =
+  "In place, the replica's other volumes stay as they are. If their host is lost, they start empty.";
+
+export const exemptions = {
+  /** These services do not make the host path a volume. Until others do, it may have any contents and any writers. */
+  plainPath: {
+    quotes: { [reference]: [pathIsVolume] },
+    applies: (source: string, services: readonly Service[]) =>
+      isPath(source) && !services.some((each) => !each.isJob && each.replicas === 1 && writes(each, source)),
+  },
+  /** A service that was deployed before its host path became a volume may find other contents, until it is deployed again. */
+  earlierFile: {
+    quotes: { [reference]: [othersFollow] },
+    applies: (source: string, { isVolume }: { isVolume: boolean }) => isPath(source) && !isVolume,
+  },
+  /** A failed deploy does not make a host path a volume if it never started there, or if earlier services return to the path. */
+  failedDeploy: {
+    quotes: { [reference]: [pathIsVolume], "guide/services.md": ["all services of the deploy roll back."] },
+    applies: (source: string, path: { wasMounted: boolean; hadOnlyPlainUsers: boolean }) =>
+      isPath(source) && (!path.wasMounted || path.hadOnlyPlainUsers),
+  },
+  /** Replicas that need a host each cannot all follow a host path. Slot 1 still must. */
+  spreadReplicas: {
+    quotes: {
+      [guide]: ["Each replica gets a volume of its own, on a different host"],
+      [reference]: [onlySlot1],
+    },
+    applies: (source: string, { replicas, mounts }: Service, isPerReplica: (volume: string) => boolean) =>
+      isPath(source) &&
+      replicas > 1 &&
+      mounts.some((each) => !isPath(each.source) && isPerReplica(each.source)),
+  },
+  /** A later slot with a directory of its own at a host path need not find its data again. */
+  laterSlot: {
+    quotes: { [reference]: [onlySlot1] },
+    applies: (source: string, directory: number) => isPath(source) && directory > 1,
+  },
+  /** A service that has had several replicas may start one beside another on a host path. */
+  replicasOnPath: {
+    quotes: { [reference]: [pathIsVolume, onlySlot1] },
+    applies: (source: string, replicasMax: number) => isPath(source) && replicasMax > 1,
+  },
+  /** A host path may hold other data in addition to the service's own. */
+  foreignData: {
+    quotes: { [reference]: ["Two applications can write to one host path"] },
+    applies: isPath,
+  },
+  /** Different slots may write to a shared volume together. */
+  sharedVolume: {
+    quotes: { [reference]: ["A volume is `shared`, with one directory for all replicas"] },
+    applies: (slot: number, other: number, { isShared }: { isShared: boolean }) => isShared && slot !== other,
+  },
+  /** Services may write to a volume together if one file has made both its writers. */
+  writersOfOneFile: {
+    quotes: {
+      [reference]: ["Services of one Compose file share the volumes of the same name", othersFollow],
+    },
+    applies: (service: string, other: string, writersByFile: readonly (readonly string[])[]) =>
+      writersByFile.some((writers) => writers.includes(service) && writers.includes(other)),
+  },
+  /** A service that is not deployed again may use its volumes with the sharing that its version was deployed with. */
+  sharingOfVersion: {
+    quotes: {
+      [reference]: ["shows the kind, which changes only when a file states it"],
+      "guide/services.md": ["Cancel a rollout, or return to a version"],
+    },
+    applies: ({ type }: Command) => type === "rollback" || type === "scale" || type === "restart",
+  },
+  /** A restore may replace the data of this volume. */
+  restoredVolume: {
+    quotes: {
+      [guide]: ["add `--empty` to start without data"],
+      [reference]: ["`agent volume restore --copy` returns to one"],
+      "reference/backups.md": ["A restore takes all volumes of a replica", lostHost],
+    },
+    applies: (
+      id: string,
+      { volume, copy }: Extract<Command, { type: "restore" }>,
+      { isMountedTogether, hasFault }: { isMountedTogether: boolean; hasFault: boolean },
+    ) => id === volume || (isMountedTogether && (copy !== null || hasFault)),
+  },
+  /** After a restore of these volumes, replicas may wait for the user. The sequence ends there. */
+  pathOnLostHost: {
+    quotes: {
+      "reference/backups.md": [
+        "A replica that also has a host path waits until you have put that directory on the new host",
+      ],
+    },
+    applies: (sources: readonly string[], { hasFault }: { hasFault: boolean }) =>
+      hasFault && sources.some(isPath),
+  },
+} satisfies Record<string, Exemption>;
