@@ -387,6 +387,17 @@ test("a large revision is cut for watchers that ask", async (t: Test) => {
   );
 });
 
+test("a watcher that starts at the newest revision receives it", async (t: Test) => {
+  const { world, stream, got } = listening();
+  stream.create(everything);
+  put(world, "a");
+  world.pumpAll();
+  got.length = 0;
+  stream.create({ ...everything, start_revision: 2 });
+  world.pumpAll();
+  t.equal(got.flatMap(({ events }) => events).length, 1);
+});
+
 test("a watcher of the future hears nothing before, and holds progress back", async (t: Test) => {
   const { world, stream, got } = listening();
   stream.create({ ...everything, start_revision: 4 });

@@ -67,6 +67,18 @@ test("scaling down does not prefer a healthy replica on another volume", async (
   isOn(t, world, "h1");
 });
 
+test("a move copies what the replica writes while it stops", async (t) => {
+  const world = await worldWithDb(t);
+  const [rows] = world.rowsOf("db");
+  const { awaitUnused } = world.volumeHosts;
+  world.volumeHosts.awaitUnused = (...args) => {
+    rows[1] = "last";
+    return awaitUnused(...args);
+  };
+  await world.volume("move", "db/data", { to: "h2" });
+  isOn(t, world, "h2", ["row", "last"]);
+});
+
 test("a move keeps the source until it is removed by name", async (t) => {
   const world = await worldWithDb(t, db("good", { volumes: [mount("data"), mount("logs")] }));
   t.match(await world.volume("move", "db/data", { to: "h2" }), {
@@ -356,6 +368,11 @@ test("a removed service leaves its data only when it is told to", async (t) => {
     isOn(t, world, host, []);
   }
   t.match(await world.volume("status", "db", false), { copies: [{ host: "h1" }, { host: "h2" }] });
+  t.same(
+    world.disks.all().flatMap(({ rows }) => rows),
+    ["row"],
+    "the replaced data is still on disk",
+  );
 });
 
 test("a failed first deploy keeps its volume, unless the corrected file excludes that host", async (t) => {
