@@ -1,36 +1,36 @@
 /**
- * Arms a mutant in this process: `ARGOSY_MUTANT=NAME node --import ./test/mutation/hooks.ts SCRIPT`. The source of its file is
- * rewritten when it is loaded; everything else is as it is. Without the variable this does nothing. A run in which the file
- * was never loaded would prove nothing, so that is an error of its own at the end (exit code 3).
+ * Applies a mutant to this process: `ARGOSY_MUTANT=NAME node --import ./test/mutation/hooks.ts SCRIPT`. Its files are replaced when they
+ * are loaded. A run that never loads one of them proves nothing, and exits with code 3.
+ *
+ * prove.ts passes the compiled files in ARGOSY_MUTANT_MODULES. All other files come from the compile cache, so the process does not have
+ * to load Node's type stripper, which costs more than most seeds.
  */
 import { registerHooks } from "node:module";
 import process from "node:process";
-import { editsOf, mutate, urlOf } from "./mutant.ts";
-import { mutantNamed } from "./mutants.ts";
 
-/** Exit code of a run that never loaded the mutated file. */
 const exitUnused = 3;
 
-const name = process.env.ARGOSY_MUTANT;
-if (name) arm(name);
+const { ARGOSY_MUTANT: name, ARGOSY_MUTANT_MODULES: compiled } = process.env;
+if (compiled) replaceModules(JSON.parse(compiled), "module");
+else if (name) {
+  const { modulesOf } = await import("./mutant.ts");
+  const { mutantNamed } = await import("./mutants.ts");
+  replaceModules(modulesOf(mutantNamed(name)), "module-typescript");
+}
 
-function arm(named: string): void {
-  const mutant = mutantNamed(named);
-  const waiting = new Map(editsOf(mutant).map((edit) => [urlOf(edit), edit]));
+function replaceModules(modules: [url: string, source: string][], format: string): void {
+  const waiting = new Map(modules);
   registerHooks({
     load(url, context, nextLoad) {
-      const loaded = nextLoad(url, context);
-      const edit = waiting.get(url);
-      if (edit === undefined) return loaded;
+      const source = waiting.get(url);
+      if (source === undefined) return nextLoad(url, context);
       waiting.delete(url);
-      const { source } = loaded;
-      const text = typeof source === "string" ? source : Buffer.from(source as Uint8Array).toString("utf8");
-      return { ...loaded, source: mutate(text, mutant, edit) };
+      return { format, source, shortCircuit: true };
     },
   });
   process.on("exit", (code) => {
     if (waiting.size === 0 || code !== 0) return;
-    console.error(`${[...waiting.keys()]} was not loaded: mutant ${mutant.name} proves nothing here`);
+    console.error(`${[...waiting.keys()]} was not loaded: mutant ${name} proves nothing here`);
     process.exitCode = exitUnused;
   });
 }

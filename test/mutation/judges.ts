@@ -4,13 +4,13 @@
  * kind is an error of the proof.
  */
 import { randomUUID } from "node:crypto";
-import type { Judge } from "./mutant.ts";
+import type { Judge, Mutant } from "./mutant.ts";
 
 /** How a judge is started. */
 export interface JudgeProgram {
   /** What it runs and what it watches. */
   readonly about: string;
-  readonly command: (first: number, count: number) => readonly string[];
+  readonly command: (first: number, count: number, mutant: Mutant) => readonly string[];
   /** Virtual processors' worth of patience for one seed; a seed that takes longer counts as hanging, which is no catch. */
   readonly secondsPerSeedMax: number;
 }
@@ -33,14 +33,24 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     secondsPerSeedMax: 30,
   },
   unit: {
-    about: "the unit tests of log trimming, streamed snapshots and the rebuild from the log",
+    about: "the unit test that the mutant names",
     // tap names its directories after the command line, and two of these may run at once.
-    command: () => ["test/mutation/judge-unit.ts", randomUUID()],
+    command: (_first, _count, { test }) => [
+      "test/mutation/judge-unit.ts",
+      test!.file,
+      test!.title,
+      randomUUID(),
+    ],
     secondsPerSeedMax: 60,
   },
   cluster: {
     about: "whole agents under a plan of faults, the history of their clients judged",
-    command: (first, count) => ["test/simulation/cluster/run.ts", "--quiet", ...range(first, count)],
+    command: (first, count, { fraction = 1 }) => [
+      "test/simulation/cluster/run.ts",
+      "--quiet",
+      `--fraction=${fraction}`,
+      ...range(first, count),
+    ],
     secondsPerSeedMax: 30,
   },
   services: {

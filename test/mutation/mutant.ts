@@ -26,6 +26,16 @@ export interface Mutant extends Edit {
   readonly judge: Judge;
   /** The judge has to notice within so many seeds, from seed 1 on. */
   readonly seedsMax: number;
+  /** A unit test that must fail, by the start of its title. `npm test` runs it in place of a slow simulation. */
+  readonly test?: { readonly file: string; readonly title: string };
+  /** For the checker `cluster`, which checks the history only at the end: the fraction of each run that is simulated. */
+  readonly fraction?: number;
+  /** The checker's message must match this. */
+  readonly failure?: RegExp;
+}
+
+export function detectedBy(file: string, title: string): Pick<Mutant, "judge" | "seedsMax" | "test"> {
+  return { judge: "unit", seedsMax: 1, test: { file, title } };
 }
 
 /** A mutant that does not fit the source any more; the message says which and why. */
@@ -49,8 +59,12 @@ export function mutate(source: string, mutant: Mutant, edit: Edit = mutant): str
   return source.replace(find, () => replace);
 }
 
+export function modulesOf(mutant: Mutant): [url: string, source: string][] {
+  return editsOf(mutant).map((edit) => [urlOf(edit), mutate(sourceOf(edit), mutant, edit)]);
+}
+
 /** The address of the edit's file, as the module loader sees it. */
-export function urlOf({ file }: Edit): string {
+function urlOf({ file }: Edit): string {
   return new URL(`../../${file}`, import.meta.url).href;
 }
 

@@ -13,6 +13,10 @@ const shell: readonly OfAgent[] = [
   },
   {
     name: "read-before-applied",
+    test: {
+      file: "test/unit/server/replication/read-rounds.test.ts",
+      title: "reads of one turn share a round",
+    },
     what: "a read is served when its round is confirmed, before its index is applied",
     file: "src/server/replication/read-rounds.ts",
     find: "if (group.index > applied) waiting.push(group);",
@@ -20,6 +24,7 @@ const shell: readonly OfAgent[] = [
   },
   {
     name: "read-without-barrier",
+    fraction: 0.2,
     what: "every read is served from local state, as if it were serializable",
     file: "src/server/kv/client-reads.ts",
     find: "return !serializable || isJoining();",
@@ -27,6 +32,7 @@ const shell: readonly OfAgent[] = [
   },
   {
     name: "proposed-again",
+    fraction: 0.3,
     what: "after a leader change, a member proposes entries that were already appended",
     file: "src/server/replication/pending.ts",
     find: "this.attemptedUpTo(term - 1)",
@@ -83,6 +89,7 @@ const store: readonly OfAgent[] = [
   },
   {
     name: "compare-gone-key",
+    fraction: 0.2,
     what: "a transaction's revision comparison succeeds for a deleted key",
     file: "src/store/mvcc/compare.ts",
     find: "order(live?.main ?? 0, compare.mod_revision ?? 0)",
@@ -97,6 +104,7 @@ const store: readonly OfAgent[] = [
   },
   {
     name: "watch-half-revision",
+    fraction: 0.2,
     what: "a watcher receives only one change of a revision",
     file: "src/store/watch/offer.ts",
     find: "const batch = (this.matched.get(group) ?? this.start).with(event);",
@@ -104,6 +112,7 @@ const store: readonly OfAgent[] = [
   },
   {
     name: "watch-gap-at-hand-over",
+    test: { file: "test/unit/store/watch.test.ts", title: "a watcher that starts at the newest revision" },
     what: "a watcher that starts at the newest revision is treated as having received it",
     file: "src/store/watch/hub.ts",
     find: "if (watcher.next > (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);",
@@ -143,6 +152,7 @@ const leases: readonly OfAgent[] = [
   },
   {
     name: "expire-too-early",
+    fraction: 0.3,
     what: "a new leader treats leases as if they were last renewed long ago",
     file: "src/store/lease/lease-clock.ts",
     find: "const leftMs = shortened ? lease.remainingMs : lease.ttlSeconds * 1000;",

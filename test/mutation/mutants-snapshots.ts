@@ -1,13 +1,17 @@
 /** Mutants of log trimming, streamed snapshots and the rebuild from the log. */
-import type { Mutant } from "./mutant.ts";
+import { detectedBy, type Mutant } from "./mutant.ts";
 
-const edits: readonly Omit<Mutant, "judge" | "seedsMax">[] = [
+export const snapshotMutants: readonly Mutant[] = [
   {
     name: "trimmed-term-wrong",
     what: "a snapshot at a trimmed entry carries the term of the oldest trimmed entry",
     file: "src/raft/log.ts",
     find: "if (terms[i]!.index <= index) return terms[i]!.term;",
     replace: "if (terms[i]!.index <= index) return terms[index < this.#base.index ? 0 : i]!.term;",
+    ...detectedBy(
+      "test/unit/server/replication/log-trimming.test.ts",
+      "a snapshot can stand at a trimmed entry",
+    ),
   },
   {
     name: "rebuild-ends-early",
@@ -15,11 +19,6 @@ const edits: readonly Omit<Mutant, "judge" | "seedsMax">[] = [
     file: "src/storage/wal/recovery.ts",
     find: "if (entries.at(-1)?.index === end.index) return;",
     replace: "if (entries.length > 0) return;",
+    ...detectedBy("test/unit/storage/wal/base.test.ts", "a start begins at the newest snapshot"),
   },
 ];
-
-export const snapshotMutants: readonly Mutant[] = edits.map((edit) => ({
-  ...edit,
-  judge: "unit",
-  seedsMax: 1,
-}));

@@ -1,8 +1,9 @@
 /**
- * The short form of `npm run mutants`: all mutants of the Raft core, the log and the value files, and a selection of those that need
- * whole agents. Each starts at the seed that detected it according to docs/internals/mutants.md. A change of the source can move that
+ * The short form of `npm run mutants`: a selection of the mutants that need whole agents, and all others.
+ * Each starts at the seed that detected it according to docs/internals/mutants.md. A change of the source can move that
  * seed, which makes this test slower until `npm run mutants -- NAME --write` updates the page.
  */
+import process from "node:process";
 import { test } from "tap";
 import { mutants } from "./mutants.ts";
 import { prove } from "./prove.ts";
@@ -30,17 +31,25 @@ const quickMutants = [
   "volume-two-writers",
 ];
 const chosen = mutants.filter(
-  ({ name, judge }) => ["core", "wal", "values"].includes(judge) || quickMutants.includes(name),
+  ({ name, judge }) =>
+    ["core", "wal", "values", "unit", "edits"].includes(judge) || quickMutants.includes(name),
 );
 
 test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (t) => {
   for (const mutant of chosen) {
-    const verdict = await prove(mutant, {
-      first: known.get(mutant.name) ?? 1,
-      count: mutant.seedsMax,
-      control: false,
-    });
+    const judge = mutant.test && process.env.TEST_SHORT === "1" ? "unit" : mutant.judge;
+    const first = judge === "unit" ? 1 : (known.get(mutant.name) ?? 1);
+    const verdict = await prove(
+      { ...mutant, judge },
+      {
+        first,
+        count: judge === "unit" ? 1 : mutant.seedsMax,
+        control: false,
+      },
+    );
     const replay = `npm run mutants -- ${mutant.name}`;
+    if (verdict.type === "caught" && verdict.seed !== first)
+      t.comment(`${mutant.name} needed ${verdict.seeds} seeds; record the new one with ${replay} --write`);
     if (verdict.type === "caught") t.pass(`${mutant.name}: seed ${verdict.seed}: ${verdict.check}`);
     else if (verdict.type === "survived")
       t.fail(`${mutant.name} survived ${verdict.seeds} seeds`, { replay });

@@ -1,6 +1,7 @@
 /** The one list of all mutants. docs/internals/mutants.md shows it; test/harness/mutation compares the two. */
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
+import { deployMutants } from "./mutants-deploys.ts";
 import { raftMutants } from "./mutants-raft.ts";
 import { serviceMutants } from "./mutants-services.ts";
 import { snapshotMutants } from "./mutants-snapshots.ts";
@@ -14,6 +15,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotMutants,
   ...clusterMutants,
   ...serviceMutants,
+  ...deployMutants,
 ];
 
 /** The mutant of that name. Throws with the list of names if there is none. */

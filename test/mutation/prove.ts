@@ -1,9 +1,10 @@
 /** Puts mutants before their judge, each in a child process of its own. */
 import { spawn } from "node:child_process";
+import { stripTypeScriptTypes } from "node:module";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { judges } from "./judges.ts";
-import type { Judge, Mutant } from "./mutant.ts";
+import { type Mutant, modulesOf } from "./mutant.ts";
 
 /** What became of a mutant. */
 export type Verdict =
@@ -34,7 +35,7 @@ export async function prove(
   { first, count, control }: { first: number; count: number; control: boolean },
 ): Promise<Verdict> {
   const started = performance.now();
-  const { code, output } = await judged(mutant.judge, first, count, mutant.name);
+  const { code, output } = await judged(mutant, first, count, mutant.name);
   const ms = performance.now() - started;
   if (code === 0) return { type: "survived", seeds: count, ms };
   const violation = /^seed (\d+)(?: at \d+ ms)?: (.+)$/m.exec(output);
@@ -42,7 +43,9 @@ export async function prove(
     return { type: "failed", output: `exit code ${code}: ${output.slice(-2000)}`, ms };
   }
   const seed = Number(violation[1]);
-  const without = control ? await judged(mutant.judge, seed, 1, "") : null;
+  if (mutant.failure && !mutant.failure.test(violation[2]!))
+    return { type: "failed", output: `expected ${mutant.failure}, but got ${violation[0]}`, ms };
+  const without = control ? await judged(mutant, seed, 1, "") : null;
   if (without !== null && without.code !== 0) {
     const problem = `seed ${seed} does not hold without the mutant either: ${without.output.slice(-2000)}`;
     return { type: "failed", output: problem, ms };
@@ -52,14 +55,21 @@ export async function prove(
 
 /** Runs the judge with the mutant of that name armed; none if it is empty. */
 async function judged(
-  judge: Judge,
+  mutant: Mutant,
   first: number,
   count: number,
   name: string,
 ): Promise<{ code: number | null; output: string }> {
-  const { command, secondsPerSeedMax } = judges[judge];
-  const args = ["--import", "./test/mutation/hooks.ts", ...command(first, count)];
-  const env = { ...process.env, ARGOSY_MUTANT: name, NODE_NO_WARNINGS: "1" };
+  const { command, secondsPerSeedMax } = judges[mutant.judge];
+  const args = ["--import", "./test/mutation/hooks.ts", ...command(first, count, mutant)];
+  const modules = name ? modulesOf(mutant).map(([url, source]) => [url, stripTypeScriptTypes(source)]) : [];
+  const env = {
+    NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled`,
+    ...process.env,
+    ARGOSY_MUTANT: name,
+    ARGOSY_MUTANT_MODULES: JSON.stringify(modules),
+    NODE_NO_WARNINGS: "1",
+  };
   const child = spawn(process.execPath, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"] });
   let output = "";
   for (const stream of [child.stdout, child.stderr]) {

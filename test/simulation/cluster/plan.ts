@@ -82,6 +82,8 @@ export interface Plan {
 export interface PlanOptions {
   /** Simulated minutes; drawn unless given. */
   readonly minutes?: number;
+  /** Scales the drawn minutes, which depend on the heartbeat interval of the seed. */
+  readonly fraction?: number;
   readonly services?: boolean;
   readonly certificates?: boolean;
   readonly oneOffs?: boolean;
@@ -107,7 +109,7 @@ export function planOf(seed: number, options: PlanOptions = {}): Plan {
   const heartbeatMs = random.pick([100, 1000, 2000, 5000, 5000, 5000, 5000, 5000]);
   const electionMs = heartbeatMs * 10;
   const drawn = (heartbeatMs / 100) * random.between(1.5, 3);
-  const minutes = options.minutes ?? drawn;
+  const minutes = options.minutes ?? drawn * (options.fraction ?? 1);
   const durationMs = minutes * 60_000;
   const pace = { electionMs, members, hosts, durationMs };
   const everyMs = electionMs * random.pick([3, 6, 12]);

@@ -17,6 +17,8 @@ const { values } = parseArgs({
     hours: { type: "string" },
     /** Simulated minutes of faults of each run; drawn from the seed unless given. */
     minutes: { type: "string" },
+    /** Scales the drawn minutes. */
+    fraction: { type: "string", default: "1" },
     /** A plan as JSON, in place of that of the seed. */
     plan: { type: "string" },
     /** Deploys services instead of running the store's clients. */
@@ -62,6 +64,7 @@ nextTurn(() => {
             certificates: values.certificates,
             failover: values.failover,
             bursts: values.bursts,
+            fraction: Number(values.fraction),
             oneOffs: values["one-offs"],
             ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
           })
@@ -112,10 +115,12 @@ function summary(): string {
   );
 }
 
-function fail(seed: number, { violation, atMs, story }: Outcome): void {
+function fail(seed: number, { plan, violation, atMs, story }: Outcome): void {
   if (values.story || values.verbose) process.stdout.write(`${story.join("\n")}\n`);
   const minutes =
-    (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
+    (values.minutes === undefined && values.fraction === "1"
+      ? ""
+      : ` --minutes ${values.minutes ?? plan.durationMs / 60_000}`) +
     (values.failover ? " --failover" : "") +
     (values.bursts ? " --bursts" : "") +
     (values["one-offs"] ? " --one-offs" : "") +
