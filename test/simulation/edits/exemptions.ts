@@ -49,6 +49,24 @@ export const exemptions = {
       replicas > 1 &&
       mounts.some((each) => !isPath(each.source) && isPerReplica(each.source)),
   },
+  /** A service may find other contents at a host path that is new to it, if it or an earlier user of the path runs on several hosts. */
+  newUserBesideSpread: {
+    quotes: {
+      [reference]: ["It does not follow another service's path, and new services do not follow its path."],
+    },
+    applies: (
+      source: string,
+      service: Service,
+      earlier: readonly Service[],
+      isOwn: (volume: string) => boolean,
+    ) =>
+      isPath(source) &&
+      !earlier.includes(service) &&
+      [service, ...earlier].some(
+        ({ replicas, mounts }) =>
+          replicas > 1 && mounts.some((each) => !isPath(each.source) && isOwn(each.source)),
+      ),
+  },
   /** A later slot with a directory of its own at a host path need not find its data again. */
   laterSlot: {
     quotes: { [reference]: [onlySlot1] },

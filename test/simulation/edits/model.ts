@@ -71,7 +71,7 @@ interface Volume {
   replacesData: boolean;
   /** The number of slots that may start empty, because a command said so or there was no data. */
   announced: number;
-  /** The services that were deployed with this host path before any service kept data in it. */
+  /** The services that mount this host path, but need not run on the host that has its data. */
   readonly unbound: Set<string>;
   /** The services whose later slots cannot run on the host of this path. */
   readonly spread: Set<string>;
@@ -248,6 +248,18 @@ export class Model {
     const werePlain = new Set(
       sourcesOf(file.services).filter((source) => this.volume(names[0]!, source).kinds.size === 0),
     );
+    const isBound = (service: Service, source: string): boolean =>
+      !this.volume(names[0]!, source).unbound.has(fullName(service)) &&
+      [service, this.services.get(fullName(service))].every(
+        (each) => each && sourcesOf([each]).includes(source),
+      );
+    const earlierUsers = new Map(
+      sourcesOf(file.services).map((source) => [
+        source,
+        file.services.filter((each) => isBound(each, source)),
+      ]),
+    );
+    const isOwn = (source: string): boolean => kindIn(file, source) === "per-replica";
     this.files.push(file);
     for (const source of sourcesOf(file.services)) {
       const volume = this.volume(names[0]!, source);
@@ -262,11 +274,13 @@ export class Model {
     for (const service of file.services) {
       const mounts = [...service.mounts];
       const volumes = mounts.map(({ source }) => this.volume(fullName(service), source));
-      for (const { source } of isDone ? mounts : []) {
+      for (const { source } of mounts) {
         const { kinds, unbound } = this.volume(fullName(service), source);
-        if (exemptions.earlierFile.applies(source, { isVolume: kinds.size > 0 }))
-          unbound.add(fullName(service));
-        else unbound.delete(fullName(service));
+        const isExempt =
+          exemptions.newUserBesideSpread.applies(source, service, earlierUsers.get(source)!, isOwn) ||
+          (isDone && exemptions.earlierFile.applies(source, { isVolume: kinds.size > 0 }));
+        if (isExempt) unbound.add(fullName(service));
+        else if (isDone) unbound.delete(fullName(service));
       }
       this.#kindsWhenDeployed.set(
         mounts,
