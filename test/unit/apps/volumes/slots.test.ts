@@ -107,18 +107,6 @@ test("jobs and readers run beside a host path, unless constraints keep them apar
   t.match(changes[3].warnings, [/may run on different hosts/]);
 });
 
-test("replicas that cannot follow a host path are refused, unless they are already deployed", async (t) => {
-  const { apply } = await open(t);
-  const db = service("db", "/srv/db");
-  const volumes = [mount("files"), mount("/srv/db", { readOnly: true })];
-  const web = service("web", null, { replicas: 2, volumes });
-  await apply([db]);
-  await t.rejects(apply([db, web]), /only one can use the volume files/);
-  // This stores what earlier releases stored for both in one file.
-  await apply([web], { source: "elsewhere" });
-  t.match(await apply([db, web], { replace: true }), [{ action: "none" }, { action: "none" }]);
-});
-
 test("a file under another project name does not take or duplicate data in silence", async (t) => {
   const { apply } = await open(t);
   await apply([service("db", "data"), service("mail", "/srv/mail")], { project: "shop" });

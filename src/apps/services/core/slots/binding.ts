@@ -239,8 +239,6 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
     );
     const mayJoin = (binding: Binding): boolean => {
       const specs = [spec, ...binding.uses.map((other) => other.spec)];
-      // Earlier releases ran such replicas away from the path, and their files must still deploy. A new one is refused by sharingProblem.
-      if (specs.some(hasVolumePerReplica) && specs.every((each) => keepsLayout(each, catalog))) return false;
       return recordsSlots(cluster) && specs.every(fitsOnOneHost) && !areKeptApart(specs, cluster);
     };
     const isFree = (volume: Volume): boolean =>
@@ -261,28 +259,10 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
   return bindings;
 }
 
-function hasVolumePerReplica({ replicas, volumes }: ServiceSpec): boolean {
-  return (
-    Number(replicas) > 1 &&
-    volumes.some((mount) => isNamedVolume(mount) && sharingOf(mount) === "per-replica")
-  );
-}
-
-/** True if the service is already deployed with these mounts and does not change between one replica and several. */
-function keepsLayout({ name, replicas, volumes }: ServiceSpec, catalog: Catalog): boolean {
-  const present = latestSpec(name, catalog);
-  if (!present) return false;
-  const isMounted = ({ source, readOnly }: VolumeSpec): boolean =>
-    present.volumes.some((each) => each.source === source && each.readOnly === readOnly);
-  return (
-    volumes.every(isMounted) &&
-    (present.replicas === 0 || Number(present.replicas) > 1 === Number(replicas) > 1)
-  );
-}
-
 function fitsOnOneHost(spec: ServiceSpec): boolean {
-  const { replicas, replicasPerHost = Number.POSITIVE_INFINITY, network } = spec;
-  const most = hostPortsOf({ spec, network }).length > 0 ? 1 : replicasPerHost;
+  const { replicas, replicasPerHost = Number.POSITIVE_INFINITY, network, volumes } = spec;
+  const hasOwnVolume = volumes.some((mount) => isNamedVolume(mount) && sharingOf(mount) === "per-replica");
+  const most = hasOwnVolume || hostPortsOf({ spec, network }).length > 0 ? 1 : replicasPerHost;
   return Number(replicas) <= most;
 }
 
