@@ -260,10 +260,15 @@ export class Model {
       ]),
     );
     const isOwn = (source: string): boolean => kindIn(file, source) === "per-replica";
+    const isApart = (service: Service, source: string): boolean =>
+      exemptions.newUserBesideSpread.applies(source, service, earlierUsers.get(source)!, isOwn);
     this.files.push(file);
     for (const source of sourcesOf(file.services)) {
       const volume = this.volume(names[0]!, source);
-      const kind = kindIn(file, source);
+      const kind = kindIn(
+        { ...file, services: file.services.filter((each) => !isApart(each, source)) },
+        source,
+      );
       volume.writers.push(file.services.filter((each) => writes(each, source)).map(fullName));
       if (!kind) continue;
       if (file.sharing[source] || (isPath(source) && kind === "shared")) {
@@ -277,7 +282,7 @@ export class Model {
       for (const { source } of mounts) {
         const { kinds, unbound } = this.volume(fullName(service), source);
         const isExempt =
-          exemptions.newUserBesideSpread.applies(source, service, earlierUsers.get(source)!, isOwn) ||
+          isApart(service, source) ||
           (isDone && exemptions.earlierFile.applies(source, { isVolume: kinds.size > 0 }));
         if (isExempt) unbound.add(fullName(service));
         else if (isDone) unbound.delete(fullName(service));
