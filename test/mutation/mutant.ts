@@ -26,7 +26,7 @@ export interface Mutant extends Edit {
   readonly judge: Judge;
   /** The judge has to notice within so many seeds, from seed 1 on. */
   readonly seedsMax: number;
-  /** A unit test that must fail, by the start of its title. `npm test` runs it in place of a slow simulation. */
+  /** For the checker `unit`: the test that must fail, by the start of its title. */
   readonly test?: { readonly file: string; readonly title: string };
   /** For the checker `cluster`, which checks the history only at the end: the fraction of each run that is simulated. */
   readonly fraction?: number;

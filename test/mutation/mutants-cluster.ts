@@ -13,10 +13,6 @@ const shell: readonly OfAgent[] = [
   },
   {
     name: "read-before-applied",
-    test: {
-      file: "test/unit/server/replication/read-rounds.test.ts",
-      title: "reads of one turn share a round",
-    },
     what: "a read is served when its round is confirmed, before its index is applied",
     file: "src/server/replication/read-rounds.ts",
     find: "if (group.index > applied) waiting.push(group);",
@@ -112,7 +108,6 @@ const store: readonly OfAgent[] = [
   },
   {
     name: "watch-gap-at-hand-over",
-    test: { file: "test/unit/store/watch.test.ts", title: "a watcher that starts at the newest revision" },
     what: "a watcher that starts at the newest revision is treated as having received it",
     file: "src/store/watch/hub.ts",
     find: "if (watcher.next > (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);",

@@ -2,8 +2,6 @@
 import type { Mutant } from "./mutant.ts";
 
 const core = "src/apps/services/core";
-const controller = "test/unit/apps/services/shell/controller.test.ts";
-const volumes = "test/unit/apps/volumes/volumes.test.ts";
 
 const failoverMutants = [
   {
@@ -39,7 +37,6 @@ const failoverMutants = [
 export const serviceMutants: readonly Mutant[] = [
   {
     name: "rollout-below-bound",
-    test: { file: controller, title: "a host port makes a rollout stop first" },
     what: "a rollout removes one replica more than its bound allows",
     file: `${core}/converge.ts`,
     find: "stableOthers < floor ||",
@@ -68,7 +65,6 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "rollout-without-deadline",
-    test: { file: controller, title: "OnFailure=pause holds both versions" },
     what: "a rollout waits forever for a replica that never becomes healthy",
     file: `${core}/rollout.ts`,
     find: "else if (!isPastDeadline(plan, version)) return;",
@@ -104,7 +100,6 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "tick-not-claimed",
-    test: { file: controller, title: "a scheduled job runs each tick" },
     what: "a job's tick is started without being recorded",
     file: `${core}/job.ts`,
     find: "plan.set({ lastTick: tick });",
@@ -119,7 +114,6 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "volume-two-writers",
-    test: { file: "test/unit/apps/replicas/volume-gate.test.ts", title: "other replicas decide" },
     what: "a host starts a replica while its predecessor still has the volume",
     file: "src/apps/replicas/core/volume-gate.ts",
     find: "for (const other of running) {",
@@ -150,7 +144,6 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "volume-move-without-last-pass",
-    test: { file: volumes, title: "a move copies what the replica writes" },
     what: "a move loses what was written during the live pass",
     file: "src/apps/volumes/shell/operations.ts",
     find: "await pass(true);",
@@ -165,7 +158,6 @@ export const serviceMutants: readonly Mutant[] = [
   },
   {
     name: "volume-replaced-data-deleted",
-    test: { file: volumes, title: "a removed service leaves its data only when it is told to" },
     what: "starting empty deletes the old data",
     file: "src/apps/volumes/shell/leader.ts",
     find: "await this.settle(machine, volumes);",

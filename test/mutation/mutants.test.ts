@@ -3,7 +3,6 @@
  * Each starts at the seed that detected it according to docs/internals/mutants.md. A change of the source can move that
  * seed, which makes this test slower until `npm run mutants -- NAME --write` updates the page.
  */
-import process from "node:process";
 import { test } from "tap";
 import { mutants } from "./mutants.ts";
 import { prove } from "./prove.ts";
@@ -37,16 +36,8 @@ const chosen = mutants.filter(
 
 test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (t) => {
   for (const mutant of chosen) {
-    const judge = mutant.test && process.env.TEST_SHORT === "1" ? "unit" : mutant.judge;
-    const first = judge === "unit" ? 1 : (known.get(mutant.name) ?? 1);
-    const verdict = await prove(
-      { ...mutant, judge },
-      {
-        first,
-        count: judge === "unit" ? 1 : mutant.seedsMax,
-        control: false,
-      },
-    );
+    const first = known.get(mutant.name) ?? 1;
+    const verdict = await prove(mutant, { first, count: mutant.seedsMax, control: false });
     const replay = `npm run mutants -- ${mutant.name}`;
     if (verdict.type === "caught" && verdict.seed !== first)
       t.comment(`${mutant.name} needed ${verdict.seeds} seeds; record the new one with ${replay} --write`);
