@@ -12,6 +12,8 @@ import { messageOf, unlessMissing } from "../../../base/errors.ts";
 import { lazy } from "../../../base/lazy.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { sleep } from "../../../base/sleep.ts";
+import { within } from "../../../base/within.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
@@ -23,12 +25,19 @@ import {
   readImage,
   repairLinks,
   type StoredImage,
+  type StoredLayer,
 } from "./podman-storage.ts";
 import { runToEnd } from "./programs.ts";
 import type { Failure, ImageChecker, ImageUse } from "./replica-host.ts";
 
 /** In the image's directory, once its files are on disk. It spares later starts a syncfs(2), which is slow on a busy disk. */
 const syncedMarker = "argosy-synced";
+/** Beside it, if a fresh copy fails the check too, as when a layer overwrites a file through a symbolic link. */
+const uncheckableMarker = "argosy-uncheckable";
+/** A start waits so long at most. The work then goes on, and its result applies to the next start. */
+const waitMs = { sync: 30_000, check: 10_000 } as const;
+/** An image can be made so that its check would take hours. */
+const checkLimitMs: Readonly<Record<CheckDepth, number>> = { sizes: 60_000, checksums: 300_000 };
 /** After a download that did not help. */
 const repairPauseMs = 600_000;
 const rememberedMax = 1024;
@@ -41,19 +50,26 @@ interface Modules {
 
 interface History {
   passed?: CheckDepth;
+  isDamaged?: boolean;
   repairAt?: number;
-  /** A fresh copy fails the check too. */
-  isUncheckable?: boolean;
+  /** Work that a start has stopped waiting for is not begun again. */
+  readonly running: Set<keyof typeof waitMs>;
 }
 
 export class ImageIntegrity implements ImageChecker {
   readonly storage: () => Promise<PodmanStorage> = lazy(() => findStorage(this.#commands));
   readonly #modules: Modules;
   readonly #commands: Commands;
-  /** One use per image, and on the whole host one repair and one check of each depth at a time. */
+  /** One use per image, one replacement per layer, and on the whole host one check of each depth at a time. */
   readonly #queue = new SerialQueue();
   /** By image ID. */
   readonly #histories = new Map<string, History>();
+  /** Emptied at its first use, because an earlier agent may have been interrupted. */
+  readonly #repairDirectory: () => Promise<string> = lazy(async () => {
+    const path = join((await this.storage()).root, "argosy-repair");
+    await this.#remove(path);
+    return path;
+  });
 
   constructor(modules: Modules) {
     this.#modules = modules;
@@ -67,52 +83,79 @@ export class ImageIntegrity implements ImageChecker {
       const image = await readImage(storage, use.name);
       return image && (await this.#queue.run(() => this.#prepare(storage, image, use), image.id));
     } catch (error) {
-      this.#modules.logger.warn(
-        { image: use.name, problem: messageOf(error) },
-        "failed to check or sync an image",
-      );
+      this.#warn(use.name, error);
       return null;
     }
   }
 
   async #prepare(storage: PodmanStorage, image: StoredImage, use: ImageUse): Promise<Failure | null> {
     const { logger } = this.#modules;
+    const history = this.#historyOf(image);
+    await this.#waitFor("sync", image, () => this.#syncImage(storage, image));
+    if (existsSync(join(image.directory, uncheckableMarker))) return null;
+    const depth = nextCheck(history.passed, use.hasFailed);
+    if (depth !== null)
+      await this.#waitFor("check", image, async () => {
+        // A check that fails or takes too long is not repeated at each start.
+        if (history.passed !== "checksums") history.passed = depth;
+        history.isDamaged =
+          (await this.#queue.run(() => this.#check(storage, image, depth), depth)).length > 0;
+        // The next start checks again, because the user or the repair of another image may have replaced the layer.
+        if (history.isDamaged) delete history.passed;
+      });
+    if (!history.isDamaged) return null;
+    logger.warn({ image: use.name }, "an image is damaged");
+    const failure = await this.#repair(storage, image, use).catch((error: unknown) => ({
+      problem: "failed to replace its layers",
+      output: messageOf(error),
+    }));
+    if (failure) return { ...failure, problem: `the image is damaged on this host; ${failure.problem}` };
+    this.#histories.delete(image.id);
+    logger.info({ image: use.name }, "repaired a damaged image");
+    return null;
+  }
+
+  async #waitFor(kind: keyof typeof waitMs, image: StoredImage, work: () => Promise<void>): Promise<void> {
+    const { running } = this.#historyOf(image);
+    if (running.has(kind)) return;
+    running.add(kind);
+    const done = new AbortController();
+    void work()
+      .catch((error: unknown) => this.#warn(image.id, error))
+      .finally(() => {
+        running.delete(kind);
+        done.abort();
+      });
+    await sleep(this.#modules.clock, waitMs[kind], done.signal);
+  }
+
+  async #syncImage(storage: PodmanStorage, image: StoredImage): Promise<void> {
     const marker = join(image.directory, syncedMarker);
     if (!existsSync(marker)) {
+      // It may have been removed and pulled again since its last check.
+      delete this.#historyOf(image).passed;
       await this.#sync(storage);
       await writeFile(marker, "");
-      this.#histories.delete(image.id);
     }
     // The image may have got its name later, and podman does not sync the rename of its list.
     await syncDirectory(dirname(image.directory));
-    const history = this.#historyOf(image);
-    const depth = nextCheck(history.passed, use.hasFailed);
-    if (depth === null || history.isUncheckable) return null;
-    const damaged = await this.#check(storage, image, depth);
-    if (damaged.length > 0) {
-      delete history.passed;
-      logger.warn({ image: use.name, layers: damaged.length }, "an image is damaged");
-      const failure = await this.#queue
-        .run(() => this.#repair(storage, image, use), "repair")
-        .catch((error: unknown) => ({ problem: "failed to replace its layers", output: messageOf(error) }));
-      if (failure) return { ...failure, problem: `the image is damaged on this host; ${failure.problem}` };
-      logger.info({ image: use.name }, "repaired a damaged image");
-    }
-    if (history.passed !== "checksums") history.passed = depth;
-    return null;
+  }
+
+  #warn(image: string, error: unknown): void {
+    this.#modules.logger.warn({ image, problem: messageOf(error) }, "failed to check or sync an image");
   }
 
   #historyOf({ id }: StoredImage): History {
     if (this.#histories.size >= rememberedMax) this.#histories.clear();
-    if (!this.#histories.has(id)) this.#histories.set(id, {});
+    if (!this.#histories.has(id)) this.#histories.set(id, { running: new Set() });
     return this.#histories.get(id)!;
   }
 
-  #check(storage: PodmanStorage, { layers }: StoredImage, depth: CheckDepth): Promise<number[]> {
-    return this.#queue.run(async () => {
-      if (storage.driver === "overlay") await repairLinks(storage, layers);
-      return damagedLayers({ driver: storage.driver, layers, depth });
-    }, depth);
+  async #check(storage: PodmanStorage, { layers }: StoredImage, depth: CheckDepth): Promise<number[]> {
+    if (storage.driver === "overlay") await this.#queue.run(() => repairLinks(storage, layers), "links");
+    return within(this.#modules.clock, checkLimitMs[depth], (signal) =>
+      damagedLayers({ driver: storage.driver, layers, depth }, signal),
+    );
   }
 
   async #repair(storage: PodmanStorage, image: StoredImage, { fetch }: ImageUse): Promise<Failure | null> {
@@ -122,7 +165,7 @@ export class ImageIntegrity implements ImageChecker {
       return {
         problem: "fetching it again did not help, so check the disk and remove the image with podman rmi",
       };
-    return this.#withEmptyStorage(storage, async (empty, storageFlags) => {
+    return this.#withEmptyStorage(storage, image, async (empty, storageFlags) => {
       const failure = await fetch({ storageFlags, digest: image.digest });
       if (failure) return failure;
       history.repairAt = clock.now() + repairPauseMs;
@@ -130,40 +173,44 @@ export class ImageIntegrity implements ImageChecker {
       const digests = ({ layers }: StoredImage): string[] => layers.map(({ digest }) => digest);
       if (!fresh || !isDeepStrictEqual(digests(fresh), digests(image)))
         return { problem: "its source now has other layers, so remove it with podman rmi" };
-      await this.#replaceLayers(storage, image, fresh);
-      history.isUncheckable = (await this.#check(storage, image, "checksums")).length > 0;
-      delete history.repairAt;
+      const damaged = await this.#check(storage, image, "checksums");
+      const layers = damaged.map((index) => ({ source: fresh.layers[index]!, target: image.layers[index]! }));
+      for (const layer of layers)
+        await this.#queue.run(() => this.#replaceLayer(storage, layer), `layer ${layer.target.id}`);
+      if ((await this.#check(storage, image, "checksums")).length > 0)
+        await writeFile(join(image.directory, uncheckableMarker), "");
       return null;
     });
   }
 
-  /** After an interruption, each layer is as it was, complete or missing, so the next check continues the repair. */
-  async #replaceLayers(storage: PodmanStorage, image: StoredImage, fresh: StoredImage): Promise<void> {
-    for (const index of await this.#check(storage, image, "checksums")) {
-      const [source, { directory, fileList }] = [fresh.layers[index]!, image.layers[index]!];
-      const [copy, old] = [`${directory}.fetched`, `${directory}.damaged-${Date.now()}`];
-      await this.#remove(copy);
-      // A rename cannot enter the overlay driver's directory, which is a mount point. The copy also gets its SELinux label there.
-      const flags = ["--archive", "--no-preserve=context", "--reflink=auto"];
-      await guardSpace({ directory: storage.root }, (signal) =>
-        runToEnd(this.#commands, ["cp", ...flags, "--", source.directory, copy], signal),
-      ).catch((error: unknown) => this.#remove(copy).then(() => Promise.reject(error)));
-      await this.#sync(storage);
-      await unlessMissing(rename(directory, old));
-      await rename(copy, directory);
-      await rename(source.fileList, fileList);
-      for (const path of [directory, fileList]) await syncDirectory(dirname(path));
-      // With overlay, running containers still use the old directory, and podman deletes it with the layer.
-      if (storage.driver === "vfs") await this.#remove(old);
-    }
+  /** After an interruption, the layer is as it was, complete or missing, so the next check continues the repair. */
+  async #replaceLayer(
+    storage: PodmanStorage,
+    { source, target }: Record<"source" | "target", StoredLayer>,
+  ): Promise<void> {
+    const { directory, fileList } = target;
+    const [copy, old] = [`${directory}.fetched`, `${directory}.damaged-${Date.now()}`];
+    await this.#remove(copy);
+    // A rename cannot enter the overlay driver's directory, which is a mount point. The copy also gets its SELinux label there.
+    const flags = ["--archive", "--no-preserve=context", "--reflink=auto"];
+    await guardSpace({ directory: storage.root }, (signal) =>
+      runToEnd(this.#commands, ["cp", ...flags, "--", source.directory, copy], signal),
+    ).catch((error: unknown) => this.#remove(copy).then(() => Promise.reject(error)));
+    await this.#sync(storage);
+    await unlessMissing(rename(directory, old));
+    await rename(copy, directory);
+    await rename(source.fileList, fileList);
+    for (const path of [directory, fileList]) await syncDirectory(dirname(path));
+    // With overlay, running containers still use the old directory, and podman deletes it with the layer.
+    if (storage.driver === "vfs") await this.#remove(old);
   }
 
   async #withEmptyStorage<Result>(
-    { root: parent, driver, mountProgram }: PodmanStorage,
+    { driver, mountProgram }: PodmanStorage,
+    { id }: StoredImage,
     work: (storage: PodmanStorage, flags: readonly string[]) => Promise<Result>,
   ): Promise<Result> {
-    const root = join(parent, "argosy-repair");
-    await this.#remove(root);
+    const root = join(await this.#repairDirectory(), id);
     // podman limits this path to 50 characters.
     const run = await mkdtemp("/tmp/argosy-repair-");
     const flags = [

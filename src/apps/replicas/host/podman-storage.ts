@@ -97,13 +97,13 @@ export async function readImage({ root, driver }: PodmanStorage, name?: string):
   };
 }
 
-/** Returns the indexes of the layers to replace. */
-export async function damagedLayers(check: LayerCheck): Promise<number[]> {
+/** Returns the indexes of the layers to replace. Rejects when `signal` aborts. */
+export async function damagedLayers(check: LayerCheck, signal: AbortSignal): Promise<number[]> {
   if (check.layers.length === 0) return [];
   const file = new URL("./layer-check/worker.ts", import.meta.url);
   const name = "layer-check";
   const thread = startThread({ name, file, folder: name, heapMegabytesMax: 128, workerData: check });
-  return (await once(thread, "message"))[0];
+  return (await once(thread, "message", { signal }).finally(() => void thread.terminate()))[0];
 }
 
 /**

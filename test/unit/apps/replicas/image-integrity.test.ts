@@ -1,5 +1,7 @@
 /** Checks and repairs of images, in directories that have the layout of podman's store. */
+import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { gzipSync } from "node:zlib";
 import tap, { type Test, test } from "tap";
@@ -7,6 +9,7 @@ import { crc64, nextCheck } from "../../../../src/apps/replicas/core/image-layer
 import { ImageIntegrity } from "../../../../src/apps/replicas/host/image-integrity.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { Commands } from "../../../../src/host/command/commands.ts";
+import { until } from "../../../support/until.ts";
 
 tap.setTimeout(300_000);
 
@@ -45,26 +48,42 @@ function pull(root: string, driver: string, digest = "1"): void {
 function open(t: Test, driver: string) {
   const root = t.testdir();
   pull(root, driver);
-  const state = { fetches: 0, syncs: 0, now: 0, digest: "1", isDown: false };
+  const state = { fetches: 0, syncs: 0, now: 0, digest: "1", isDown: false, syncProgram: "true" };
+  const timers = new Set<{ at: number; fire: () => void }>();
+  const at = (at: number, fire: () => void) => {
+    const timer = { at, fire };
+    timers.add(timer);
+    return { cancel: () => timers.delete(timer) };
+  };
+  /** Fires the timer of that instant as soon as it is set. */
+  const expire = async (ms: number) => (await until(() => [...timers].find(({ at }) => at === ms))).fire();
   const real = new Commands();
   const commands = {
     run: async () => ({ status: 0, output: JSON.stringify({ graphRoot: root, graphDriverName: driver }) }),
     start(program: string, args: string[], options: never) {
       if (program === "sync") state.syncs++;
-      return real.start(program === "sync" ? "true" : program, args, options);
+      return real.start(program === "sync" ? state.syncProgram : program, args, options);
     },
   };
   const fetch = async ({ storageFlags }: { storageFlags: string[] }) => {
     if (state.isDown) return { problem: "registry is down" };
     state.fetches++;
     pull(storageFlags[0].replace("--root=", ""), driver, state.digest);
+    if (state.sourceDiffers)
+      write(pathIn(storageFlags[0].replace("--root=", ""), driver, "a", "bin/shé"), "");
     return null;
   };
   const startAgent = () => {
-    const integrity = new ImageIntegrity({ clock: { now: () => state.now }, logger: silent, commands });
+    const integrity = new ImageIntegrity({ clock: { now: () => state.now, at }, logger: silent, commands });
     return async (hasFailed = false) => (await integrity.prepare({ name: "app", hasFailed, fetch }))?.problem;
   };
-  return { root, state, startAgent, shell: pathIn(root, driver, driver === "vfs" ? "b" : "a", "bin/shé") };
+  return {
+    root,
+    state,
+    expire,
+    startAgent,
+    shell: pathIn(root, driver, driver === "vfs" ? "b" : "a", "bin/shé"),
+  };
 }
 
 test("the checksum is CRC-64/GO-ISO", async (t) => {
@@ -129,4 +148,35 @@ test("a symbolic link in a layer is not followed", async (t) => {
   rmSync(dirname(shell), { recursive: true });
   symlinkSync(root, dirname(shell));
   t.same([await startAgent()(true), state.fetches], [undefined, 0]);
+});
+
+test("a start does not wait for a slow check, whose result applies to a later start", async (t) => {
+  const { root, state, expire, startAgent, shell } = open(t, "overlay");
+  const path = `${root}/overlay-layers/a.tar-split.gz`;
+  const list = readFileSync(path);
+  rmSync(path);
+  execFileSync("mkfifo", [path]);
+  write(shell, "");
+  const prepare = startAgent();
+  const [problem] = await Promise.all([prepare(), expire(10_000)]);
+  t.same([problem, await prepare(), state.fetches], [undefined, undefined, 0]);
+  await writeFile(path, list);
+  rmSync(path);
+  write(path, list);
+  await until(() => prepare().then(() => state.fetches === 1));
+  t.equal(readFileSync(shell, "utf8"), "shell");
+});
+
+test("an image is checked although its sync fails", async (t) => {
+  const { state, startAgent, shell } = open(t, "overlay");
+  Object.assign(state, { syncProgram: "false", isDown: true });
+  write(shell, "");
+  t.match(await startAgent()(), "damaged");
+});
+
+test("an image whose fresh copy differs too is fetched only once", async (t) => {
+  const { state, startAgent, shell } = open(t, "overlay");
+  state.sourceDiffers = true;
+  write(shell, "");
+  t.same([await startAgent()(), await startAgent()(true), state.fetches], [undefined, undefined, 1]);
 });
