@@ -41,10 +41,10 @@ const skipKernelLog = `mkdir -p etc/systemd/journald.conf.d
 printf '[Journal]\\nReadKMsg=no\\n' >etc/systemd/journald.conf.d/lab.conf`;
 
 /** A user namespace may mount /proc only while one mount of it has no file covered, so a second one is added, as systemd-nspawn does. */
-const newBootId = `mkdir -p run/host/proc
-mount -t proc proc run/host/proc
-cat proc/sys/kernel/random/uuid >run/host/boot_id
-mount --bind run/host/boot_id proc/sys/kernel/random/boot_id`;
+const newBootId = `mkdir -p .proc
+mount -t proc proc .proc
+cat proc/sys/kernel/random/uuid >run/boot_id
+mount --bind run/boot_id proc/sys/kernel/random/boot_id`;
 
 /**
  * Set by the test runner, and not by benchmarks. Hosts without a drive share this machine's file system, where one host's fsync waits for
