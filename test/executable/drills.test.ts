@@ -1,7 +1,7 @@
 /**
  * Runs the commands of docs/guide/compat/recovery.md with dist/agent, each host a loopback address with its own directory. The page
  * runs twice: as written, and with client certificates and authentication. A procedure continues on the cluster of the previous one.
- * test/lab/recovery.test.ts covers clusters created by `agent init`.
+ * test/lab/recovery.ts covers clusters created by `agent init`.
  */
 import tap from "tap";
 import { authority } from "../support/certificates.ts";

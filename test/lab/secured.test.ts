@@ -1,9 +1,13 @@
-/** The life of a cluster created by `agent init` and `agent join`, on hosts with systemd. */
+/**
+ * The life of a cluster created by `agent init` and `agent join`, on hosts with systemd. It ends with the
+ * procedures of docs/guide/disaster-recovery.md.
+ */
 
 import tap, { test } from "tap";
 import { formatToken, parseToken } from "../../src/trust/core/token.ts";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
+import { drills, Recovery } from "./recovery.ts";
 import {
   attempt,
   backdateCertificate,
@@ -17,9 +21,10 @@ import {
   overlayCarries,
   recordsOf,
   run,
+  shareMounts,
   statusOf,
 } from "./secured-hosts.ts";
-import { Steps } from "./steps.ts";
+import { type Step, Steps } from "./steps.ts";
 
 tap.setTimeout(1_200_000);
 
@@ -27,16 +32,16 @@ const curl = "curl --silent --show-error --fail-with-body --noproxy '*'";
 const allUp = { h1: "up", h2: "up", h3: "up", h4: "up" };
 
 test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => {
-  await using lab = await Lab.up(5);
+  await using lab = await Lab.up(5, { drives: [1, 2, 3, 4, 5] });
   const [h1, h2, h3, worker, spare] = lab.hosts;
   const servers = [h1, h2, h3];
 
   const steps = new Steps();
-  const newToken = (role, server = h1) => run(server, `agent token create --role ${role}`);
+  const newToken = (role) => run(h1, `agent token create --role ${role}`);
   const unitPid = () => run(worker, "systemctl show --value --property=MainPID hello.service");
   const unitRuns = (server) =>
     eventually(`${server.name} reports hello.service as running`, async () =>
-      (await statusOf(server))?.units.some(({ sub }) => sub === "running"),
+      (await statusOf(server))?.units.some(({ name, sub }) => name === "hello.service" && sub === "running"),
     );
 
   /** The command must fail with one line of output, and leave the host as it was. */
@@ -49,8 +54,12 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
   }
 
   steps.setup("init and join form a cluster", async (t) => {
+    for (const host of lab.hosts) {
+      await shareMounts(host);
+      await host.drive.flush();
+    }
     t.match(await run(h1, "agent init"), /agent join argosy1_/);
-    await run(h1, "agent recovery-key >recovery.key");
+    await run(h1, "agent recovery-key >recovery.key; sync recovery.key");
     h2.write("/root/token", `${await newToken("server")}\n`);
     t.equal(await run(h2, "agent join --token-file token"), "h2 joined the cluster as a voting server");
     t.equal(await run(worker, "agent join -", await newToken("worker")), "h4 joined the cluster as a worker");
@@ -135,7 +144,7 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
     "the cluster survives a power cut, and reports a host that stays off",
     { needs: [commands, workloads] },
     async (t) => {
-      await Promise.all([...servers, worker].map((host) => host.powerOff()));
+      await Promise.all([...servers, worker].map((host) => host.cutPower()));
       await Promise.all([h1, h2, worker].map((host) => host.boot()));
       await hostsAre(h1, { ...allUp, h3: "down" });
       t.match(await attempt(h2, "agent status --check"), { code: 1, stderr: /host h3 is down/ });
@@ -240,61 +249,61 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
     await hostsAre(h1, allUp);
   });
 
-  const restored = steps.add(
-    "a snapshot and the recovery key restore the cluster on a new host",
-    { needs: [rotation] },
-    async (t) => {
-      const pid = await unitPid();
-      await run(h1, "agent snapshot save backup.db");
-      await copy(h1, spare, "backup.db recovery.key");
-      await Promise.all(servers.map((host) => host.powerOff()));
+  const recovery = new Recovery(lab);
+  let previous = steps.add("guide: Back up the cluster", { needs: [commands, rotation] }, async (t) => {
+    t.equal(drills.length, 8, "procedures on the page");
+    await recovery.deploy();
+    await recovery.follow("Back up the cluster");
+    await copy(h1, spare, "backup.db");
+    spare.write("/root/wrong.key", `argosykey1_${"0".repeat(64)}\n`);
+    const restore = "agent init --from-snapshot backup.db --recovery-key-file wrong.key";
+    await rejects(t, spare, restore, /recovery key does not decrypt/);
+  });
 
-      const restore = "agent init --from-snapshot backup.db";
-      spare.write("/root/wrong.key", `argosykey1_${"0".repeat(64)}\n`);
-      await rejects(t, spare, `${restore} --recovery-key-file wrong.key`, /recovery key does not decrypt/);
-      await run(spare, `${restore} --recovery-key-file recovery.key`);
-      await hostsAre(spare, { h4: "up", h5: "up" });
-      await unitRuns(spare);
-      await overlayCarries(worker, spare);
-      t.equal(await unitPid(), pid, "the unit kept running");
-      t.equal(await run(spare, `${etcdctl("renewed", [spare])} get --print-value-only /shop/item`), "book");
-    },
-  );
+  /** Adds a step that continues on the cluster of the previous one. */
+  function next(name: string, body: Step["body"]): void {
+    previous = steps.add(name, { needs: [previous] }, body);
+  }
+  const procedure = (title: string): void =>
+    next(`guide: ${title}`, (t) => t.resolves(recovery.follow(title)));
 
-  const rejoined = steps.add(
-    "an old server is reset and joins under its old name",
-    { needs: [commands, restored] },
-    async (t) => {
-      await h1.boot();
-      await run(h1, "agent reset --force");
-      const token = await newToken("server", spare);
-      t.equal(await run(h1, `agent join ${token}`), "h1 joined the cluster as a voting server");
-      t.equal(await run(h1, "agent get --print-value-only greeting"), "hello");
-      await overlayCarries(worker, h1);
-    },
-  );
+  procedure("Replace a failed host");
+  procedure("Rebuild a damaged server");
+  procedure("Move a server");
+  procedure("Recover from quorum loss");
 
-  const removed = steps.add(
-    "a removed worker is locked out, and reset cleans it",
-    { needs: [rejoined] },
-    async (t) => {
-      const tls = `--cacert ${dataDir}/tls/ca.pem --cert ${dataDir}/tls/host.pem`;
-      const isAdmitted = async ({ ip }) =>
-        (await attempt(worker, `${curl} ${tls} https://${ip}:2379/argosy/v1/self`)).code === 0;
-      t.ok(await isAdmitted(spare));
-      await run(spare, "agent machine remove h4");
-      t.notOk(await isAdmitted(spare));
-      await hostsAre(h1, { h1: "up", h5: "up" });
-      t.notOk(await isAdmitted(h1));
+  next("guide: Restore from a backup", async (t) => {
+    await unitRuns(h1);
+    const pid = await unitPid();
+    await copy(h1, h3, "renewed");
+    await recovery.follow("Restore from a backup");
+    t.equal(recovery.output, "h2 joined the cluster as a voting server", "an old server keeps its name");
+    t.equal(await run(h2, "agent get --print-value-only greeting"), "hello");
+    await unitRuns(h3);
+    for (const server of [h2, h3]) await overlayCarries(worker, server);
+    t.equal(await unitPid(), pid, "the unit kept running");
+    t.equal(await run(h3, `${etcdctl("renewed", [h3])} get --print-value-only /shop/item`), "book");
+  });
 
-      await run(worker, "agent reset");
-      t.equal(await unitPid(), "0");
-      t.notMatch(await footprintOf(worker), /argosy/);
-      t.notMatch(await run(worker, "ip -brief link"), /flannel/);
-    },
-  );
+  procedure("Replace a lost volume");
 
-  steps.add("a snapshot of etcd becomes a secured cluster", { needs: [removed] }, async (t) => {
+  next("a removed worker is locked out, and reset cleans it", async (t) => {
+    const tls = `--cacert ${dataDir}/tls/ca.pem --cert ${dataDir}/tls/host.pem`;
+    const isAdmitted = async ({ ip }) =>
+      (await attempt(worker, `${curl} ${tls} https://${ip}:2379/argosy/v1/self`)).code === 0;
+    t.ok(await isAdmitted(h3));
+    await run(h3, "agent machine remove h4");
+    t.notOk(await isAdmitted(h3));
+    await hostsAre(h2, { h2: "up", h3: "up" });
+    t.notOk(await isAdmitted(h2));
+
+    await run(worker, "agent reset");
+    t.equal(await unitPid(), "0");
+    t.notMatch(await footprintOf(worker), /argosy/);
+    t.notMatch(await run(worker, "ip -brief link"), /flannel/);
+  });
+
+  next("a snapshot of etcd becomes a secured cluster", async (t) => {
     await run(
       worker,
       `systemd-run --unit=old-etcd --service-type=notify /usr/bin/etcd --data-dir /root/etcd
@@ -306,6 +315,8 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
     t.equal(await run(worker, "agent get --print-value-only origin"), "etcd");
     await hostsAre(worker, { h4: "up" });
   });
+
+  procedure("Restore with a new CA");
 
   await steps.run(t);
 });

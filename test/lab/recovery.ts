@@ -3,16 +3,12 @@
  * of the previous one, and ends with a check of its hosts, keys, services, secret and volume.
  */
 import assert from "node:assert/strict";
-import tap, { test } from "tap";
 import { readDrills, type Step } from "../support/drill/page.ts";
 import { until } from "../support/until.ts";
-import { skipReason } from "./cluster.ts";
-import { type Host, Lab } from "./hosts.ts";
-import { attempt, call, dataDir, run, shareMounts } from "./secured-hosts.ts";
+import type { Host, Lab } from "./hosts.ts";
+import { attempt, call, dataDir, run } from "./secured-hosts.ts";
 
-tap.setTimeout(900_000);
-
-const drills = readDrills(new URL("../../docs/guide/disaster-recovery.md", import.meta.url));
+export const drills = readDrills(new URL("../../docs/guide/disaster-recovery.md", import.meta.url));
 
 const volumeFile = "/var/lib/argosy-volumes/db/data/rows";
 const serviceFile = (command: string, deploy: string) =>
@@ -28,7 +24,7 @@ const files = {
   "password.txt": "correct horse",
 };
 
-class Recovery {
+export class Recovery {
   readonly #lab: Lab;
   /** Files that the operator has moved off the cluster, in base64. */
   readonly #kept = new Map<string, string>();
@@ -43,25 +39,27 @@ class Recovery {
     this.#lab = lab;
   }
 
-  /** The cluster that the page starts with. The volume is on h1, because db is deployed before other hosts join. */
-  async create(): Promise<void> {
-    for (const host of this.#lab.hosts) {
-      host.write("/etc/default/argosy", "AGENT_TTL=4s\n");
-      await shareMounts(host);
-      for (const [name, text] of Object.entries(files)) host.write(`/root/${name}`, text);
-    }
-    await this.#type("h1", "agent init; agent deploy db.service");
-    this.#host("h1").write(volumeFile, this.#volume);
-    for (const [name, role] of Object.entries({ h2: "server", h3: "server", h4: "worker" })) {
-      await this.#type("h1", `agent token create --role ${role}`);
-      await this.#type(name, "agent join TOKEN");
-    }
+  /** The output of the last command. */
+  get output(): string {
+    return this.#output;
+  }
+
+  /** Adds services, a secret and a volume on h1 to the cluster that the page starts with. */
+  async deploy(): Promise<void> {
+    for (const [name, text] of Object.entries({ ...files, "data/rows": this.#volume }))
+      this.#host("h1").write(`/root/${name}`, text);
+    await this.#type("h1", "agent volume import db/data data --to h1");
     await this.#type("h1", "agent secret create db-password --file password.txt");
-    await this.#type("h1", "agent deploy web.service pool.service");
+    await this.#type("h1", "agent deploy db.service web.service pool.service");
     await this.#checkKeys(this.#host("h1"));
   }
 
-  async take(step: Step): Promise<void> {
+  /** Runs a section of the guide. */
+  async follow(title: string): Promise<void> {
+    for (const step of drills.find((drill) => drill.title === title)!.steps) await this.#take(step);
+  }
+
+  async #take(step: Step): Promise<void> {
     if (step.type === "directive") return this.#perform(step.words);
     if (step.type === "commands") for (const line of step.lines) await this.#type(step.host, line);
     else assert.ok(this.#output.includes(step.text), `"${step.text}" is not in: ${this.#output}`);
@@ -91,7 +89,7 @@ class Recovery {
         await Promise.all(hosts.map(loseDisk));
         return;
       case "kill":
-        return host.powerOff();
+        return host.cutPower();
       case "boot":
         await Promise.all(hosts.map((each) => each.boot()));
         return;
@@ -173,7 +171,8 @@ class Recovery {
 async function loseDisk(host: Host): Promise<void> {
   await host.exec("systemctl kill --signal=STOP argosy");
   await run(host, `rm -rf ${dataDir} /var/lib/argosy-volumes /etc/systemd/system/argosy.service`);
-  await host.powerOff();
+  await host.drive.flush();
+  await host.cutPower();
 }
 
 async function logged(host: Host, text: string): Promise<void> {
@@ -182,16 +181,3 @@ async function logged(host: Host, text: string): Promise<void> {
     (await attempt(host, `journalctl -o cat ${invocation}`)).stdout.includes(text),
   );
 }
-
-test("the recovery guide", { skip: (await skipReason()) ?? false }, async (t) => {
-  t.equal(drills.length, 8, "procedures on the page");
-  await using lab = await Lab.up(5);
-  const recovery = new Recovery(lab);
-  await recovery.create();
-  for (const { title, steps } of drills) {
-    await t.test(title, { skip: !t.passing() && "an earlier procedure failed" }, async (t) => {
-      for (const step of steps) await recovery.take(step);
-      t.pass(`${steps.length} steps`);
-    });
-  }
-});
