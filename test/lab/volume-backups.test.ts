@@ -1,25 +1,38 @@
-/** The backups and restores of docs/guide/volumes.md, with an S3 repository. h3 and h4 replace the cluster of h1 and h2. */
-import { test } from "tap";
+/**
+ * The backups and restores of docs/guide/volumes.md, first with a shared directory and then with S3, and the HTTP
+ * routes of volumes and backups. h3 and h4 replace the cluster of h1 and h2.
+ */
+import tap, { test } from "tap";
+import { useCheapKeys } from "../support/restic-key.ts";
+import { sharedPath } from "./host-script.ts";
 import { Lab } from "./hosts.ts";
 import { s3SkipReason } from "./s3.ts";
-import { skip, VolumeCluster, volumesDir } from "./volume-cluster.ts";
+import { password, resticPassword, skip, VolumeCluster, volumesDir } from "./volume-cluster.ts";
+import { checkVolumeRoutes } from "./volume-routes.ts";
+
+tap.setTimeout(1_200_000);
 
 test("volume backups", { skip: skip || (s3SkipReason() ?? false) }, async (t) => {
   await using lab = await Lab.up(4);
   const [h1, h2, , client] = lab.hosts;
   const cluster = new VolumeCluster(lab, {
-    joining: ["worker"],
     client,
-    images: ["restic"],
+    images: ["redis", "restic"],
     names: { h6: "h3", h7: "h4" },
   });
   const { steps } = cluster;
 
   steps.setup("the database runs", () => cluster.createWithDatabase());
 
-  const backedUp = cluster.guideStep("Back up");
-  cluster.guideStep("Restore a backup", { needs: [backedUp] });
-  const recovered = cluster.guideStep("Recover from a lost host", { needs: [backedUp] });
+  steps.add("the routes match the OpenAPI document", (t) => checkVolumeRoutes(t, h1));
+
+  const withDirectory = steps.add("the repository is a directory, and the worker has no restic", async () => {
+    const directory = `${sharedPath}/backups`;
+    await h2.must(`rm -f /usr/bin/restic; mkdir ${directory}`);
+    await cluster.agent(`backup setup ${directory} --password-file restic.txt`);
+    useCheapKeys(h1.root + directory, resticPassword);
+  });
+  const recovered = cluster.guideStep("Recover from a lost host", { needs: [withDirectory] });
 
   cluster.step(
     "a lost host returns, and its old copy is neither used nor deleted",
@@ -34,7 +47,12 @@ test("volume backups", { skip: skip || (s3SkipReason() ?? false) }, async (t) =>
     { needs: [recovered] },
   );
 
-  cluster.guideStep("Restore the whole cluster", { needs: [backedUp] });
+  const backedUp = cluster.guideStep("Back up");
+  cluster.guideStep("Restore a backup", { needs: [backedUp] });
+  steps.add("guide: Restore the whole cluster", { needs: [backedUp] }, async (t) => {
+    await cluster.follow("Restore the whole cluster");
+    t.equal(await cluster.inside("db", "cat /run/secrets/db-password"), password);
+  });
 
   await steps.run(t);
 });

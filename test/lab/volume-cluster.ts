@@ -38,8 +38,6 @@ export const volumesDir = "/var/lib/argosy-volumes";
 export const skip = (await skipReason()) ?? (await imagesSkipReason()) ?? false;
 
 interface Layout {
-  /** The roles of h2 and the following hosts. h1 is a server, and db starts on h2. */
-  readonly joining: readonly ("server" | "worker")[];
   /** Runs the database's client and the S3 server, and never loses power. */
   readonly client: Host;
   /** Besides PostgreSQL. */
@@ -69,13 +67,12 @@ export class VolumeCluster {
     return this.hosts.find((host) => host.on)!;
   }
 
-  async create(): Promise<void> {
+  /** Installs the images, and the files that the guide starts with. */
+  async prepare(): Promise<void> {
     const { hosts } = this.#lab;
-    const { joining, images = [] } = this.#layout;
+    const { images = [] } = this.#layout;
     // An unplanned election would cancel an import or an export.
-    const elections = joining.includes("server")
-      ? "AGENT_ELECTION_TIMEOUT=5000\nAGENT_HEARTBEAT_INTERVAL=500\n"
-      : "";
+    const elections = "AGENT_ELECTION_TIMEOUT=5000\nAGENT_HEARTBEAT_INTERVAL=500\n";
     const h1 = this.#lab.host(1);
     await installImages(hosts, ["postgres", ...images]);
     for (const host of hosts) {
@@ -91,15 +88,22 @@ export class VolumeCluster {
       `mkdir -p /srv/postgres; ${container} ${recipes.postgres.tag} postgres --single`,
       `${createTable}\n`,
     );
-    await this.type(h1, "agent init");
-    for (const [at, role] of joining.entries()) {
-      await this.type(h1, `agent token create --role ${role}`);
-      await this.type(hosts[at + 1]!, "agent join TOKEN");
-    }
   }
 
-  /** `create`, and a shorter form of the guide's first procedure. */
+  /** h1 is the server and h2 a worker. */
+  async create(): Promise<void> {
+    await this.type(this.#lab.host(1), "agent init");
+    await this.join(this.#lab.host(2), "worker");
+  }
+
+  async join(host: Host, role: "server" | "worker"): Promise<void> {
+    await this.type(this.server, `agent token create --role ${role}`);
+    await this.type(host, "agent join TOKEN");
+  }
+
+  /** `prepare`, `create`, and a shorter form of the guide's first procedure. */
   async createWithDatabase(): Promise<void> {
+    await this.prepare();
     await this.create();
     await this.agent("volume import db/data /srv/postgres --to h2");
     await this.agent("secret create db-password --file password.txt");

@@ -1,8 +1,14 @@
-/** PostgreSQL keeps its rows through rollouts and faults. h1 is the server and h2 a worker; h3 runs a client that writes throughout. */
-import { test } from "tap";
+/**
+ * PostgreSQL keeps its rows through rollouts, moves and faults. h1 is the server and h2 a worker; h3 and h4 join
+ * for the moves. h4 runs a client that writes throughout.
+ */
+import tap, { test } from "tap";
 import { Lab, until } from "./hosts.ts";
 import { attempt, run } from "./secured-hosts.ts";
 import { dbFile, drills, skip, VolumeCluster, volumesDir } from "./volume-cluster.ts";
+import { addMoveSteps } from "./volume-moves.ts";
+
+tap.setTimeout(1_200_000);
 
 const curl = "curl --silent --show-error --fail --max-time 5 --noproxy '*'";
 
@@ -30,12 +36,16 @@ volumes:
 `;
 
 test("volumes", { skip }, async (t) => {
-  await using lab = await Lab.up(3);
-  const [h1, h2, client] = lab.hosts;
-  const cluster = new VolumeCluster(lab, { joining: ["worker"], client, images: ["redis", "nginx", "app"] });
+  await using lab = await Lab.up(4, { drives: [2, 3] });
+  const [h1, h2, h3, client] = lab.hosts;
+  const cluster = new VolumeCluster(lab, { client, images: ["redis", "nginx", "app"], names: { h5: "h3" } });
   const { rows, steps } = cluster;
 
-  steps.setup("the cluster forms", () => cluster.create());
+  steps.setup("the cluster forms", async () => {
+    await cluster.prepare();
+    for (const host of [h2, h3]) await host.drive.flush();
+    await cluster.create();
+  });
   steps.setup("guide: Import existing data", async (t) => {
     t.equal(drills.length, 7, "procedures on the page");
     await cluster.follow("Import existing data");
@@ -75,7 +85,7 @@ test("volumes", { skip }, async (t) => {
 
   cluster.step("a drained host loses power, and starts the replica that it kept", async (t) => {
     await cluster.agent("machine drain h2");
-    await h2.powerOff();
+    await h2.cutPower();
     await h2.boot();
     await rows.awaitMore();
     await cluster.allAreUp();
@@ -118,6 +128,8 @@ test("volumes", { skip }, async (t) => {
     t.equal(state, "unused", "a named volume outlives its services");
     await cluster.agent(`volume remove ${id} --confirm ${id}`);
   });
+
+  addMoveSteps(lab, cluster);
 
   await steps.run(t);
 });

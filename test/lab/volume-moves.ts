@@ -1,17 +1,10 @@
 /** Imports, exports and moves between two workers, with faults in the middle, while a client writes to PostgreSQL. */
-import { test } from "tap";
-import { type Host, Lab, until } from "./hosts.ts";
+import { type Host, type Lab, until } from "./hosts.ts";
 import { attempt, call, run } from "./secured-hosts.ts";
-import { dbFile, skip, VolumeCluster, volumesDir } from "./volume-cluster.ts";
+import { dbFile, type VolumeCluster, volumesDir } from "./volume-cluster.ts";
 
-test("volume moves", { skip }, async (t) => {
-  await using lab = await Lab.up(4);
+export function addMoveSteps(lab: Lab, cluster: VolumeCluster): void {
   const [h1, h2, h3, h4] = lab.hosts;
-  const cluster = new VolumeCluster(lab, {
-    joining: ["worker", "worker", "server"],
-    client: h1,
-    names: { h5: "h3" },
-  });
   const { rows, steps } = cluster;
 
   const killAgent = (host: Host) => host.must("systemctl kill --signal=KILL --kill-whom=main argosy");
@@ -26,7 +19,7 @@ test("volume moves", { skip }, async (t) => {
     const ballast = `${volumesDir}/db/data/ballast`;
     await cluster.place(h2);
     // A stopped checkpointer holds the shutdown, during which a large file is added for the last pass.
-    await h2.must(phase === "copying" ? slowDown : "pkill -STOP -f '^postgres: checkpointer'");
+    await h2.must(phase === "copying" ? slowDown : "pkill -STOP -f '^postgres: .*checkpointer'");
     let ended: object | undefined;
     const move = attempt(h1, "agent volume move db/data --to h3").then((outcome) => (ended = outcome));
     const reaches = (wanted: string, bytes: number) =>
@@ -39,7 +32,7 @@ test("volume moves", { skip }, async (t) => {
     if (phase === "finishing") {
       copied = (await reaches("stopping", 0)).bytes;
       await h2.must(
-        `head -c 64M /dev/urandom >${ballast}; ${slowDown}; pkill -CONT -f '^postgres: checkpointer'`,
+        `head -c 64M /dev/urandom >${ballast}; ${slowDown}; pkill -CONT -f '^postgres: .*checkpointer'`,
       );
     }
     await reaches(phase, copied);
@@ -49,7 +42,10 @@ test("volume moves", { skip }, async (t) => {
   }
   const failed = { code: 1, stderr: "the move of db/data failed", host: "h2" };
 
-  steps.setup("the database runs", () => cluster.createWithDatabase());
+  steps.setup("a second worker and a second server join", async () => {
+    await cluster.join(h3, "worker");
+    await cluster.join(h4, "server");
+  });
 
   cluster.step(
     "archives pass through pipes and a remote endpoint, and a truncated one changes nothing",
@@ -90,13 +86,13 @@ test("volume moves", { skip }, async (t) => {
   cluster.guideStep("Delete data", { needs: [moved] });
 
   cluster.step("the source loses power during a move", async (t) => {
-    t.match(await interruptMove("copying", () => h2.powerOff()), failed);
+    t.match(await interruptMove("copying", () => h2.cutPower()), failed);
     await h2.boot();
     await cluster.allAreUp();
   });
 
   cluster.step("the target loses power during the last pass of a move", async (t) => {
-    t.match(await interruptMove("finishing", () => h3.powerOff()), failed);
+    t.match(await interruptMove("finishing", () => h3.cutPower()), failed);
     await rows.awaitMore();
     await h3.boot();
     await cluster.allAreUp();
@@ -135,6 +131,4 @@ test("volume moves", { skip }, async (t) => {
     await Promise.all(victims.map(killAgent));
     await cluster.allAreUp();
   });
-
-  await steps.run(t);
-});
+}
