@@ -5,13 +5,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import {
-  commandsOf,
-  FailoverCluster,
-  failoverSkipReason,
-  longestPause,
-  pullPlug,
-} from "../lab/failover-cluster.ts";
+import { commandsOf, FailoverCluster, failoverSkipReason, longestPause } from "../lab/failover-cluster.ts";
 import { type Host, Lab, until } from "../lab/hosts.ts";
 import { imagesSkipReason } from "../lab/images.ts";
 import { writeNextRelease } from "../support/next-release.ts";
@@ -36,12 +30,12 @@ if (problem) throw new Error(problem);
 console.log(
   `${cpus().length} CPUs, ${cpus()[0]?.model}; examples/postgres-ha on three servers, 5 writes/s\n`,
 );
-await using lab = await Lab.up(4);
+await using lab = await Lab.up(4, { drives: [1, 2, 3] });
 const cluster = new FailoverCluster(lab);
 const { client, servers } = cluster;
 const addresses = { Argosy: cluster.address, keepalived: cluster.address.replace(/\d+$/, "101") };
 await cluster.create("debian-13");
-await cluster.deploy();
+await cluster.deploy({ writeEveryMs: 200 });
 for (const address of Object.values(addresses))
   client.spawn([process.execPath, "-e", probe, address], join(client.disk, address));
 
@@ -54,7 +48,7 @@ console.log("Longest pause of writes");
 const primary = await cluster.primary();
 await measure("a standby's host loses power", async () => {
   const host = servers.findLast((each) => each !== primary)!;
-  await pullPlug(host);
+  await host.cutPower();
   await cluster.writes();
   await host.boot();
 });
@@ -80,7 +74,7 @@ async function losePrimary(host: Host): Promise<void> {
   // The loss must not keep step with heartbeats and advertisements.
   await pause(1000 + Math.random() * 2000);
   const since = Date.now();
-  await pullPlug(host);
+  await host.cutPower();
   await cluster.writes();
   for (const [owner, address] of Object.entries(addresses)) {
     const times = readFileSync(join(client.disk, address), "utf8").split("\n").map(Number);

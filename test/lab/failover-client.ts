@@ -1,5 +1,5 @@
 /**
- * `node failover-client.ts NAME ADDRESS` posts numbered rows over HTTPS, each once and on a new connection. It prints the number and the
+ * `node failover-client.ts NAME ADDRESS INTERVAL_MS` posts numbered rows over HTTPS, each once and on a new connection. It prints the number and the
  * time of each row that is acknowledged.
  */
 import { writeSync } from "node:fs";
@@ -7,10 +7,9 @@ import { request } from "node:https";
 import process from "node:process";
 import { createSecureContext } from "node:tls";
 
-const intervalMs = 200;
 const timeoutMs = 30_000;
 
-const [name, host] = process.argv.slice(2);
+const [name, host, intervalMs] = process.argv.slice(2);
 const secureContext = createSecureContext();
 const options = {
   host,
@@ -29,4 +28,4 @@ setInterval(() => {
   })
     .on("error", () => {})
     .end();
-}, intervalMs);
+}, Number(intervalMs));

@@ -39,12 +39,6 @@ export function commandsOf(heading: string): string {
   return /```sh\n(.*?)```/s.exec(guide.split(`\n## ${heading}\n`)[1]!)![1]!;
 }
 
-/** The cable goes first, or the kernel would close the connections of the killed processes. */
-export async function pullPlug(host: Host): Promise<void> {
-  await host.cableOff();
-  await host.powerOff();
-}
-
 interface Pause {
   readonly ms: number;
   readonly endedAt: number;
@@ -72,6 +66,7 @@ export class FailoverCluster {
   executable: string = executable;
   readonly #log: string;
 
+  /** The servers need drives. */
   constructor(lab: Lab) {
     this.servers = lab.hosts.slice(0, 3);
     this.client = lab.host(4);
@@ -119,8 +114,14 @@ export class FailoverCluster {
     for (const host of this.servers) await this.prepare(host);
     await installImages(this.servers, images);
     cpSync(examples, `${this.server.root}/root`, { recursive: true });
+    await this.flush();
     await this.shell("agent init");
     for (const host of this.servers.slice(1)) await this.join(host);
+  }
+
+  /** Protects everything that the servers have written so far from a power cut. */
+  async flush(): Promise<void> {
+    await Promise.all(this.servers.map((host) => host.drive.flush()));
   }
 
   /** Writes postgres-ha as it is in `commit` or in this checkout, and adds the web application. */
@@ -144,7 +145,7 @@ export class FailoverCluster {
   }
 
   /** Deploys PostgreSQL and the web application, and starts the client. */
-  async deploy(commit?: string): Promise<void> {
+  async deploy({ commit, writeEveryMs }: { commit?: string; writeEveryMs: number }): Promise<void> {
     const { client, address } = this;
     await this.writeExample(commit);
     await this.shell(commandsOf("Set one address").replace("10.0.0.100", address));
@@ -152,7 +153,10 @@ export class FailoverCluster {
     await this.sql(createTable);
     client.write("/root/ca.pem", await this.shell("agent certificate ca"));
     const program = `${process.execPath} ${join(import.meta.dirname, "failover-client.ts")}`;
-    client.spawn(`NODE_EXTRA_CA_CERTS=/root/ca.pem exec ${program} shop.internal ${address}`, this.#log);
+    client.spawn(
+      `NODE_EXTRA_CA_CERTS=/root/ca.pem exec ${program} shop.internal ${address} ${writeEveryMs}`,
+      this.#log,
+    );
     await this.writes();
   }
 

@@ -1,13 +1,13 @@
 /** examples/redis-ha: the service's name follows the primary that Sentinel elects. */
 import tap, { test } from "tap";
-import { commandsOf, FailoverCluster, failoverSkipReason, pullPlug } from "./failover-cluster.ts";
+import { commandsOf, FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { attempt } from "./secured-hosts.ts";
 
 tap.setTimeout(1_200_000);
 
 test("Redis with Sentinel", { skip: (await failoverSkipReason()) ?? false }, async (t) => {
-  await using lab = await Lab.up(4);
+  await using lab = await Lab.up(4, { drives: [1, 2, 3] });
   const cluster = new FailoverCluster(lab);
   const cli = "agent exec redis -- timeout 60 redis-cli -h";
   const responds = (name: string, commands: string, expected: string): Promise<boolean> =>
@@ -24,7 +24,7 @@ test("Redis with Sentinel", { skip: (await failoverSkipReason()) ?? false }, asy
   const first = await cluster.primary("redis.cache");
   const { slot } = (await cluster.replicas("redis.cache")).find(({ host }) => host === first.name)!;
   const since = Date.now();
-  await pullPlug(first);
+  await first.cutPower();
   await cluster.primary("redis.cache");
   await responds("redis", "get before\nset after 2\nwait 1 0\n", "1\nOK\n1\n");
   t.pass(`another member accepts writes after ${Date.now() - since} ms`);

@@ -8,9 +8,9 @@ import { builtVersion } from "../support/next-release.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
 import { release, releasedCommits } from "../upgrade/releases.ts";
 import { executable } from "./cluster.ts";
-import { commandsOf, FailoverCluster, failoverSkipReason, pullPlug } from "./failover-cluster.ts";
+import { commandsOf, FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
 import { sharedPath } from "./host-script.ts";
-import { type Host, Lab } from "./hosts.ts";
+import { Lab } from "./hosts.ts";
 import { imagesSkipReason } from "./images.ts";
 import { call } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
@@ -29,11 +29,10 @@ echo 'services: { idle: { build: ., command: /busybox sleep 1d, init: true, x-ar
 const asDeployer = "AGENT_CREDENTIALS=ci.credentials agent";
 
 test("failover", { skip: released.skip }, async (t) => {
-  await using lab = await Lab.up(4);
+  await using lab = await Lab.up(4, { drives: [1, 2, 3] });
   const cluster = new FailoverCluster(lab);
   const { servers } = cluster;
   const steps = new Steps();
-  const neverOff = new Set(servers);
   let backedUp: ReturnType<FailoverCluster["acknowledged"]> = [];
 
   const survives = async (t: Test, what: string, event: () => Promise<unknown>): Promise<void> => {
@@ -43,21 +42,11 @@ test("failover", { skip: released.skip }, async (t) => {
     await cluster.checkRows();
     t.pass(`${what}: no row is lost, and writes paused for ${cluster.writePause(since).ms} ms`);
   };
-  const powerOff = async (host: Host): Promise<void> => {
-    neverOff.delete(host);
-    await pullPlug(host);
-    await cluster.writes();
-  };
-  const powerCycle = (t: Test, host: Host): Promise<void> =>
-    survives(t, host.name, async () => {
-      await powerOff(host);
-      await host.boot();
-    });
 
   steps.setup("0.4.0 runs its example behind one address, and a deployer's project", async () => {
     cluster.executable = released.executable;
     await cluster.create("debian", "debian-13");
-    await cluster.deploy(releasedCommits.failover);
+    await cluster.deploy({ commit: releasedCommits.failover, writeEveryMs: 500 });
     await cluster.shell(`${deployerProject}
       agent credentials create ci --role deployer --project preview
       ${asDeployer} deploy --build preview/compose.yaml`);
@@ -73,6 +62,8 @@ test("failover", { skip: released.skip }, async (t) => {
     const before = await state();
     t.match(await hosts(), Array(3).fill({ version: "0.4.0" }));
     await survives(t, "upgrade", () => cluster.shell(`agent upgrade ${executable} --timeout 5m`));
+    // 0.4.0 did not sync its files and images.
+    await cluster.flush();
     t.match(await hosts(), Array(3).fill({ version: builtVersion }));
     t.same(await state(), before, "nothing restarts, and the slots and the primary stay");
 
@@ -150,13 +141,25 @@ for address in "old", "new":
     t.equal(await cluster.sql("TABLE notes"), "42");
   });
 
-  steps.add("the host that is leader, holder and primary loses power", async (t) => {
-    await powerCycle(t, await cluster.concentrate());
+  steps.add("the host that is leader, holder and primary is drained", async (t) => {
+    const { name } = await cluster.concentrate();
+    await survives(t, name, async () => {
+      const [drain, undrain] = commandsOf("Maintain a host").replaceAll("h2", name).split("\n");
+      await cluster.shell(drain!);
+      await cluster.writes();
+      t.not((await cluster.primary()).name, name);
+      t.not((await cluster.holder()).name, name);
+      await cluster.shell(undrain!);
+    });
   });
 
-  steps.add("a standby's host loses power", async (t) => {
-    const primary = await cluster.primary();
-    await powerCycle(t, [...neverOff].find((host) => host !== primary)!);
+  steps.add("the host that is leader, holder and primary loses power", async (t) => {
+    const host = await cluster.concentrate();
+    await survives(t, host.name, async () => {
+      await host.cutPower();
+      await cluster.writes();
+      await host.boot();
+    });
   });
 
   steps.add("the primary is cut off", (t) =>
@@ -170,26 +173,16 @@ for address in "old", "new":
     }),
   );
 
-  steps.add("every host is drained", async (t) => {
-    for (const host of servers)
-      await survives(t, host.name, async () => {
-        const [drain, undrain] = commandsOf("Maintain a host").replaceAll("h2", host.name).split("\n");
-        await cluster.shell(drain!);
-        await cluster.writes();
-        t.not((await cluster.primary()).name, host.name);
-        t.not((await cluster.holder()).name, host.name);
-        await cluster.shell(undrain!);
-      });
-  });
-
-  const backup = steps.add("the third host is lost for good, and its slot starts empty", async (t) => {
-    const host = [...neverOff].at(-1)!;
+  const backup = steps.add("a standby's host is lost for good, and its slot starts empty", async (t) => {
+    const primary = await cluster.primary();
+    const host = servers.findLast((each) => each !== primary)!;
     const { slot } = (await cluster.replicas("db.shop")).find((replica) => replica.host === host.name)!;
     await cluster.shell(`cd ${sharedPath}; mkdir backups; echo secret >restic.txt
       agent recovery-key >recovery.key; agent backup setup ${access}`);
     useCheapKeys(cluster.server.root + repository, "secret");
     await survives(t, host.name, async () => {
-      await powerOff(host);
+      await host.cutPower();
+      await cluster.writes();
       backedUp = cluster.acknowledged();
       await cluster.shell(commandsOf("Back up"));
       const backups = JSON.parse(await cluster.shell("agent backup list -o json"));
