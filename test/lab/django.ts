@@ -24,10 +24,12 @@ const files = {
   "password.txt": "correct horse",
   "key.txt": "the quick brown fox jumps over the lazy dog, twice a day",
   "token.txt": buildToken,
+  // The imports write bytecode, which the base image lacks. Otherwise every start would compile these modules.
   Dockerfile: `FROM python:3.11-slim
 COPY app /app
 ENV PYTHONPATH=/app:/app/vendor DJANGO_SETTINGS_MODULE=shop.settings
-RUN --mount=type=secret,id=token wc -c </run/secrets/token >/app/token-length && echo app:x:1000:1000::/:/bin/sh >>/etc/passwd
+RUN --mount=type=secret,id=token wc -c </run/secrets/token >/app/token-length && echo app:x:1000:1000::/:/bin/sh >>/etc/passwd \\
+ && python -c 'import django.contrib.auth, django.core.management, django.core.wsgi, gunicorn.app.wsgiapp, gunicorn.workers.sync, psycopg2.extras'
 USER app
 CMD ["gunicorn", "--bind", ":8000", "django.core.wsgi:get_wsgi_application()"]
 `,
@@ -87,7 +89,7 @@ services:
     environment: { POSTGRES_PASSWORD_FILE: /run/secrets/password, PGUSER: postgres }
     secrets: [password]
     volumes: ["data:/var/lib/postgresql/data"]
-    healthcheck: { test: [CMD, pg_isready] }
+    healthcheck: { test: [CMD, pg_isready], interval: 30s }
     x-argosy: { HealthyFor: 500ms, DrainFor: 0 }
 secrets:
   key: { file: key.txt }

@@ -7,7 +7,7 @@ import { type Host, type Spawned, until } from "./hosts.ts";
 
 export const createTable = "CREATE TABLE rows (n bigint PRIMARY KEY)";
 
-/** A Compose file whose one service is PostgreSQL, with further `keys`. */
+/** A Compose file whose one service is PostgreSQL, with further `keys`. Each health check starts podman, so they are rare. */
 export const databaseFile = (service: string, source: string, keys = ""): string => `volumes: {data: {}}
 services:
   ${service}:
@@ -16,7 +16,7 @@ services:
     ports: ["5432:5432"]
     volumes: ["${source}:/var/lib/postgresql/data"]
     stop_grace_period: 2m
-    healthcheck: {test: pg_isready -h 127.0.0.1}
+    healthcheck: {test: pg_isready -h 127.0.0.1, interval: 30s}
     x-argosy: {HealthyFor: 200ms, DrainFor: 0, Backup: no}
     ${keys}
 `;
