@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Test, test } from "tap";
 import { BuiltAgent, base64, builtExecutable } from "../support/built-agent.ts";
 import { until } from "../support/until.ts";
-import { contents, fill, rootToken } from "./contents.ts";
+import { contents, fill, rootToken, storedContents } from "./contents.ts";
 import { noRelease, releasedExecutable } from "./released.ts";
 
 async function startCluster(t: Test, executables: string[], more = {}) {
@@ -70,7 +70,8 @@ test("a rolling upgrade loses nothing", { skip: noRelease }, async (t) => {
     await Promise.all(writers.map((writer) => writer.stop()));
     acknowledged.push(...writers.flatMap((writer) => writer.acknowledged));
 
-    const [first, ...others] = await Promise.all(members.map(contents));
+    // The first round has the commands of both builds.
+    const [first, ...others] = await Promise.all(members.map(at === 0 ? contents : storedContents));
     for (const other of others) t.strictSame(other, first, `members agree after ${at + 1} upgraded`);
     const load = first.kvs.filter(({ key, value }) => key === value);
     const stored = new Set(load.map(({ key }) => key));

@@ -49,7 +49,7 @@ export async function fill(agent: BuiltAgent): Promise<void> {
 }
 
 /** Everything that must be the same on every member and after every restart. */
-export async function contents(agent: BuiltAgent) {
+export async function storedContents(agent: BuiltAgent) {
   const token = await rootToken(agent);
   const ask = async (rpc: string, body = {}) => {
     const { header: _, ...rest } = await agent.v3(rpc, body, token);
@@ -75,6 +75,14 @@ export async function contents(agent: BuiltAgent) {
       await ask("auth/user/list"),
       await ask("auth/role/get", { role: "app" }),
     ],
+    appKeys: (await agent.v3("kv/range", appKeys, await tokenOf(agent, "app"))).kvs,
+  };
+}
+
+/** `storedContents`, and what the commands make of them. Starting the commands takes most of the time. */
+export async function contents(agent: BuiltAgent) {
+  return {
+    ...(await storedContents(agent)),
     asUser: await run(
       agent,
       "etcdctl --user app:app-secret get --prefix app/; ! etcdctl --user app:app-secret get large",
