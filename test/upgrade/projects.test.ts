@@ -135,7 +135,12 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
     );
   const upload = (name: string, text: string) =>
     curl(h2, `files.internal/cgi-bin/upload?${name}`, `-d ${text}`);
-  const replicasOf = async (service: string) => (await call(h1, `/argosy/v1/services/${service}`)).replicas;
+  /** After an election, the leader knows no addresses until the hosts have reported to it. */
+  const replicasOf = (service: string) =>
+    until(`the leader knows the addresses of ${service}`, async () => {
+      const { replicas } = await call(h1, `/argosy/v1/services/${service}`);
+      return replicas.every(({ address }) => address !== null) && replicas;
+    });
 
   const inside = (service: string, script: string) => agent(`exec ${service} -- sh -c '${script}'`);
   const backedUp = () => before.volumes.filter(({ id }) => id !== "db.bank/data");
