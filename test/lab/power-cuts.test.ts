@@ -135,6 +135,20 @@ test("power cuts", { skip }, async (t) => {
     t.equal(await run(server, bystander), before);
   });
 
+  steps.add("a deploy names the damage of an image that has no other copy", async (t) => {
+    server.write(
+      "/root/only.container",
+      "[Container]\nImage=localhost/only\nExec=/only\n[X-Deploy]\nMode=job\n",
+    );
+    await run(
+      server,
+      `cp /bin/busybox only; tar -c only | podman import - only
+      truncate --size=0 ${diskPath}/containers/overlay/*/diff/only`,
+    );
+    await t.rejects(run(server, "agent deploy only.container"), /the image is damaged on this host/);
+    await run(server, "agent service remove only");
+  });
+
   steps.setup("join", async (t) => {
     await run(worker, "agent join -", await run(server, "agent token create --role worker"));
     await powerCycle(server, worker);

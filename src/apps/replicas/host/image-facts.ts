@@ -14,6 +14,7 @@ import { imageVolumeOf } from "./image-volumes.ts";
 import { imageSourceOf, localImage, pullAgain } from "./images.ts";
 import { podman } from "./programs.ts";
 import type { Failure, Refetch, ReplicaHost } from "./replica-host.ts";
+import { FailureLog } from "./replica-log.ts";
 
 export type ImageFacts = Required<Pick<LaunchFacts, "imageVolumes" | "imageCheck" | "image">>;
 
@@ -68,6 +69,7 @@ export async function fetchImage(
     if (!damage || images) return damage;
     // There may be no other copy, and the damaged files may not be needed.
     host.logger.warn({ unit: name, problem: damage.problem }, "starting a replica from a damaged image");
+    await new FailureLog(name, host).record({ problem: "warning", output: damage.problem });
     return null;
   };
   // Before the inspection, which fails for some damage.
