@@ -14,7 +14,7 @@ test("the next job on two CPUs, each job given as its number of hosts", async (t
     ["a second one waits for spare CPU time", [3, 0], [5, 5, 0], false, undefined],
     ["it gets that time before a lab does", [3, 0], [5, 5, 0], true, 0],
     ["at the end, labs get it", [3], [5, 5], true, 3],
-    ["but only up to a limit", [3], [5, 5, 3], true, undefined],
+    ["but only up to a limit", [3], [5, 5, 4], true, undefined],
     ["without labs, each CPU has a test", [0], [0], false, 0],
     ["and at most two", [0], [0, 0, 0, 0], true, undefined],
   ])

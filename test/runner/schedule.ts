@@ -11,7 +11,7 @@ export interface Machine {
 }
 
 /** A cluster uses CPU time for as long as it exists, so too many at once add work. Idle clusters may also all turn busy at once. */
-const hostsPerCpu = { always: 5, whileSpare: 7 };
+const hostsPerCpu = { always: 6, whileSpare: 8 };
 const otherJobsPerCpu = { always: 0.5, whileSpare: 2 };
 
 /**
