@@ -59,7 +59,7 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
       await host.drive.flush();
     }
     t.match(await run(h1, "agent init"), /agent join argosy1_/);
-    await run(h1, "agent recovery-key >recovery.key; sync recovery.key");
+    await run(h1, "agent recovery-key >recovery.key");
     h2.write("/root/token", `${await newToken("server")}\n`);
     t.equal(await run(h2, "agent join --token-file token"), "h2 joined the cluster as a voting server");
     t.equal(await run(worker, "agent join -", await newToken("worker")), "h4 joined the cluster as a worker");
