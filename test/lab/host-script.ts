@@ -36,6 +36,9 @@ const trimSystemd = `rm -rf /lib/systemd/system-generators
 find /lib/systemd/system/*.target.wants -type l ! -name '*dbus*' ! -name 'systemd-journal*' ! -name systemd-tmpfiles-setup.service \\
   ! -name systemd-user-sessions.service ! -name systemd-sysctl.service -delete`;
 
+/** bash reads this file whenever its input is a socket, as it is under `exec`. Version managers in it take a second, and can leave a lock. */
+const removeShellSettings = "rm -f /root/.bashrc";
+
 /** The kernel's log is this machine's: every host would store all of it at each boot, and every later message of every lab. */
 const skipKernelLog = `mkdir -p etc/systemd/journald.conf.d
 printf '[Journal]\\nReadKMsg=no\\n' >etc/systemd/journald.conf.d/lab.conf`;
@@ -108,6 +111,7 @@ END
 mkdir -p old
 pivot_root . old
 umount -l /old
+${removeShellSettings}
 ${isStock ? "mount --make-rshared /" : ""}
 ${!isStock && init === "systemd" ? trimSystemd : ""}
 ${hasDrive ? "sync --file-system /" : ""}

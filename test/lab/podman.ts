@@ -54,6 +54,8 @@ export function configurePodman(
       host.write("/etc/containers/containers.conf", "[containers]\npids_limit = 0\n");
     return;
   }
+  // `podman info` would search the file lists of all of this machine's packages, several times.
+  host.write("/var/lib/dpkg/status", "");
   host.write("/etc/containers/containers.conf", settings + moreSettings);
   host.write(
     "/etc/containers/storage.conf",
