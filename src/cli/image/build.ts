@@ -62,6 +62,7 @@ export class LocalBuilder implements Disposable {
     const localName = `${temporaryRepository}:${randomUUID()}`;
     const isForeign = platform !== undefined && platform !== `linux/${ownArchitecture}`;
     this.#temporaryTags.push(localName);
+    let attempts = 0;
     const run = async (...flags: string[]): Promise<string> => {
       const problem = await withScratch(this.#terminal, async (scratch) => {
         const { words, env } = await this.#command(build, scratch);
@@ -75,6 +76,8 @@ export class LocalBuilder implements Disposable {
         throw failure(`${program} failed to build ${name} (${problem})${advice}; nothing was deployed`);
       const architecture = await imageArchitecture(program, localName);
       if (architecture !== null) return architecture;
+      // A cached image can lose its new name if the agent on a cluster host removes another of its names at that moment.
+      if (kind === "podman" && ++attempts < buildAttemptsMax) return run(...flags);
       throw failure(
         `${program} built ${name} but did not store it; select a builder that can load images into the engine`,
       );

@@ -52,6 +52,17 @@ for (const [name, error, failures, builds, status] of [
     t.match(result.stderr, error, "podman's error is shown");
   });
 
+test("a build whose tag has vanished is repeated, at most twice", async (t) => {
+  for (const [losses, expected] of [
+    [1, [0, 2]],
+    [9, [1, 3]],
+  ]) {
+    const podman = `build*) echo >>builds;; "image inspect"*) [ $(wc -l <builds) -gt ${losses} ] && echo amd64;;`;
+    const { status, calls } = build(t, { podman });
+    t.same([status, calls.match(/^podman build .*--tag=/gm).length], expected);
+  }
+});
+
 test("podman gets full names, the user's mirrors, and secrets outside its arguments", async (t) => {
   const { calls, stderr } = build(t, {
     podman: `build*) cat "$CONTAINERS_REGISTRIES_CONF"; echo $ARGOSY_BUILD_SECRET_0;; *exists*fedora*) exit 1;;`,
