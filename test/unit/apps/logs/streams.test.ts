@@ -23,7 +23,7 @@ import { systemClock } from "../../../../src/host/clock.ts";
 import { until } from "../../../support/until.ts";
 
 const speed = 20;
-const clock = {
+const fastClock = {
   now: () => systemClock.now() * speed,
   wallMs: () => 100,
   at: (time: number, work: () => void) => systemClock.at((time / speed) as never, work),
@@ -32,7 +32,13 @@ const clock = {
 const line = (time: number, unit = "web@1.service"): LogLine => ({ time, unit, text: `${time}` });
 const hostAt = (name: string, url?: string): LogHost => ({ name, machineId: name, url, tls: () => ({}) });
 
-async function startAgent(t: Test, name: string, hosts: readonly LogHost[], log: LogLine[]) {
+async function startAgent(
+  t: Test,
+  name: string,
+  hosts: readonly LogHost[],
+  log: LogLine[],
+  clock = fastClock,
+) {
   const stop = new AbortController();
   const counts = { reads: 0, token: undefined as string | undefined };
   const openReader = (_target: unknown, since: number) => {
@@ -167,7 +173,8 @@ test("names, records and flags", async (t) => {
 test("a host that sends more than a request may return is cut off", async (t) => {
   const hosts: LogHost[] = [];
   const flood = Array.from({ length: 3 * logLimits.lines }, () => line(1));
-  const a = await startAgent(t, "a", hosts, [line(2)]);
+  // With the fast clock, b would have only two seconds to send them.
+  const a = await startAgent(t, "a", hosts, [line(2)], systemClock);
   hosts.push(a.host, (await startAgent(t, "b", hosts, flood)).host);
   t.strictSame(summary(await text(await a.streams.ofCluster("web", { lines: "1" }))), [
     "no logs from b: it sent more lines than a request may return",
