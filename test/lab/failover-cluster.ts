@@ -1,6 +1,6 @@
 /** Three servers that run the examples of docs/guide/high-availability.md, and a fourth host whose client knows only the moving address. */
 import assert from "node:assert/strict";
-import { cpSync, existsSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -39,6 +39,10 @@ export function commandsOf(heading: string): string {
   return /```sh\n(.*?)```/s.exec(guide.split(`\n## ${heading}\n`)[1]!)![1]!;
 }
 
+/** A host that is not the primary has a synchronous standby. */
+export const roles = ["leader", "holder", "primary", "standby"] as const;
+export type Role = (typeof roles)[number];
+
 interface Pause {
   readonly ms: number;
   readonly endedAt: number;
@@ -64,6 +68,8 @@ export class FailoverCluster {
   readonly address: string;
   /** The `agent` that creates the cluster and runs the commands. */
   executable: string = executable;
+  /** The hosts that a fault affects, on which no commands run. */
+  faulty: readonly Host[] = [];
   readonly #log: string;
 
   /** The servers need drives. */
@@ -72,11 +78,12 @@ export class FailoverCluster {
     this.client = lab.host(4);
     this.address = this.client.ip.replace(/\d+$/, "100");
     this.#log = join(this.client.disk, "acknowledged");
+    writeFileSync(this.#log, "");
   }
 
   /** The server that commands run on. */
   get server(): Host {
-    return this.servers.find(({ on }) => on)!;
+    return this.servers.find((host) => host.on && !this.faulty.includes(host))!;
   }
 
   /** A lab host has no cgroups to give to the containers of a build. */
@@ -121,7 +128,7 @@ export class FailoverCluster {
 
   /** Protects everything that the servers have written so far from a power cut. */
   async flush(): Promise<void> {
-    await Promise.all(this.servers.map((host) => host.drive.flush()));
+    await Promise.all(this.servers.flatMap(({ drives }) => drives.map((drive) => drive.flush())));
   }
 
   /** Writes postgres-ha as it is in `commit` or in this checkout, and adds the web application. */
@@ -181,28 +188,47 @@ export class FailoverCluster {
     });
   }
 
+  leader(): Promise<Host> {
+    return until("the store has a leader", async () => {
+      for (const host of this.servers) {
+        const { header, leader } = await call(host, "/v3/maintenance/status", {});
+        if (header.member_id === leader) return host;
+      }
+      return undefined;
+    });
+  }
+
   /** Makes the holder of the address the primary and the leader as well. */
-  async concentrate(): Promise<Host> {
-    const host = await this.holder();
-    const members = await this.replicas("db.shop");
-    const [from, to] = [await this.primary(), host].map(
-      ({ name }) => members.find((each) => each.host === name)!.slot,
-    );
-    if (from !== to) {
-      const output = await this.shell(
-        `agent exec -n db.shop -- entrypoint patronictl switchover --force --leader db-${from} --candidate db-${to}`,
-      );
-      // patronictl exits with 0 after a refusal too.
-      assert.match(output, /Successfully switched over/);
-      await until(`${host.name} has the primary`, async () => (await this.primary()) === host, polling);
+  concentrate(): Promise<Host> {
+    return this.arrange(["leader", "holder", "primary"]);
+  }
+
+  /** Returns a host that has these roles and no others. The address stays where it is. */
+  async arrange(wanted: readonly Role[]): Promise<Host> {
+    const [holder, primary] = [await this.holder(), await this.primary()];
+    const fits = (host: Host, role: Role, owner: Host): boolean => (host === owner) === wanted.includes(role);
+    const candidates = this.servers.filter((each) => fits(each, "holder", holder));
+    const host = candidates.find((each) => fits(each, "primary", primary)) ?? candidates[0]!;
+    const other = this.servers.find((each) => each !== host && each !== holder)!;
+    if (!fits(host, "primary", primary)) await this.#switchOver(primary, host === primary ? other : host);
+    const leader = await this.leader();
+    if (!fits(host, "leader", leader)) {
+      const { header } = await call(host === leader ? other : host, "/v3/maintenance/status", {});
+      await call(leader, "/v3/maintenance/transfer-leadership", { targetID: header.member_id });
     }
-    const statusOf = (server: Host) => call(server, "/v3/maintenance/status", {});
-    const { header, leader } = await statusOf(host);
-    for (const other of this.servers)
-      if (other !== host && (await statusOf(other)).header.member_id === leader)
-        await call(other, "/v3/maintenance/transfer-leadership", { targetID: header.member_id });
     await this.recovered();
     return host;
+  }
+
+  async #switchOver(primary: Host, host: Host): Promise<void> {
+    const members = await this.replicas("db.shop");
+    const [from, to] = [primary, host].map(({ name }) => members.find((each) => each.host === name)!.slot);
+    const output = await this.shell(
+      `agent exec -n db.shop -- entrypoint patronictl switchover --force --leader db-${from} --candidate db-${to}`,
+    );
+    // patronictl exits with 0 after a refusal too.
+    assert.match(output, /Successfully switched over/);
+    await until(`${host.name} has the primary`, async () => (await this.primary()) === host, polling);
   }
 
   async healthy(service: string, count: number): Promise<void> {
@@ -243,6 +269,17 @@ export class FailoverCluster {
     return [...lines].map(([, row, at]) => ({ row: Number(row), at: Number(at) }));
   }
 
+  /** The writes that were sent between these times. `ms` is infinite for one that has not been acknowledged. */
+  attempts(from: number, to: number): { sentAt: number; ms: number }[] {
+    const times = new Map(this.acknowledged().map(({ row, at }) => [row, at]));
+    return [...readFileSync(this.#log, "utf8").matchAll(/^sent (\d+) (\d+)\n/gm)]
+      .map(([, row, at]) => ({
+        sentAt: Number(at),
+        ms: (times.get(Number(row)) ?? Number.POSITIVE_INFINITY) - Number(at),
+      }))
+      .filter(({ sentAt }) => sentAt >= from && sentAt < to);
+  }
+
   /** Waits for ten new rows in a row, which shows that every replica of the application works. */
   async writes(): Promise<void> {
     const before = this.acknowledged().length;
@@ -263,14 +300,14 @@ export class FailoverCluster {
     );
   }
 
-  async checkRows(expected = this.acknowledged()): Promise<void> {
-    const script = 'pg_amcheck --install-missing --heapallindexed app >&2 && psql -Atc "TABLE rows" app';
-    const output = await this.shell(`agent exec -n db.shop -- sh -c '${script}'`);
+  async lostRows(expected = this.acknowledged()): Promise<number[]> {
+    const output = await this.shell("timeout 60 agent exec -n db.shop -- psql -Atc 'TABLE rows' app");
     const stored = new Set(output.split("\n").map(Number));
-    assert.deepEqual(
-      expected.filter(({ row }) => !stored.has(row)),
-      [],
-      "acknowledged rows are missing",
-    );
+    return expected.map(({ row }) => row).filter((row) => !stored.has(row));
+  }
+
+  async checkRows(expected = this.acknowledged()): Promise<void> {
+    await this.shell("agent exec -n db.shop -- pg_amcheck --install-missing --heapallindexed app");
+    assert.deepEqual(await this.lostRows(expected), [], "acknowledged rows are missing");
   }
 }

@@ -4,6 +4,7 @@
  */
 import { resolve } from "node:path";
 import process from "node:process";
+import { volumesDirectory } from "../../src/apps/spec/volumes.ts";
 import { stockRoot } from "./stock-root.ts";
 
 /**
@@ -63,6 +64,8 @@ export interface HostScriptOptions {
   readonly base: string;
   /** Directory on this machine for everything that the host writes. */
   readonly files: string;
+  /** Directory on this machine for `volumesDirectory`, if that is on a drive of its own. */
+  readonly volumes?: string | undefined;
   readonly init: Init;
   readonly system: System;
   /** Lines of /etc/hosts. */
@@ -70,7 +73,8 @@ export interface HostScriptOptions {
 }
 
 /** The script, for `sh`, to be run as the first process of new mount, pid, net, uts, ipc and cgroup namespaces. */
-export function hostScript({ name, machineId, base, files, init, system, hosts }: HostScriptOptions): string {
+export function hostScript(options: HostScriptOptions): string {
+  const { name, machineId, base, files, volumes, init, system, hosts } = options;
   const hasDrive = files !== base;
   const volatile = skipsSyncs && !hasDrive ? "volatile," : "";
   const isStock = system !== "local";
@@ -97,6 +101,7 @@ mount -o remount,bind,ro .${project}
 mkdir -p .${diskPath} .${sharedPath} ${files}/disk ${base}/../shared
 mount --bind ${files}/disk .${diskPath}
 mount --bind ${base}/../shared .${sharedPath}
+${volumes ? `mkdir -p ${volumes} .${volumesDirectory}; mount --bind ${volumes} .${volumesDirectory}` : ""}
 mount --rbind /dev dev
 mount -t tmpfs tmpfs dev/shm
 mount -t cgroup2 none sys/fs/cgroup

@@ -31,6 +31,7 @@ export interface HostOptions {
   readonly init: Init;
   readonly system: System;
   readonly hasDrive: boolean;
+  readonly hasVolumeDrive: boolean;
 }
 
 export class Host {
@@ -39,6 +40,8 @@ export class Host {
   machineId: string;
   readonly init: Init;
   readonly system: System;
+  /** `drive`, and then the drive of its volumes, as far as it has them. */
+  readonly drives: readonly Drive[];
   readonly #number: number;
   readonly #place: Place;
   readonly #switch: Switch;
@@ -46,11 +49,15 @@ export class Host {
   /** The directory that holds everything that the host writes. */
   readonly #files: string;
   readonly #drive: Drive | undefined;
+  readonly #volumeDrive: Drive | undefined;
   #earlierCpuMs = 0;
   /** The `unshare` on this machine, and process 1 of the host as this machine numbers it; undefined while off. */
   #running: { readonly outer: ChildProcess; readonly pid: number } | undefined;
 
-  constructor({ number, init, system, hasDrive }: HostOptions, modules: { place: Place; switch: Switch }) {
+  constructor(
+    { number, init, system, hasDrive, hasVolumeDrive }: HostOptions,
+    modules: { place: Place; switch: Switch },
+  ) {
     this.#number = number;
     this.init = init;
     this.system = system;
@@ -60,6 +67,8 @@ export class Host {
     this.ip = `${modules.switch.net}.${number}`;
     this.#base = join(modules.place.dir, this.name);
     this.#drive = hasDrive ? new Drive(`${this.#base}-drive`) : undefined;
+    this.#volumeDrive = hasVolumeDrive ? new Drive(`${this.#base}-volumes`) : undefined;
+    this.drives = [this.#drive, this.#volumeDrive].filter((drive) => drive !== undefined);
     this.#files = this.#drive?.path ?? this.#base;
     this.machineId = createHash("md5").update(`${modules.place.tag}-${this.name}`).digest("hex");
   }
@@ -71,6 +80,11 @@ export class Host {
   get drive(): Drive {
     if (!this.#drive) throw new Error(`${this.name} has no drive; list it in the option "drives" of Lab.up`);
     return this.#drive;
+  }
+
+  get volumeDrive(): Drive {
+    if (!this.#volumeDrive) throw new Error(`${this.name} is not in the option "volumeDrives" of Lab.up`);
+    return this.#volumeDrive;
   }
 
   /** The host's file system as this machine sees it. Only while it is on. */
@@ -102,7 +116,7 @@ export class Host {
   /** Starts the host on its disk and waits until its network is there and, with systemd, its start-up has finished. */
   async boot(): Promise<void> {
     if (this.#running) throw new Error(`${this.name} is on`);
-    await this.#drive?.mount();
+    for (const drive of this.drives) await drive.mount();
     mkdirSync(join(this.#base, "root"), { recursive: true });
     const script = join(this.#base, "start");
     const hosts = Array.from({ length: 32 }, (_, i) => `${this.#switch.net}.${i + 1} h${i + 1}`);
@@ -112,6 +126,7 @@ export class Host {
       machineId,
       base: this.#base,
       files: this.#files,
+      volumes: this.#volumeDrive && join(this.#volumeDrive.path, "volumes"),
       init: this.init,
       system: this.system,
       hosts: ["127.0.0.1 localhost", ...hosts],
@@ -234,7 +249,7 @@ export class Host {
     this.#running = undefined;
     killGroup(outer);
     // A process cannot die while it waits for a drive that hangs.
-    await this.#drive?.resume();
+    for (const drive of this.drives) await drive.resume();
     // What `exec` brought in from outside is in another cgroup; it dies with process 1, and the last of them takes the
     // mounts with it, which the next boot needs free.
     await until(`${this.name} is off`, () => !existsSync(`/proc/${pid}`));
@@ -245,8 +260,8 @@ export class Host {
     this.#earlierCpuMs = this.cpuMs;
     removeTree(cgroup);
     // This replays the journal after a power cut, and ends the read-only state.
-    await this.#drive?.unmount();
-    await this.#drive?.mount();
+    for (const drive of this.drives) await drive.unmount();
+    for (const drive of this.drives) await drive.mount();
   }
 
   /** A real power cut: unsynced writes are lost, and the host's connections are not closed. */
@@ -254,7 +269,7 @@ export class Host {
     const { drive } = this;
     // No process may see its disk fail and tell another host.
     this.#setFrozen(true);
-    await Promise.all([drive.stop(), this.cableOff()]);
+    await Promise.all([drive.stop(), this.#volumeDrive?.stop(), this.cableOff()]);
     await this.powerOff();
   }
 
@@ -284,7 +299,7 @@ export class Host {
   async replace(): Promise<void> {
     await this.powerOff();
     await must(["rm", "-rf", "--one-file-system", this.#base]);
-    await this.#drive?.erase();
+    for (const drive of this.drives) await drive.erase();
     this.machineId = createHash("md5").update(this.machineId).digest("hex");
     await this.boot();
   }

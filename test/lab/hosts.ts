@@ -25,6 +25,8 @@ export interface LabOptions {
   readonly systems?: Readonly<Record<number, System>>;
   /** The numbers of the hosts that get a drive, for power cuts and disk faults. */
   readonly drives?: readonly number[];
+  /** The numbers of the hosts that keep their volumes on a second drive. */
+  readonly volumeDrives?: readonly number[];
   /** The first three numbers of the lab's /24. Default: 10.79.x, x by this process's pid. */
   readonly subnet?: string;
 }
@@ -43,7 +45,7 @@ export class Lab implements AsyncDisposable {
   /** Boots `count` hosts, all at once. A failure takes back what was made. */
   static async up(
     count: number,
-    { init = "systemd", systems, drives = [], subnet }: LabOptions = {},
+    { init = "systemd", systems, drives = [], volumeDrives = [], subnet }: LabOptions = {},
   ): Promise<Lab> {
     const place = await Place.claim(`${process.pid}`);
     let hosts: Host[] = [];
@@ -53,7 +55,13 @@ export class Lab implements AsyncDisposable {
         { length: count },
         (_, i) =>
           new Host(
-            { number: i + 1, init, system: systems?.[i + 1] ?? "local", hasDrive: drives.includes(i + 1) },
+            {
+              number: i + 1,
+              init,
+              system: systems?.[i + 1] ?? "local",
+              hasDrive: drives.includes(i + 1),
+              hasVolumeDrive: volumeDrives.includes(i + 1),
+            },
             { place, switch: wires },
           ),
       );

@@ -37,8 +37,14 @@ npm run bench -- ssh
     Benchmark repeated commands through ssh against direct ones. Requires root and sshd.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
-npm run bench -- availability [--runs 3]
-    Measure the pauses of examples/postgres-ha and the moving address in power losses and maintenance. Requires root and keepalived.
+npm run bench -- availability [faults] [saturation] [power] [--faults ...] [--roles ...] [--seconds 65] [--minutes 10] [--runs 3]
+    Measure examples/postgres-ha under partial failures, saturated CPUs and disks, and power losses with maintenance. Default: all three.
+    Requires root, and keepalived for power.
+    --faults full-disk,hung-disk,hung-volume,read-only-disk,blocked-overlay,large-packets,broken-link,packet-loss  (default: all)
+    --roles leader,holder,primary,standby  One case for each (default: all); leader+holder+primary puts several on one host
+    --seconds N  Time for which writes are measured under each fault, above 45
+    --minutes N  Duration of the saturation
+    --runs N     Number of power losses
 npm run bench -- images [--mb 500]
     Benchmark a deploy of a large image against podman pull, and agent deploy --build. Requires root and docker-registry.
 npm run bench -- network [repair] [newcomer] [throughput] [udp] [crowd] [containers] [--runs 20]

@@ -1,0 +1,49 @@
+/** A host that half fails is named and taken out, and examples/postgres-ha accepts writes again while the fault lasts. */
+import tap, { test } from "tap";
+import { FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
+import { Lab, until } from "./hosts.ts";
+import { imagesSkipReason } from "./images.ts";
+import { faults, hostProblems, inject, labOptions, namesFault, readmit } from "./partial-failures.ts";
+import { Steps } from "./steps.ts";
+
+tap.setTimeout(2_400_000);
+
+const skip = (await failoverSkipReason()) ?? (await imagesSkipReason("debian-13")) ?? false;
+const polling = { everyMs: 1000 };
+
+test("partial failures", { skip }, async (t) => {
+  await using lab = await Lab.up(4, labOptions);
+  const cluster = new FailoverCluster(lab);
+  const steps = new Steps();
+
+  steps.setup("the example runs behind one address", async () => {
+    await cluster.create("debian-13");
+    await cluster.deploy({ writeEveryMs: 500 });
+    await cluster.recovered();
+  });
+
+  for (const fault of faults)
+    steps.add(`${fault.name} on the ${fault.testedOn.join("+")}`, async (t) => {
+      const repair = await inject(lab, cluster, fault, fault.testedOn);
+      try {
+        const { subject } = await until(
+          "the status names the host",
+          async () => (await hostProblems(cluster))?.find((problem) => namesFault(cluster, problem)),
+          polling,
+        );
+        await until(
+          `the primary is not on ${subject}`,
+          async () => (await cluster.primary()).name !== subject,
+          polling,
+        );
+        await cluster.writes();
+      } finally {
+        await repair();
+      }
+      await readmit(cluster);
+      t.same(await cluster.lostRows(), [], "no acknowledged row is lost");
+    });
+
+  await steps.run(t);
+  if (!t.passing()) console.error(await cluster.describe());
+});
