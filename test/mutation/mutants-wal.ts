@@ -15,8 +15,8 @@ const writing: readonly OfLog[] = [
     name: "blocking-write-unchecked",
     what: "a partial write on the event loop's thread is acknowledged",
     file: "src/storage/wal/segment-writer.ts",
-    find: "written = this.#file.writeSync(bytes, this.#offset);",
-    replace: "written = (this.#file.writeSync(bytes, this.#offset), bytes.length);",
+    find: "written = await this.#file.writeBlocking(bytes, this.#offset);",
+    replace: "written = (await this.#file.writeBlocking(bytes, this.#offset), bytes.length);",
   },
   {
     name: "short-write-accepted",

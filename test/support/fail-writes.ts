@@ -8,10 +8,8 @@ const target = "/src/storage/wal/real-files.ts";
 const find = "fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {";
 const replace = `fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
         if (globalThis.diskIsDead) error = Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });`;
-const findSync = "return fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);";
-const replaceSync = `const written = fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);
-    if (globalThis.diskIsDead) throw Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });
-    return written;`;
+const findSync = "if (this.#bounded) return";
+const replaceSync = "if (this.#bounded && !globalThis.diskIsDead) return";
 
 registerHooks({
   load(url, context, nextLoad) {

@@ -178,7 +178,7 @@ class SimProcessFiles implements LogFiles {
     return {
       size: inode.bytes.length,
       write: (bytes, position) => this.#writeDurable(inode, bytes, position, path),
-      writeSync: (bytes, position) => this.#finishWrite(this.#beginWrite(inode, bytes, position, path)),
+      writeBlocking: (bytes, position) => this.#finishWrite(this.#beginWrite(inode, bytes, position, path)),
       close() {},
     };
   }

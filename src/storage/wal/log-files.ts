@@ -37,8 +37,8 @@ export interface DurableFile {
   readonly size: number;
   /** One positioned write, durable when it resolves with the bytes written. `bytes` must not change until then. */
   write(bytes: Uint8Array, position: number): Promise<number>;
-  /** The same on the calling thread. */
-  writeSync(bytes: Uint8Array, position: number): number;
+  /** The same, but the calling thread waits for a few milliseconds. Returns a promise if the write takes longer. */
+  writeBlocking(bytes: Uint8Array, position: number): number | Promise<number>;
   close(): void;
 }
 

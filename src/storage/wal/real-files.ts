@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { performance } from "node:perf_hooks";
 import { errnoOf } from "../../base/errors.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
+import type { BoundedWriter } from "./bounded-write.ts";
 import { fallocate } from "./fallocate.ts";
 import type { DurableFile, FillableFile, LogFiles, LoopTimes, ReadableFile } from "./log-files.ts";
 
@@ -61,6 +62,8 @@ class OpenToRead implements ReadableFile {
 }
 
 class OpenDurable implements DurableFile {
+  /** Undefined until it is first needed. Null while it loads, and if it cannot be loaded. */
+  #bounded: BoundedWriter | null | undefined;
   readonly #descriptor: number;
   readonly size: number;
 
@@ -79,8 +82,15 @@ class OpenDurable implements DurableFile {
     });
   }
 
-  writeSync(bytes: Uint8Array, position: number): number {
-    return fs.writeSync(this.#descriptor, bytes, 0, bytes.length, position);
+  writeBlocking(bytes: Uint8Array, position: number): number | Promise<number> {
+    if (this.#bounded) return this.#bounded.write(this.#descriptor, bytes, position);
+    if (this.#bounded === undefined) void this.#loadBounded().catch(() => {});
+    return this.write(bytes, position);
+  }
+
+  async #loadBounded(): Promise<void> {
+    this.#bounded = null;
+    this.#bounded = new (await import("./bounded-write.ts")).BoundedWriter();
   }
 
   close(): void {

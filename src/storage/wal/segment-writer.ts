@@ -47,7 +47,7 @@ export class SegmentWriter {
       if (mayBlock) {
         // Peer connections flush in microtasks that are already queued. Followers must write while this member does, not afterwards.
         await Promise.resolve();
-        written = this.#file.writeSync(bytes, this.#offset);
+        written = await this.#file.writeBlocking(bytes, this.#offset);
       } else written = await this.#file.write(bytes, this.#offset);
     } catch (cause) {
       throw writeFailed(this.path, cause);

@@ -1,6 +1,6 @@
 /**
  * Chooses how the log writes, from its recent writes. Two choices favour a client that waits for each put, and cost too much under load:
- * a write on the event loop's thread saves the round trip to the thread pool, and a segment filled with zeros saves a file system
+ * a write that the event loop waits for saves the round trip to the thread pool, and a segment filled with zeros saves a file system
  * journal commit per write. See docs/internals/format-wal.md.
  */
 
@@ -32,7 +32,7 @@ export class WritePolicy {
     return this.#meanBytes <= smallBytesMax;
   }
 
-  /** Whether the next write may run on the event loop's thread. */
+  /** Whether the event loop may wait for the next write. */
   mayBlock(write: WriteSize): boolean {
     return isLight(write) && this.#calmWrites >= calmWritesMin && this.#busyWrites < busyWritesMax;
   }

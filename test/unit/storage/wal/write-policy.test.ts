@@ -48,9 +48,9 @@ function watched(
           written.largest = Math.max(written.largest, bytes.length);
           return file.write(bytes, position);
         },
-        writeSync(bytes, position) {
+        writeBlocking(bytes, position) {
           events.push("blocked");
-          return file.writeSync(bytes, position);
+          return file.writeBlocking(bytes, position);
         },
       };
     },
