@@ -22,10 +22,14 @@ postgresql:
     - host replication replicator all scram-sha-256
   parameters:
     shared_buffers: 128MB
-    # Commits wait this long for a standby that has lost power.
+    # Commits wait this long for a standby that is dead, hung or cut off.
     wal_sender_timeout: 10s
     wal_receiver_timeout: 10s
     wal_retrieve_retry_interval: 500ms
+    # Ends the open transactions of a client that is cut off, which would hold their locks for two hours.
+    tcp_keepalives_idle: 10
+    tcp_keepalives_interval: 2
+    tcp_keepalives_count: 5
 
 # Read once, when the database is created. Afterwards, change `dcs` with patronictl edit-config.
 bootstrap:
@@ -40,6 +44,8 @@ bootstrap:
     synchronous_mode: true
     synchronous_mode_strict: true
     synchronous_node_count: 2
+    # A primary that has lost its standbys still writes WAL that no client sees acknowledged. By default, 1 MiB of it prevents a failover.
+    maximum_lag_on_failover: 1073741824
     postgresql:
       # Patroni drops the replication slot of an absent member, so a fixed amount of WAL is kept instead.
       use_slots: false

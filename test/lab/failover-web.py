@@ -1,4 +1,4 @@
-"""POST /N inserts row N. It keeps one connection and never times a query out, so it recovers only if that connection is closed."""
+"""POST /N inserts row N. It keeps one connection, with the timeouts of docs/guide/high-availability.md."""
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Lock
@@ -6,6 +6,7 @@ from threading import Lock
 import psycopg2
 
 password = Path("/run/secrets/db-password").read_text().strip()
+timeouts = "connect_timeout=2 tcp_user_timeout=10000 keepalives_idle=5 keepalives_interval=2"
 lock = Lock()
 connection = None
 
@@ -16,7 +17,7 @@ def insert(row):
         return False
     try:
         if not connection or connection.closed:
-            connection = psycopg2.connect(host="db", user="app", password=password, connect_timeout=2)
+            connection = psycopg2.connect(timeouts, host="db", user="app", password=password)
             connection.autocommit = True
         connection.cursor().execute("INSERT INTO rows VALUES (%s)", [row])
         return True

@@ -162,6 +162,22 @@ for address in "old", "new":
     });
   });
 
+  steps.add("the primary returns from a snapshot while it still has the lock", async (t) => {
+    const host = await cluster.primary();
+    const copy = await host.drive.save();
+    await cluster.writes();
+    const key = btoa("/_argosy/store/db.shop/db/leader");
+    const [{ value }] = (await call(cluster.server, "/v3/kv/range", { key })).kvs;
+    await survives(t, "snapshot", async () => {
+      // Without a lease, the lock outlasts a slow boot. A running Patroni would attach its lease again.
+      await host.must("pkill -STOP -x patroni");
+      await call(cluster.server, "/v3/kv/put", { key, value });
+      await host.bootFrom(copy);
+      await cluster.writes();
+    });
+    t.not((await cluster.primary()).name, host.name);
+  });
+
   steps.add("the primary is cut off", (t) =>
     survives(t, "partition", async () => {
       const number = servers.indexOf(await cluster.primary()) + 1;

@@ -7,9 +7,10 @@ RUN useradd --system --uid 999 --user-group --home-dir /var/lib/postgresql postg
  && apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends patroni postgresql-$POSTGRES_VERSION python3-etcd \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/$POSTGRES_VERSION
-COPY no-dns-cache.py /usr/local/src/
-RUN cat /usr/local/src/no-dns-cache.py >>/usr/lib/python3/dist-packages/patroni/dcs/etcd3.py
-COPY --chmod=755 entrypoint create-database copy-database /usr/local/bin/
+COPY no-dns-cache.py keep-last-standby.py /usr/local/src/
+RUN cat /usr/local/src/no-dns-cache.py >>/usr/lib/python3/dist-packages/patroni/dcs/etcd3.py \
+ && cat /usr/local/src/keep-last-standby.py >>/usr/lib/python3/dist-packages/patroni/ha.py
+COPY --chmod=755 entrypoint create-database copy-database step-down /usr/local/bin/
 ENV POSTGRES_VERSION=$POSTGRES_VERSION PATH=/usr/lib/postgresql/$POSTGRES_VERSION/bin:$PATH PATRONICTL_CONFIG_FILE=/etc/patroni.yml
 USER postgres
 ENTRYPOINT ["entrypoint"]
