@@ -10,8 +10,10 @@ export interface Finding extends Omit<ClusterProblem, "since"> {
 
 export interface Observation {
   readonly findings: readonly Finding[];
-  /** The IDs of problems that can be neither confirmed nor ruled out now, such as those of a host that has not reported yet. They stay as they were. */
+  /** The IDs of problems that can be neither confirmed nor ruled out now, such as those of a host that has not reported yet. They stay as they were, and are not resolved. */
   readonly undecided: ReadonlySet<string>;
+  /** The IDs of announced problems whose subject is not seen to work now. They stay, unless it has been seen to work before. */
+  readonly unproven: readonly string[];
 }
 
 export function hostProblemId(host: string): string {

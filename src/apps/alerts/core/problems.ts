@@ -10,10 +10,11 @@ import { RouteTable } from "../../ingress/core/table.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
+import { lacksEvidence } from "./evidence.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
-import { addressFindings, routeFindings } from "./routes.ts";
+import { addressFindings, routeFindings, unprovenRoutes } from "./routes.ts";
 import { serviceFindings } from "./services.ts";
 import { unitFindings } from "./units.ts";
 import type { AlertView, ClusterProblem } from "./views.ts";
@@ -72,6 +73,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   const findings = all.filter((each) => typeof each !== "string");
   // An outage must not wait for the long hold of a drained host.
   const urgent = new Set(findings.map(({ severity, causedBy }) => severity === "critical" && causedBy));
+  const evidence = { cluster, lost, unprovenRoutes: unprovenRoutes(table.routes, cluster) };
   return {
     findings: findings.map((each) => ({
       ...each,
@@ -79,6 +81,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
       holdMs: urgent.has(each.id) ? hostHoldMs.usual : each.holdMs,
     })),
     undecided: new Set(all.filter((each) => typeof each === "string")),
+    unproven: announced.flatMap((problem) => (lacksEvidence(problem, evidence) ? problem.id : [])),
   };
 }
 

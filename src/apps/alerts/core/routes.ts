@@ -13,6 +13,7 @@ import { routeId } from "../../spec/route.ts";
 import type { Finding } from "./findings.ts";
 
 const failingMsMin = 20_000;
+const rejectionCommand = "agent route list";
 const failuresMin = 3;
 const holdMs = { requests: 10_000, proxy: 60_000, address: 30_000 } as const;
 
@@ -43,13 +44,9 @@ export function* routeFindings(
   const rejecting = new Map(
     machines.flatMap(({ name, ingress }) => ingress?.rejectedRoutes?.map((id) => [id, name] as const) ?? []),
   );
-  const traffic = Map.groupBy(
-    [...trafficReports(cluster)].flatMap((report) => report.routes),
-    ({ id }) => id,
-  );
+  const traffic = trafficByRoute(cluster);
   for (const { service, route, targets } of routes) {
     const subject = routeId(route);
-    const state = catalog.state(service);
     const common = {
       id: `route:${subject}`,
       kind: "route-failing",
@@ -60,23 +57,62 @@ export function* routeFindings(
     } as const;
     if (rejecting.has(subject)) {
       const message = `the proxy on ${rejecting.get(subject)} cannot load the route ${subject}`;
-      yield { ...common, message, command: "agent route list", holdMs: holdMs.proxy };
+      yield { ...common, message, command: rejectionCommand, holdMs: holdMs.proxy };
       continue;
     }
-    if (!state || !goalOf(state)?.replicas || down.has(service)) continue;
+    if (!shouldRun(service, cluster) || down.has(service)) continue;
     const reports = traffic.get(subject) ?? [];
     const share = failedShare(reports);
     const failingMs = Math.max(0, ...reports.map((each) => each.failingMs));
     if (share >= failingShare.start && failingMs >= failingMsMin)
       yield {
         ...common,
-        message: `${share === 1 ? "all" : "many"} recent requests to ${subject} have failed${targets.length > 0 ? " with a server error" : `, because ${service} has no healthy replica`}`,
+        message: `${share === 1 ? "all" : "many"} recent requests to ${subject} have failed${targets.length > 0 ? " with a server error or got no response" : `, because ${service} has no healthy replica`}`,
         command: targets.length > 0 ? `agent logs ${service}` : `agent service status ${service}`,
         since: wallMs - failingMs,
         holdMs: holdMs.requests,
       };
     else if (share >= failingShare.end) yield common.id;
   }
+}
+
+/** True for a route that a proxy could not load. That ends without requests. */
+export function isRejection({ command }: Pick<Finding, "command">): boolean {
+  return command === rejectionCommand;
+}
+
+/** The IDs of the routes that are not seen to work. Repeats count here, because one success does not end the outage of a single client. */
+export function unprovenRoutes(routes: readonly ProxyRoute[], cluster: Cluster): Set<string> {
+  const { table, now } = cluster;
+  const traffic = trafficByRoute(cluster);
+  // The successes of the other hosts may be older than the failures of one that has just fallen silent.
+  const unreported = new Set(
+    [...table.machines]
+      .filter(([machine]) => table.conditionOf(machine, now) === "suspect")
+      .flatMap(([, { report }]) => report.machine.ingress?.traffic?.routes.map(({ id }) => id) ?? []),
+  );
+  const works = (id: string): boolean => {
+    const reports = traffic.get(id) ?? [];
+    return !unreported.has(id) && total(reports, "failures") < total(reports, "requests") * failingShare.end;
+  };
+  const served = routes.filter(({ service, route }) => !route.redirect && shouldRun(service, cluster));
+  return new Set(served.map(({ route }) => routeId(route)).filter((id) => !works(id)));
+}
+
+function shouldRun(service: string, { catalog }: Cluster): boolean {
+  const state = catalog.state(service);
+  return Boolean(state && goalOf(state)?.replicas);
+}
+
+function trafficByRoute(cluster: Cluster): Map<string, RouteTraffic[]> {
+  return Map.groupBy(
+    [...trafficReports(cluster)].flatMap((report) => report.routes),
+    ({ id }) => id,
+  );
+}
+
+function total(reports: readonly RouteTraffic[], field: "requests" | "failures" | "repeats"): number {
+  return reports.reduce((sum, each) => sum + each[field], 0);
 }
 
 export function* addressFindings(cluster: Cluster): Generator<Finding | string> {
@@ -98,9 +134,7 @@ export function* addressFindings(cluster: Cluster): Generator<Finding | string> 
 
 /** While other requests succeed, a client that repeats a broken URL counts once. */
 function failedShare(reports: readonly RouteTraffic[]): number {
-  const total = (field: "requests" | "failures" | "repeats"): number =>
-    reports.reduce((sum, each) => sum + each[field], 0);
-  const successes = total("requests") - total("failures");
-  const failures = total("failures") - (successes > 0 ? total("repeats") : 0);
+  const successes = total(reports, "requests") - total(reports, "failures");
+  const failures = total(reports, "failures") - (successes > 0 ? total(reports, "repeats") : 0);
   return failures < failuresMin ? 0 : failures / (failures + successes);
 }

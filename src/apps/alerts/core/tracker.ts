@@ -34,6 +34,7 @@ export class Tracker {
   #active = new Map<string, Active>();
   /** Of announced problems. */
   #goneAt = new Map<string, number>();
+  #undecided: ReadonlySet<string> = new Set();
   readonly #resolutions = new Map<string, { readonly at: number; readonly clearMs: number }>();
   #announcedAt = -never;
 
@@ -43,7 +44,7 @@ export class Tracker {
   }
 
   observe(
-    { findings, undecided }: Observation,
+    { findings, undecided, unproven }: Observation,
     announced: readonly ClusterProblem[],
     { now, wallMs }: { readonly now: number; readonly wallMs: number },
   ): void {
@@ -62,11 +63,12 @@ export class Tracker {
       const foundAt = (hasLostCause ? null : this.#active.get(finding.id)?.foundAt) ?? now;
       active.set(finding.id, { problem: { ...finding, since, causedBy }, foundAt, dueAt: foundAt + holdMs });
     }
-    for (const id of undecided) {
+    for (const id of [...undecided, ...unproven]) {
       const problem = this.#goneAt.has(id) || found.has(id) ? undefined : earlier(id);
       if (problem) active.set(id, { problem, foundAt: null, dueAt: never });
     }
     this.#active = active;
+    this.#undecided = undecided;
     const gone = announced.filter(({ id }) => !active.has(id));
     this.#goneAt = new Map(gone.map(({ id }) => [id, this.#goneAt.get(id) ?? now]));
     for (const [id, { at }] of this.#resolutions)
@@ -88,7 +90,9 @@ export class Tracker {
     const ends = announced.flatMap((problem) => {
       const goneAt = this.#goneAt.get(problem.id);
       const waitMs = this.#resolutions.get(problem.id)?.clearMs ?? clearMs.min;
-      return goneAt === undefined ? [] : { problem, dueAt: goneAt + waitMs };
+      return goneAt === undefined || this.#undecided.has(problem.id)
+        ? []
+        : { problem, dueAt: goneAt + waitMs };
     });
     const times = [...causes, ...ends].map(({ dueAt }) => dueAt);
     const firstAt = Math.max(

@@ -90,9 +90,50 @@ test("the message about an outage does not wait for a resolution", async (t) => 
   ]) {
     const tracker = new Tracker();
     const findings = [{ id: "service:web", severity, causedBy: null, holdMs: 40_000 }];
-    tracker.observe({ findings, undecided: [] }, announced, { now: 0, wallMs: 0 });
+    tracker.observe({ findings, undecided: new Set(), unproven: [] }, announced, { now: 0, wallMs: 0 });
     t.equal(tracker.change(announced, 40_000)?.firing.length, count, severity);
   }
+});
+
+test("a new leader resolves only on evidence, and not while the problem may be returning", async (t) => {
+  const announced = [{ id: "route:a" }];
+  const tracker = new Tracker();
+  const resolvedAt = (seconds, { undecided = [], unproven = [] } = {}) => {
+    const now = seconds * 1000;
+    tracker.observe({ findings: [], undecided: new Set(undecided), unproven }, announced, {
+      now,
+      wallMs: now,
+    });
+    return tracker.change(announced, now)?.resolved ?? [];
+  };
+  for (const seconds of [0, 600]) t.strictSame(resolvedAt(seconds, { unproven: ["route:a"] }), []);
+  t.strictSame(resolvedAt(700), []);
+  t.strictSame(resolvedAt(760, { undecided: ["route:a"] }), []);
+  t.strictSame(resolvedAt(770, { unproven: ["route:a"] }), announced);
+});
+
+test("a problem that a larger one hides is not resolved", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("db"));
+  const announced = [
+    { id: "primary:db", kind: "service-no-primary", subject: "db" },
+    { id: "service:db", kind: "service-degraded", subject: "db" },
+    { id: "proxy:h1", kind: "proxy-failed", subject: "h1" },
+    { id: "service:removed", kind: "service-down", subject: "removed" },
+  ];
+  const unproven = (state) => {
+    const facts = {
+      cluster: world.cluster(),
+      hosts: [{ name: "h1", machineId: "h1", state }],
+      alarms: [],
+      announced,
+    };
+    return finish(observe(facts, new RestartLog(), new OutageLog())).unproven;
+  };
+  t.strictSame(unproven("up"), []);
+  world.running.get("db@1.service").set({ health: "unhealthy" });
+  await world.pass(500);
+  t.strictSame(unproven("down"), ["primary:db", "service:db", "proxy:h1"]);
 });
 
 test("a slow rollout, a drain and a restart of an agent send nothing", async (t) => {

@@ -1,10 +1,18 @@
 /** From the requests of two proxies, second by second, to the problem of their route. */
 import { test } from "tap";
-import { routeFindings } from "../../../../src/apps/alerts/core/routes.ts";
+import { routeFindings, unprovenRoutes } from "../../../../src/apps/alerts/core/routes.ts";
 import { TrafficLog } from "../../../../src/apps/ingress/core/traffic.ts";
 
 /** Returns the seconds at which the problem starts and ends. `traffic` gives successes, failures and distinct failures. */
-function changes(traffic, { unit = (_second) => "web@1", replicas = (_second) => 1 } = {}): number[] {
+function changes(
+  traffic,
+  {
+    unit = (_second) => "web@1",
+    replicas = (_second) => 1,
+    isAnnounced = false,
+    condition = (_second, _host) => "live",
+  } = {},
+): number[] {
   const logs = [new TrafficLog(), new TrafficLog()];
   const times: number[] = [];
   for (let second = 0; second < 700; second++) {
@@ -22,13 +30,14 @@ function changes(traffic, { unit = (_second) => "web@1", replicas = (_second) =>
       return { report: { machine: { ingress: { traffic: log.update(added, routes, second * 1000) } } } };
     });
     const cluster = {
-      table: { machines: new Map(reports.entries()), conditionOf: () => "live" },
+      table: { machines: new Map(reports.entries()), conditionOf: (host) => condition(second, host) },
       catalog: {
         registry: { records: new Map() },
         state: () => ({ rollout: {}, target: { replicas: replicas(second) } }),
       },
     };
     const [finding] = routeFindings(routes, new Set(), cluster);
+    if (isAnnounced && !finding && unprovenRoutes(routes, cluster).has("a.test")) continue;
     if (typeof finding !== "string" && Number(Boolean(finding)) !== times.length % 2) times.push(second);
   }
   return times;
@@ -41,6 +50,7 @@ test("a route fails for as long as its requests do", async (t) => {
     ["only errors, of one URL", [21], () => [0, 3, 0]],
     ["half of the requests", [21], () => [3, 3]],
     ["a request a minute", [120], (second, host) => host === 0 && second % 60 === 0 && [0, 1, 0]],
+    ["a request in three seconds", [30], (second, host) => second % 6 === 3 * host && [0, 1, 0]],
     ["after good traffic", [121], (second) => (second < 100 ? [9] : [0, 9])],
     ["a few errors", [], () => [9, 1]],
     ["two short bursts", [], (second) => [0, 1, 2, 35, 36].includes(second) && [0, 50]],
@@ -60,4 +70,22 @@ test("a route fails for as long as its requests do", async (t) => {
     ["scaled to 0", [21, 100], () => [0, 9], { replicas: (second) => Number(second < 100) }],
   ])
     t.strictSame(changes(traffic, options), expected, name);
+});
+
+test("an announced route fails until requests succeed", async (t) => {
+  const then = (later) => (second) => (second < 100 ? [0, 9, 0] : later(second));
+  for (const [name, expected, traffic, options] of [
+    ["the traffic stops", [21], then(() => null)],
+    ["it returns and succeeds", [21, 400], then((second) => second >= 400 && [1])],
+    ["a few requests of the only client succeed", [21], then(() => [1, 9, 0])],
+    ["new replicas without requests", [21], then(() => null), { unit: (second) => `web@${second < 100}` }],
+    [
+      "the failing host is silent",
+      [21],
+      (_second, host) => (host === 0 ? [0, 9] : [1]),
+      { condition: (second, host) => (host === 0 && second > 50 ? "suspect" : "live") },
+    ],
+    ["scaled to 0", [21, 100], () => [0, 9], { replicas: (second) => Number(second < 100) }],
+  ])
+    t.strictSame(changes(traffic, { ...options, isAnnounced: true }), expected, name);
 });
