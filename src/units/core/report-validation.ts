@@ -263,6 +263,7 @@ function validTraffic({ replicas, routes }: TrafficReport): TrafficReport {
       ...counts(each),
       repeats: Math.min(each.repeats, counts(each).failures),
       failingMs: Math.min(each.failingMs, reportLimits.failingMs),
+      ...(each.isActive === true && { isActive: true }),
     })),
   };
 }

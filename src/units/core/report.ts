@@ -80,20 +80,22 @@ export const replicaTrafficWindowMs = 60_000;
 /** The hosts keep the history, so that a new leader knows it from their first reports. */
 export interface TrafficReport {
   /**
-   * Of the last seconds, or with little traffic of up to `replicaTrafficWindowMs`. A failure is a status of 5xx or a failed connection,
+   * Of the last seconds, or with little traffic of up to `replicaTrafficWindowMs`. A failure is a status of 5xx, a hang or a failed connection,
    * also if another replica then responded.
    */
   readonly replicas: readonly (ReplicaCounts & { readonly unit: string })[];
   readonly routes: readonly RouteTraffic[];
 }
 
-/** The latest requests of a route. A failure is a status of 5xx that the client received. */
+/** The latest requests of a route. A failure is a status of 5xx that the client received, or a hang. */
 export interface RouteTraffic extends RequestCounts {
   readonly id: string;
   /** The failures with the same client as the failure before, on one of its last three failed paths. */
   readonly repeats: number;
   /** For how long these requests have kept failing. */
   readonly failingMs: number;
+  /** The route has had a request in the last seconds, or one is waiting for its response. */
+  readonly isActive?: true;
 }
 
 export interface BalancerReport {

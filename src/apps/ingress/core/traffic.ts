@@ -25,6 +25,8 @@ interface RouteHistory {
   suspects: readonly (string | undefined)[];
   /** The suspects are gone. Their samples are not reported, and count again only if the next requests fail too. */
   isReplaced?: boolean;
+  /** When a request last had a result or was waiting for one. */
+  activeAt: number;
 }
 
 /** A route with little traffic keeps older samples, so that it has enough of them. */
@@ -33,6 +35,7 @@ const routeWindow = { ms: 40_000, samplesMin: 3 } as const;
 const replicaWindow = { ms: 5000, requestsMin: 10 } as const;
 /** Failures expire after three times the usual pause between requests, within these limits. */
 const silenceMs = { min: 60_000, max: 660_000 } as const;
+const activeMs = 7000;
 const recovery = { ms: 10_000, successes: 3 } as const;
 /** The shares of failed requests at which a route starts and stops failing. */
 export const failingShare = { start: 1 / 2, end: 1 / 4 } as const;
@@ -50,12 +53,13 @@ export class TrafficLog {
       const id = routeId(each.route);
       const tally = added.get(backendName(each.route));
       if (!tally && !earlier.has(id)) continue;
-      const history = earlier.get(id) ?? { samples: [], suspects: [] };
-      advance(history, tally, each, now);
+      const history = earlier.get(id) ?? { samples: [], suspects: [], activeAt: now };
+      if (tally) history.activeAt = now;
+      advance(history, tally?.requests ? tally : undefined, each, now);
       if (history.samples.length > 0) this.#routes.set(id, history);
     }
     this.#updateReplicas(added, routes, now);
-    return this.#routes.size + this.#replicas.size > 0 ? this.#report() : undefined;
+    return this.#routes.size + this.#replicas.size > 0 ? this.#report(now) : undefined;
   }
 
   #updateReplicas(added: Tallies, routes: readonly ProxyRoute[], now: number): void {
@@ -76,7 +80,7 @@ export class TrafficLog {
   }
 
   /** Beyond the limit, routes and services without failures are left out first. */
-  #report(): TrafficReport {
+  #report(now: number): TrafficReport {
     const replicas = Array.from(this.#replicas, ([unit, { service, samples }]) => ({
       unit,
       service,
@@ -91,7 +95,7 @@ export class TrafficLog {
         .slice(0, reportLimits.trafficEntries)
         .map(({ service: _service, ...entry }) => entry),
       routes: [...this.#routes]
-        .flatMap(([id, { samples, isReplaced }]) => (isReplaced ? [] : routeTraffic(id, samples)))
+        .map(([id, history]) => routeTraffic(id, history, now))
         .sort((a, b) => b.failures - a.failures)
         .slice(0, reportLimits.trafficEntries),
     };
@@ -157,7 +161,8 @@ function lifetimeMs(samples: readonly Sample[]): number {
   return Math.min(silenceMs.max, Math.max(silenceMs.min, 3 * pauseMs));
 }
 
-function routeTraffic(id: string, samples: readonly Sample[]): RouteTraffic {
+function routeTraffic(id: string, history: RouteHistory, now: number): RouteTraffic {
+  const samples = history.isReplaced ? [] : history.samples;
   const counts = sum(samples);
   const distinct = samples.reduce((total, each) => total + each.distinctFailures, 0);
   const failing = samples.filter(({ requests, failures }) => failures >= requests * failingShare.end);
@@ -169,6 +174,7 @@ function routeTraffic(id: string, samples: readonly Sample[]): RouteTraffic {
     ...counts,
     repeats: Math.max(0, counts.failures - distinct),
     failingMs: Math.floor(spanMs - pauseMs),
+    ...(now - history.activeAt < activeMs && { isActive: true }),
   };
 }
 

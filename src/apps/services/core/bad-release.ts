@@ -15,17 +15,18 @@ import { type Cluster, hostName, problemOf, type Replica, replicasOf } from "./o
 import type { Plan } from "./plan.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { siblingsOf } from "./replica-set.ts";
-import { replicaRequests } from "./requests.ts";
+import { hasTraffic, replicaRequests } from "./requests.ts";
 
 const rejectedMs = 10_000;
 const failingMs = 10_000;
-const failuresMin = 5;
+/** With little traffic, one replica among several gets only a few requests before they expire. */
+const failuresMin = { amongSuccesses: 5, alone: 3 } as const;
 /** The share of failed requests must rise by this much, so that 45 % against 55 % decides nothing. */
 const riseMin = 0.3;
 /** Neither request counts nor the replicas of other services cause a plan. */
 const pollMs = 1000;
-/** `requestMs` is the time for a request to reach a new replica, and for the proxy's counters to be read. */
-const firstCounts = { baselineMin: 5, requestMs: 4000, pollMs: 200 } as const;
+/** `requestMs` is the time for the first result of a new replica: at least, and for as long as its routes have traffic. */
+const firstCounts = { baselineMin: 3, requestMs: { min: 4000, max: 30_000 }, pollMs: 200 } as const;
 
 /** Null while the rollout may continue. */
 export function badReleaseOf(plan: Plan, version: Version, isLate: boolean): Rollout["failure"] {
@@ -74,7 +75,7 @@ function failedRequests(
     plan.withholdStable(version.version);
     return null;
   }
-  if (counts.failures < failuresMin) return null;
+  if (!hasEnoughFailures(counts)) return null;
   // With little traffic, the old replicas' share is diluted by earlier requests.
   const failAsOften = oldCounts.failures * current.length > 0.75 * all.failures * old.length;
   if (failAsOften || !isWorse(counts, oldCounts)) {
@@ -95,7 +96,8 @@ function justGotTraffic(plan: Plan, { spec }: Version, current: readonly Replica
   const hosts = plan.cluster.table.machines.size;
   // The write of the endpoints, their use by a proxy, and its report are each batched.
   const delayMs = 3 * batchMsFor(hosts) + replicaReportPeriodMs * stretchFor(hosts);
-  const waitMs = Math.min(firstCounts.requestMs + delayMs, spec.rollout.deadlineMs / 4);
+  const requestMs = firstCounts.requestMs[hasTraffic(plan.cluster, spec.routes ?? []) ? "max" : "min"];
+  const waitMs = Math.min(requestMs + delayMs, spec.rollout.deadlineMs / 2);
   return !plan.hasLasted("first counts", plan.state.rollout.id, waitMs);
 }
 
@@ -133,7 +135,7 @@ export function failingReason(state: ServiceState, cluster: Cluster): string | n
   );
   if (failing) return `${failing.name}: ${problemOf(failing, cluster) ?? failing.health}`;
   const counts = withoutRepeats(requestsOf(current, cluster));
-  return counts.failures >= failuresMin && shareOf(counts) > 0.5 ? failuresText(counts) : null;
+  return hasEnoughFailures(counts) && shareOf(counts) > 0.5 ? failuresText(counts) : null;
 }
 
 function awaitsStart({ state, cluster }: Plan, { spec }: Version): boolean {
@@ -190,6 +192,10 @@ function requestsOf(replicas: readonly Replica[], cluster: Cluster): ReplicaCoun
 
 function shareOf({ requests, failures }: RequestCounts): number {
   return failures / Math.max(1, requests);
+}
+
+function hasEnoughFailures({ requests, failures }: RequestCounts): boolean {
+  return failures >= failuresMin[failures < requests ? "amongSuccesses" : "alone"];
 }
 
 function isWorse(counts: RequestCounts, other: RequestCounts): boolean {

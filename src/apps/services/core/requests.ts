@@ -2,6 +2,7 @@
 import type { Instant } from "../../../base/ids.ts";
 import type { MachineTable } from "../../../units/core/machine-table.ts";
 import type { ReplicaCounts, TrafficReport } from "../../../units/core/report.ts";
+import { type Route, routeId } from "../../spec/route.ts";
 
 interface Reports {
   readonly table: MachineTable;
@@ -14,6 +15,14 @@ export function* trafficReports({ table, now }: Reports): Generator<TrafficRepor
     const traffic = report.machine.ingress?.traffic;
     if (traffic && table.conditionOf(id, now) === "live") yield traffic;
   }
+}
+
+/** True if a proxy expects further results of requests to one of the routes. */
+export function hasTraffic(cluster: Reports, routes: readonly Route[]): boolean {
+  const ids = new Set(routes.map(routeId));
+  return [...trafficReports(cluster)].some((report) =>
+    report.routes.some(({ id, isActive }) => isActive && ids.has(id)),
+  );
 }
 
 /** The sum over all proxies, for the replicas whose unit name matches. A removed replica counts until its requests expire. */

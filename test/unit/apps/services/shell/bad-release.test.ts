@@ -103,9 +103,21 @@ for (const [
   });
 
 /** The new replicas are stable at once. With `failures`, their first counts arrive after `afterMs`. */
-for (const [title, { size = 1, before = 10, afterMs = 0, failures, ...settings }, phase, withinMs] of [
+for (const [
+  title,
+  { size = 1, before = 10, afterMs = 0, failures, requests = 10, isActive, ...settings },
+  phase,
+  withinMs,
+] of [
   ["late failures", { afterMs: 4000, failures: 10 }, "rolled-back", 14_000],
   ["later failures among 40 hosts", { size: 40, afterMs: 6000, failures: 10 }, "rolled-back", 14_000],
+  [
+    "rare requests that fail",
+    { isActive: true, before: 3, afterMs: 15_000, requests: 3, failures: 3 },
+    "rolled-back",
+    14_000,
+  ],
+  ["traffic that stays with the old replica", { isActive: true }, "deployed", 32_000],
   ["late successes", { afterMs: 1000, failures: 0 }, "deployed", 600],
   ["traffic that has ended", { replicas: 3 }, "deployed", 7000],
   ["traffic that has ended and a short deadline", { rollout: { deadlineMs: 3000 } }, "deployed", 2000],
@@ -119,7 +131,15 @@ for (const [title, { size = 1, before = 10, afterMs = 0, failures, ...settings }
     const count = (unit, counts) => replicas.push({ unit, ...counts, unavailable: 0, repeats: 0 });
     const serve = async (ms) => {
       for (let left = ms; left > 0; left -= 200) {
-        const traffic = { replicas: [...replicas], routes: [] };
+        const route = {
+          id: routes[0].host,
+          requests: before,
+          failures: 0,
+          repeats: 0,
+          failingMs: 0,
+          isActive,
+        };
+        const traffic = { replicas: [...replicas], routes: [route] };
         const { revision } = world.view.registry;
         world.confirm("h1", {}, { revision, requests: [], connections: [], traffic });
         await world.pass(200);
@@ -130,7 +150,7 @@ for (const [title, { size = 1, before = 10, afterMs = 0, failures, ...settings }
     await serve(1000);
     await world.call("deploy", [service("web", "good 2", { routes, ...settings })], false);
     await serve(afterMs);
-    if (failures !== undefined) count("web@2.service", { requests: 10, failures });
+    if (failures !== undefined) count("web@2.service", { requests, failures });
     await serve(withinMs);
     t.equal(await phaseOf(world), phase);
     if (failures) t.ok(world.running.has("web@1.service"));
