@@ -3,6 +3,7 @@ import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
+import { watchRules } from "./hangs.ts";
 import { authRules } from "./logins.ts";
 import { backendName, digest, failureVariable, protectionComment } from "./names.ts";
 import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
@@ -84,7 +85,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
       (route.stripPrefix || redirect) &&
       `http-request deny deny_status 404 if { path -m reg ^.{${route.path.length}}[^/] }`,
     ...bodyRules(route),
-    ...(redirect ? [] : failureRules(route, context.client)),
+    ...(redirect ? [] : [...watchRules, ...failureRules(route, context.client)]),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
     // HTTP/1.1 has trailers only after a chunked body. Later versions keep the framing whatever the headers say.

@@ -14,6 +14,7 @@ import {
   section,
 } from "./backend.ts";
 import { bodyFilter, filterLines, headSizeRules } from "./body.ts";
+import { hangRules, pathTable } from "./hangs.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
 import { normalizedKey } from "./paths.ts";
 import type { ProxyState } from "./state.ts";
@@ -207,6 +208,7 @@ function commonSections(input: ConfigInput, script: string | null): string {
     section("backend Uploads", [
       "stick-table type binary len 32 size 10k expire 5s store conn_cur,gpc0,gpc1",
     ]),
+    section("backend Paths", [pathTable]),
     section("backend Logins", ["stick-table type binary len 32 size 10k expire 1h store gpt0"]),
     section("backend Failures", [
       "stick-table type binary len 32 size 10k expire 20s store gpc0,gpc0_rate(10s)",
@@ -282,6 +284,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
         ]
       : []),
     ...(input.routes.some(({ route }) => route.maxBodyBytes) ? headSizeRules : []),
+    ...hangRules(),
     ...hopByHopRules,
     ...forwardingRules(name.toLowerCase(), client, hasProxies),
     name === "Http" &&

@@ -43,7 +43,7 @@ export function authRules(name: string, users: readonly User[], client: string):
     `${challenge} unless { http_auth_pass,length le ${bytesMax} }`,
     "http-request set-var(req.login) req.fhdr(authorization,1)",
     `http-request set-var(req.known) ${key("req.login")},table_gpt0(Logins)`,
-    "acl known var(req.known) -m int 1",
+    "acl known var(req.known) -m int gt 0",
     "http-request set-var(req.now) date(0,ms) unless known",
     `http-request set-var(req.client) ${client},ipmask(32,64) unless known`,
     ...[
@@ -55,7 +55,8 @@ export function authRules(name: string, users: readonly User[], client: string):
     "http-request sc-inc-gpc0(2) unless known",
     ...buckets.flatMap(({ add }) => add),
     `${challenge} unless known`,
-    `http-request track-sc2 ${key("req.login")} table Logins`,
-    "http-request sc-set-gpt0(2) 1",
+    // The entry holds the time of its last renewal. In between, the stream's last counter is free for hangs.ts.
+    `http-request track-sc2 ${key("req.login")} table Logins unless { date,sub(req.known) 0:60 }`,
+    "http-request sc-set-gpt0(2) date",
   ];
 }

@@ -39,7 +39,17 @@ export function parseServers(output: string): (ServerUse & { readonly isEnabled:
 }
 
 /** The columns of `show stat`. Later versions only append columns. */
-const column = { backend: 0, server: 1, sessions: 4, errors: 13, responses: 39, responseMs: 60 } as const;
+const column = {
+  backend: 0,
+  server: 1,
+  sessions: 4,
+  started: 7,
+  errors: 13,
+  backendId: 27,
+  responses: 39,
+  requests: 48,
+  responseMs: 60,
+} as const;
 
 function statRows(output: string): string[][] {
   return output.split("\n").map((line) => line.split(",", column.responseMs + 1));
@@ -96,22 +106,27 @@ function total(counts: readonly number[]): number {
 
 export interface Activity {
   readonly pid: number;
-  readonly responses: number;
+  /** Rises when a request starts or ends. */
+  readonly events: number;
   /** True if this version is known to add only one to `eresp` when a server closes without a response. */
   readonly countsErrorsOnce: boolean;
 }
 
 /** From `show info` and the frontends' `show stat`. */
 export function parseActivity(output: string): Activity {
-  const frontends = output.match(/^\w+,FRONTEND,.*/gm) ?? [];
+  const frontends = statRows(output).filter((row) => row[column.server] === "FRONTEND");
   return {
     pid: Number(/^Pid: (\d+)/m.exec(output)?.[1] ?? 0),
-    responses: total(frontends.flatMap((line) => responsesIn(line.split(",")))),
+    events: total(frontends.flatMap((row) => [...responsesIn(row), countIn(row[column.requests] ?? "")])),
     countsErrorsOnce: /^Version: 2\.6\./m.test(output),
   };
 }
 
 export interface StatCounts extends RequestCounts {
+  readonly backendId: string;
+  /** Includes the requests without a result. */
+  readonly started: number;
+  readonly connectErrors: number;
   /** The part of a server's failures that comes from the column `eresp`. */
   readonly responseErrors: number;
 }
@@ -126,12 +141,17 @@ export function parseTallies(output: string): Map<string, StatCounts> {
     const responses = responsesIn(row);
     // Failed connections and responses, retries and redispatches. A server's row has no status for them.
     const errors = isServer ? total(row.slice(column.errors, column.errors + 4).map(countIn)) : 0;
+    const responseErrors = isServer ? countIn(row[column.errors + 1] ?? "") : 0;
     const counts = {
+      backendId: row[column.backendId] ?? "",
+      started: countIn(row[column.started] ?? ""),
       requests: total(responses) + errors,
       failures: (responses[4] ?? 0) + errors,
-      responseErrors: isServer ? countIn(row[column.errors + 1] ?? "") : 0,
+      connectErrors: errors - responseErrors,
+      responseErrors,
     };
-    if (counts.requests > 0) tallies.set(isServer ? `${backend}/${server}` : backend, counts);
+    if (counts.started + counts.requests > 0)
+      tallies.set(isServer ? `${backend}/${server}` : backend, counts);
   }
   return tallies;
 }

@@ -54,9 +54,19 @@ export interface RequestTally extends RequestCounts {
   readonly distinctFailures: number;
   /** Of a backend: the failures other than 502, 503 and 504. */
   readonly definiteFailures: number;
+  /** Of a server: the failures to connect to it. */
+  readonly connectErrors: number;
 }
 
-/** By BACKEND, and by BACKEND/SERVER. */
+export const noRequests: RequestTally = {
+  requests: 0,
+  failures: 0,
+  distinctFailures: 0,
+  definiteFailures: 0,
+  connectErrors: 0,
+};
+
+/** By BACKEND, and by BACKEND/SERVER. A backend is listed without requests while some wait that should not take long. */
 export type Tallies = ReadonlyMap<string, RequestTally>;
 
 /** Empty unless the proxy runs from an image. */
@@ -84,7 +94,7 @@ export interface ProxyStatus extends ImageStatus {
 export interface ProxyPort {
   readonly status: ProxyStatus;
   onProblemChange(listener: () => void): void;
-  /** Calls `listener` at least every second with the requests that have ended since, for as long as the host should run a proxy. */
+  /** Calls `listener` at least every second with the requests that have succeeded or failed since, for as long as the host should run a proxy. */
   onRequests(listener: (added: Tallies) => void): void;
   /** Resolves when no new request goes to a target that `state` lacks, or the attempt has failed. Null stops the proxy and deletes its files. */
   apply(state: ProxyState | null): Promise<void>;

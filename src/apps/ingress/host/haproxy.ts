@@ -149,12 +149,13 @@ export class Haproxy {
     }
   }
 
-  /** The requests that have ended since the previous call. It may overlap calls of other methods. */
+  /** The requests that have succeeded or failed since the previous call. It may overlap calls of other methods. */
   async newRequests(): Promise<Tallies> {
     if (this.#saved.other === "starting" || this.#saved.other === "stopping") return new Map();
     const output = await this.#api.worker("show info", "show stat -1 1 -1");
     this.lastVersion = supportedVersion(output);
-    return this.#meter.read(parseActivity(output));
+    const { clock } = this.#modules;
+    return this.#meter.read(parseActivity(output), clock.now(), clock.wallMs());
   }
 
   async setServers(all: WantedServers): Promise<void> {

@@ -18,6 +18,7 @@ import { routeId } from "../../spec/route.ts";
 import type { ProxyConfig } from "../core/config.ts";
 import { addressOfServer, backendName } from "../core/names.ts";
 import type { ServerUse } from "../core/output.ts";
+import { Reachability } from "../core/reachability.ts";
 import { type WantedServers, wantedServers } from "../core/servers.ts";
 import type { ProxyState, ProxyStatus, RouteCounts, Tallies } from "../core/state.ts";
 import { inheritedRoutes, pendingRoutes } from "../core/transition.ts";
@@ -28,6 +29,7 @@ import { Haproxy } from "./haproxy.ts";
 import { ImageUpdater } from "./image-updater.ts";
 import type { ProxyUnit } from "./ingress-unit.ts";
 import { Planner, secretsOf } from "./planner.ts";
+import { Prober } from "./prober.ts";
 import { findProgram } from "./program.ts";
 import { RunDirectory } from "./run-directory.ts";
 import { type FetchSecrets, SecretCache } from "./secret-cache.ts";
@@ -76,6 +78,8 @@ export class Reconciler {
   readonly #planner: Planner;
   readonly #haproxy: Haproxy;
   readonly #updater: ImageUpdater;
+  readonly #reachability = new Reachability();
+  readonly #prober: Prober;
   readonly #targets = new SharedRun(() => this.#applyTargets());
   readonly #routes = new SharedRun(() => this.#inTurn(() => this.#applyRoutes()));
   readonly #counting = new SharedRun(() => this.#count());
@@ -122,6 +126,7 @@ export class Reconciler {
     this.#planner = new Planner(options.runDirectory, this.#secrets);
     const shared = { ...modules, files: this.#files, commands: this.#commands, signal: this.#ended.signal };
     this.#haproxy = new Haproxy(shared);
+    this.#prober = new Prober(this.#reachability, { ...shared, onChange: () => void this.#targets.run() });
     this.#updater = new ImageUpdater({
       ...shared,
       haproxy: this.#haproxy,
@@ -183,6 +188,10 @@ export class Reconciler {
     await this.#queue;
   }
 
+  get #usable(): WantedServers {
+    return this.#reachability.usable(this.#wanted);
+  }
+
   #exclusive<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = this.#queue.then(async () => {
       this.#ended.signal.throwIfAborted();
@@ -207,7 +216,7 @@ export class Reconciler {
   }
 
   async #applyTargets(): Promise<void> {
-    this.#problems.targets = await this.#exclusive(() => this.#haproxy.setServers(this.#wanted)).then(
+    this.#problems.targets = await this.#exclusive(() => this.#haproxy.setServers(this.#usable)).then(
       () => null,
       messageOf,
     );
@@ -285,7 +294,7 @@ export class Reconciler {
       checker,
     );
     if (needsStart) {
-      await this.#exclusive(() => haproxy.start(program, config, this.#wanted));
+      await this.#exclusive(() => haproxy.start(program, config, this.#usable));
       this.#needsRestart = false;
     } else if (config.text !== haproxy.config || haproxy.saved.needsReload)
       await this.#reload(config, this.#modules.clock.now() - checkedFrom);
@@ -311,12 +320,12 @@ export class Reconciler {
       this.#report();
       return false;
     };
-    const finish = (isLoaded: boolean): Promise<void> => haproxy.finishReload(isLoaded, config, this.#wanted);
+    const finish = (isLoaded: boolean): Promise<void> => haproxy.finishReload(isLoaded, config, this.#usable);
     const listing = haproxy.master.processes();
     await isPrompt(listing);
     const before = await listing;
     const slow = await this.#exclusive(async () => {
-      await haproxy.prepareReload(config, this.#wanted);
+      await haproxy.prepareReload(config, this.#usable);
       // The check did similar work, so it shows how slow this host is.
       const loading = haproxy.master.reload(before, haproxy.reloadLimitMs + 5 * checkMs);
       return (await isPrompt(loading)) ? finish(await loading) : { loading };
@@ -391,7 +400,7 @@ export class Reconciler {
     const added = this.#version !== null && !this.#needsRestart ? await this.#poll() : new Map();
     if (added?.size) this.#lastRequestAt = now;
     const hasStopped = added === null;
-    if (!this.#ended.signal.aborted) this.#modules.reportRequests(added ?? new Map());
+    if (!this.#ended.signal.aborted) this.#takeRequests(added ?? new Map());
     if (this.#problems.targets && this.#version !== null && !this.#needsRestart) await this.#targets.run();
     if (this.#primaries === null && this.#version !== null) void this.#ending.run();
     const isDue =
@@ -403,6 +412,11 @@ export class Reconciler {
     if (now < this.#sweepAt) return;
     this.#sweepAt = now + sweepMs;
     await this.#exclusive(() => this.#haproxy.sweep()).catch(() => {});
+  }
+
+  #takeRequests(added: Tallies): void {
+    this.#prober.probe(this.#reachability.suspects(added, this.#wanted), this.#state.source);
+    this.#modules.reportRequests(this.#reachability.withMissed(added, this.#wanted));
   }
 
   /** Null if the worker is gone or stuck. */

@@ -8,9 +8,19 @@ import { errnoOf } from "../../../base/errors.ts";
 export type TcpOutcome = "open" | "closed" | "silent" | "unreachable";
 
 /** Connects and hangs up at once. */
-export function tcpConnect(address: string, port: number, timeoutMs: number): Promise<TcpOutcome> {
+export function tcpConnect(
+  address: string,
+  port: number,
+  timeoutMs: number,
+  source: string | null = null,
+): Promise<TcpOutcome> {
   return new Promise((resolve) => {
-    const socket = connect({ host: address, port, timeout: timeoutMs });
+    const socket = connect({
+      host: address,
+      port,
+      timeout: timeoutMs,
+      ...(source && { localAddress: source }),
+    });
     const end = (outcome: TcpOutcome): void => {
       socket.destroy();
       resolve(outcome);

@@ -14,8 +14,8 @@ for (const [version, errors] of Object.entries({ "2.6.12": 2, "3.0.11": 4 }))
       worker: async (command = "") => (command.startsWith("show") ? stat : variable),
     });
     const activity = parseActivity(`Name: HAProxy\nVersion: ${version}\nPid: 1\n`);
-    await meter.read(activity);
+    await meter.read(activity, 0, 0);
     stat = `${row("10.0.0.1:80", { [eresp]: errors })}\n${row("BACKEND", { [hrsp5xx]: 2 })}\n`;
-    const added = await meter.read({ ...activity, responses: 2 });
+    const added = await meter.read({ ...activity, events: 2 }, 1000, 1000);
     t.has(added.get("a.test/10.0.0.1:80"), { requests: 2, failures: 2 });
   });

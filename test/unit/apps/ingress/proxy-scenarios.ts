@@ -9,6 +9,7 @@ import { hashSync } from "bcryptjs";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
 import { checkName } from "../../../../src/apps/certificates/shell/name-check.ts";
+import { parseServers } from "../../../../src/apps/ingress/core/output.ts";
 import { proxyUid } from "../../../../src/apps/ingress/core/unit.ts";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
 import { LogFilesReader } from "../../../../src/apps/logs/shell/log-files.ts";
@@ -492,6 +493,49 @@ test("requests are counted by route and replica, with retried connections and wi
   });
   const [requests, failures] = sums[`retry.test/${two.address}:1`];
   t.ok(failures > 0 && failures === requests);
+});
+
+test("a request that hangs is a failure, and the proxy's own redirect is no success", async (t) => {
+  const sum = { requests: 0, failures: 0 };
+  world.proxy.onRequests((added) => {
+    for (const field of ["requests", "failures"]) sum[field] += added.get("hang.test")?.[field] ?? 0;
+  });
+  await world.serve([to([one], { host: "hang.test" })]);
+  let answered = 0;
+  await until("the path is fast", async () => {
+    await api.worker("clear table Paths");
+    const reply = request("https://hang.test/hold");
+    (await until(() => one.held.pop())).end();
+    answered += Number((await reply).status === 200);
+    return (await api.worker("show table Paths")).includes(" gpt0=1 ");
+  });
+  t.equal(await status("http://hang.test/hold"), 308);
+  const reply = request("https://hang.test/hold");
+  await until("the request hangs", () => sum.failures > 0, { withinMs: 60_000 });
+  t.equal(sum.requests - sum.failures, answered);
+  (await until(() => one.held.pop())).end();
+  await reply;
+  t.match(await api.worker("show table Paths"), / gpt0=\d{10} /, "the path is now known to be slow");
+});
+
+test("a replica that accepts no connection is avoided until it does", async (t) => {
+  const closed = { address: "127.0.1.7", port: 8080 };
+  await world.serve([to([one, closed], {})]);
+  await until(
+    "it is disabled",
+    async () => {
+      await request("https://a.test/");
+      return parseServers(await api.worker("show servers state a.test")).some(({ isEnabled }) => !isEnabled);
+    },
+    { withinMs: 60_000 },
+  );
+  t.equal((await request("https://a.test/")).seen.address, one.address);
+  await replica(closed.address, closed.port);
+  await until(
+    "it is used again",
+    async () => (await request("https://a.test/")).seen.address === closed.address,
+    { withinMs: 60_000 },
+  );
 });
 
 test("removing a path fails no request that its parent can serve", async (t) => {

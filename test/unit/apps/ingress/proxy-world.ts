@@ -114,7 +114,7 @@ export interface Replica extends Target {
 }
 
 /** Responds with what it has received. /drop closes the connection, /fail responds with 500, and WebSockets echo. */
-export async function replica(address: string): Promise<Replica> {
+export async function replica(address: string, port = 0): Promise<Replica> {
   const [held, urls]: [http.ServerResponse[], string[]] = [[], []];
   const server = http.createServer(async (request, response) => {
     const { url = "", headers, socket } = request;
@@ -145,7 +145,7 @@ export async function replica(address: string): Promise<Replica> {
   new WebSocketServer({ server }).on("connection", (socket) =>
     socket.on("message", (data) => socket.send(data)),
   );
-  await once(server.listen(0, address).unref(), "listening");
+  await once(server.listen(port, address).unref(), "listening");
   return { address, port: (server.address() as AddressInfo).port, held, urls };
 }
 
