@@ -8,7 +8,7 @@ const failoverMutants = [
     name: "spare-without-probe",
     what: "a host whose agent restarts counts as unreachable",
     file: "src/units/shell/host-prober.ts",
-    find: "url && (await http.isUnreachable(url, probeMs))",
+    find: "url && (await http.isUnreachable(url, hostTimings.probe))",
     replace: "url && http",
   },
   {

@@ -1,4 +1,5 @@
 /** The leader's and the hosts' work on the ingress address, over a model of the store, the kernels and one Ethernet segment. */
+
 import { type ArpSender, decodeArp, encodeArp } from "../../src/apps/ingress/address/core/arp.ts";
 import { addressViewOf } from "../../src/apps/ingress/address/core/observe.ts";
 import { type Health, HostAddress } from "../../src/apps/ingress/address/shell/host-address.ts";
@@ -10,6 +11,7 @@ import { KvError } from "../../src/store/kv.ts";
 import { MachineTable } from "../../src/units/core/machine-table.ts";
 import type { StoredRecord } from "../../src/units/core/registry.ts";
 import type { AddressReport } from "../../src/units/core/report.ts";
+import { HostProber } from "../../src/units/shell/host-prober.ts";
 import { type SeededRandom, seededRandom } from "../support/random.ts";
 import { rest, VirtualClock } from "../support/virtual-clock.ts";
 
@@ -162,18 +164,19 @@ export class AddressWorld {
     const [stop, table] = [new AbortController(), new MachineTable({ ttlMs: 30_000, since: clock.now() })];
     const cluster = () => this.#cluster(table);
     this.leader = { host: random.pick(connected), stop, table };
+    const isUnreachable = async (url, timeoutMs) => {
+      const { isOn, cut } = this.hosts.find(({ name }) => name === url);
+      return (!isOn || cut !== null) && sleep(clock, timeoutMs).then(() => true);
+    };
     new AddressLeader({
       controller: {
+        prober: new HostProber({ table, http: { isUnreachable }, clock, signal: stop.signal }),
         get cluster() {
           return cluster();
         },
         change: async (decide) => decide(cluster(), { record: (_key, value) => this.#write(value) }),
         onRecords() {},
         signal: stop.signal,
-      },
-      isUnreachable: async (url, timeoutMs) => {
-        const { isOn, cut } = this.hosts.find(({ name }) => name === url);
-        return (!isOn || cut !== null) && sleep(clock, timeoutMs).then(() => true);
       },
       runCommand: ({ args }, signal) => {
         this.calls.push(args.map((each) => each.split("=")[0]).join(" "));

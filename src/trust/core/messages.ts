@@ -1,9 +1,10 @@
 /** The JSON bodies of the routes of a secured cluster. Certificates and keys are PEM. */
+import { hostTimings } from "../../units/core/host-timings.ts";
 import type { CredentialRecord, HostRole, TokenRecord } from "./records.ts";
 
 /** Every host checks in with the leader this often, and counts as down after `hostDownMs` without. */
 export const checkInMs = 1500;
-export const hostDownMs = 5000;
+export const hostDownMs: number = hostTimings.down;
 /** For this long after a server's check-in, the leader counts its raft responses as contact. */
 export const serverCheckInMs = 15_000;
 /** A worker whose reports count as contact checks in this often. */

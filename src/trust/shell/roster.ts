@@ -10,17 +10,11 @@ import { SerialQueue } from "../../base/serial-queue.ts";
 import { sleep } from "../../base/sleep.ts";
 import type { Server } from "../../server/server-types.ts";
 import { KvError } from "../../store/kv.ts";
+import { listedState } from "../../units/core/host-state.ts";
 import { stretchFor } from "../../units/core/pace.ts";
 import { TrustError } from "../core/errors.ts";
 import { type Chore, choresOf } from "../core/housekeeping.ts";
-import {
-  type CheckedIn,
-  type CheckIn,
-  checkInMs,
-  type HostView,
-  hostDownMs,
-  serverCheckInMs,
-} from "../core/messages.ts";
+import { type CheckedIn, type CheckIn, checkInMs, type HostView, serverCheckInMs } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { type HostRecord, hostsMax, revokedServersMax, votersMax } from "../core/records.ts";
 import { trustedCertificates, trustedPins } from "../host/ca.ts";
@@ -169,12 +163,12 @@ export class Roster {
   #stateOf(host: HostRecord): HostView["state"] {
     if (host.joining) return "joining";
     if (!this.isLeader) return "unknown";
-    const seenAt = this.#contactAt(host) ?? Number.NEGATIVE_INFINITY;
-    // The workers of a large cluster need time to find a new leader.
-    const extraMs = hostDownMs * (this.#stretch - 1);
-    if (seenAt < this.#leadingSince && this.#modules.clock.now() < this.#leadingSince + extraMs)
-      return "unknown";
-    return this.#modules.clock.now() - seenAt < hostDownMs * this.#stretch ? "up" : "down";
+    const contact = {
+      seenAt: this.#contactAt(host),
+      leadingSince: this.#leadingSince,
+      stretch: this.#stretch,
+    };
+    return listedState(contact, this.#modules.clock.now());
   }
 
   /** A server that has checked in with this leader stays in contact through raft, until its next check-in is overdue. */

@@ -3,8 +3,10 @@
  * missed reports, and *gone* after its TTL. A machine that never reported to this engine, but that the registry names, is
  * suspect until a full TTL has passed since the engine began: an earlier engine may have confirmed it just before.
  */
+
 import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
+import { hostTimings } from "./host-timings.ts";
 import { type MachineDescription, type MachineReport, reportPeriodMs, type UnitReport } from "./report.ts";
 
 export type Condition = "live" | "suspect" | "gone";
@@ -33,17 +35,10 @@ export interface ReportChange {
 
 type Machines = Map<string, KnownMachine & { readonly units: Map<string, UnitReport> }>;
 
-/** Missing this many periods makes a machine suspect. */
-const missedReportsMax = 3;
 /** Beyond this, the machine that has been lost for longest is dropped from the list. */
 const lostMax = 1000;
 /** Reports from further machines are rejected. A secured cluster has at most a tenth as many hosts. */
 export const machinesMax = 10_000;
-/** A machine with this TTL or a longer one reports at the longest period, so a lower limit could declare it gone between two reports. */
-const ttlLimitMinMs = 30_000;
-
-/** How long a machine must be steady to count as stable. It doubles with each return, so a flapping machine never is. */
-const stableAfterMs = { first: 60_000, max: 960_000 } as const;
 
 /** The host records of a cluster created by `agent init`. Unlike reports, they outlast a leader. */
 export interface JoinedHosts {
@@ -76,6 +71,8 @@ export class MachineTable {
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
   /** They outlast `forget`. */
   readonly #unreachable = new Set<string>();
+  /** Machines that have failed an early probe since their last report. Only the ingress address depends on it. */
+  readonly #failedProbes = new Set<string>();
   /** Machines that are suspect together with many others, and have not failed a probe (silent-hosts.ts). */
   presumedUp: Set<string> = new Set();
   /** Silent machines whose kernel answered its last probe. */
@@ -135,6 +132,15 @@ export class MachineTable {
     if (this.#unreachable.size > lostMax) this.#unreachable.delete(this.#unreachable.keys().next().value!);
   }
 
+  hasFailedProbe(machine: string): boolean {
+    return this.#failedProbes.has(machine);
+  }
+
+  probeFailed(machine: string, startedAt: Instant): void {
+    const known = this.#machines.get(machine);
+    if (!known || known.receivedAt < startedAt) this.#failedProbes.add(machine);
+  }
+
   hasRoomFor(machine: string): boolean {
     return this.#machines.size < machinesMax || this.#machines.has(machine);
   }
@@ -176,7 +182,7 @@ export class MachineTable {
   stableInMs(machine: string, now: Instant): number {
     if (this.conditionOf(machine, now) !== "live") return Number.POSITIVE_INFINITY;
     const { steadySince, returns } = this.#machines.get(machine)!;
-    return Math.max(0, steadySince + backoffMs(stableAfterMs, Math.max(1, returns)) - now);
+    return Math.max(0, steadySince + backoffMs(hostTimings.stable, Math.max(1, returns)) - now);
   }
 
   /** Whether the report can be taken: it is the newest, and what it builds on is known. */
@@ -196,6 +202,7 @@ export class MachineTable {
     this.#lost.delete(id);
     this.#left.delete(id);
     this.#unreachable.delete(id);
+    this.#failedProbes.delete(id);
     this.answering.delete(id);
     const refused = this.#refused.get(id);
     if (refused?.incarnation === report.incarnation) this.#refused.delete(id);
@@ -211,7 +218,7 @@ export class MachineTable {
     const wasLive = old !== undefined && this.conditionOf(id, now) === "live";
     const isSteady = wasLive && report.session === old.report.session && !old.report.machine.draining;
     const steadySince = isSteady ? old.steadySince : now;
-    const recent = now - steadySince < stableAfterMs.max ? (old?.returns ?? 0) : 0;
+    const recent = now - steadySince < hostTimings.stable.max ? (old?.returns ?? 0) : 0;
     const returns = former ? former.returns + 1 : recent;
     this.#machines.set(id, { report, receivedAt: now, steadySince, returns, units: held });
     return {
@@ -263,11 +270,12 @@ export class MachineTable {
     }
     this.#machines.delete(machine);
     this.#refused.delete(machine);
+    this.#failedProbes.delete(machine);
   }
 
   #suspectAfterMs(known: KnownMachine): number {
     const usual = reportPeriodMs(Math.max(this.#ttlMs, known.report.ttlMs));
-    return Math.min(usual, known.report.periodMs || usual) * missedReportsMax;
+    return Math.min(usual, known.report.periodMs || usual) * hostTimings.missedReports;
   }
 
   #goneAt(known: KnownMachine): number {
@@ -276,7 +284,7 @@ export class MachineTable {
 
   /** A TTL above this engine's is limited, unless the machine has units that its fence stops only after that time. */
   #ttlOf({ report: { machine, ttlMs } }: KnownMachine): number {
-    const limit = Math.max(this.#ttlMs, ttlLimitMinMs);
+    const limit = Math.max(this.#ttlMs, hostTimings.ttlLimitMin);
     return ttlMs > limit && !this.#hasFencedUnits(machine.id) ? limit : Math.max(this.#ttlMs, ttlMs);
   }
 }

@@ -7,16 +7,12 @@
 
 import { backoffMs } from "../../base/backoff.ts";
 import type { Instant } from "../../base/ids.ts";
+import { hostTimings } from "./host-timings.ts";
 import type { MachineTable } from "./machine-table.ts";
 import type { Registry } from "./registry.ts";
 
 /** If more machines than this are silent at once, the cause is more likely the network or the leader. */
 const silentMax = { share: 1 / 3, count: 32 } as const;
-/** The silence that a machine needs after each earlier failure. */
-const silenceMs = { first: 8000, max: 32_000 } as const;
-/** Between two probes of a machine while many are silent. The leader may already be overloaded. */
-const sparseProbeMs = 5000;
-const failureMemoryMs = 600_000;
 
 /** How many of `total` machines may be silent before the leader doubts its own view. */
 export function silentMaxOf(total: number): number {
@@ -45,7 +41,9 @@ export class SilentHosts {
     );
     this.#table.presumedUp = new Set(up);
     if (!areMany) return this.#mayGetSpares(silent, now);
-    const due = up.filter((id) => !this.#sparse.has(id) || now - this.#sparse.get(id)!.at >= sparseProbeMs);
+    const due = up.filter(
+      (id) => !this.#sparse.has(id) || now - this.#sparse.get(id)!.at >= hostTimings.sparseProbe,
+    );
     for (const id of due) this.#sparse.set(id, { at: now, hasFailed: false });
     return due;
   }
@@ -86,11 +84,13 @@ export class SilentHosts {
   #isPastBackoff(machine: string, now: Instant): boolean {
     const failures = this.#failuresOf(machine, now);
     const known = this.#table.machines.get(machine);
-    return failures === 0 || !known || now - known.receivedAt >= backoffMs(silenceMs, failures);
+    return (
+      failures === 0 || !known || now - known.receivedAt >= backoffMs(hostTimings.repeatedSilence, failures)
+    );
   }
 
   #failuresOf(machine: string, now: Instant): number {
     const failures = this.#failures.get(machine);
-    return failures && now - failures.at < failureMemoryMs ? failures.count : 0;
+    return failures && now - failures.at < hostTimings.failureMemory ? failures.count : 0;
   }
 }

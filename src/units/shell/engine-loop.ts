@@ -6,12 +6,14 @@
  * deposed without noticing must not make it. So after a report has arrived the claim is read from the store, by a
  * linearizable read, shared by all reports that wait: if it still stands, no newer engine had begun when the report came in.
  */
+
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { type Decision, Engine } from "../core/engine.ts";
+import { hostTimings } from "../core/host-timings.ts";
 import { MachineTable, machinesMax } from "../core/machine-table.ts";
 import { outageRoundMs } from "../core/outage.ts";
 import { batchMsFor } from "../core/pace.ts";
@@ -69,8 +71,6 @@ const stepsPerLook = 16;
  * leader look for one every 250 ms.
  */
 const gatherMs = 500;
-/** A machine that has not reported for so long since the engine began is not there, and who asks for states gets those of the others. */
-const introductionMs = 1_500;
 
 interface Running {
   readonly table: MachineTable;
@@ -121,7 +121,7 @@ export class EngineLoop {
     });
     this.#settling = new Settling({ clock: modules.clock, hasSettled: (unit) => this.#hasSettled(unit) });
     this.#introductionTimer = modules.clock.at(
-      Instant(modules.clock.now() + introductionMs),
+      Instant(modules.clock.now() + hostTimings.introduction),
       this.#introductions.resolve,
     );
     modules.joined?.onRemoval(() => this.#controller?.machinesChanged(), signal);
@@ -291,7 +291,8 @@ export class EngineLoop {
       this.#running = { table, engine, answers, prober, placesFrom };
       const claim = (): number => this.#claim.revision;
       this.#controller =
-        this.#modules.startController?.({ engine, table, view, claim, informed: this.informed }) ?? null;
+        this.#modules.startController?.({ engine, table, prober, view, claim, informed: this.informed }) ??
+        null;
       this.#lookWhoIsMissing(this.#running);
       if (isUsed) clock.at(placesFrom, () => this.#learnt());
       this.#watchSilence();

@@ -1,7 +1,9 @@
 /** Tells a host that is down from one whose agent is only restarting or slow: the kernel of the second still answers. */
+
 import { AgentError } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { hostTimings } from "../core/host-timings.ts";
 import type { MachineTable } from "../core/machine-table.ts";
 import type { Registry } from "../core/registry.ts";
 import type { MachineDescription } from "../core/report.ts";
@@ -20,17 +22,11 @@ export interface HostProberModules {
   readonly changed: () => void;
 }
 
-/**
- * Linux repeats a SYN after a second, so one lost packet is no failure. Hosts that fail together also become suspect within a second
- * of each other, so all of them count by the time the first probe ends.
- */
-const probeMs = 1250;
-const retryMs = 1000;
-
 export class HostProber {
   readonly #modules: HostProberModules;
   readonly #hosts: SilentHosts;
   readonly #probing = new Set<string>();
+  readonly #probingEarly = new Set<string>();
   #timer: Timer | null = null;
 
   constructor(modules: HostProberModules) {
@@ -46,14 +42,34 @@ export class HostProber {
     const machines = signal.aborted ? null : this.#hosts.toProbe(clock.now());
     if (machines === null) return;
     for (const machine of machines) if (!this.#probing.has(machine)) void this.#probe(machine);
-    this.#timer = clock.at(Instant(clock.now() + retryMs), () => this.check());
+    this.#timer = clock.at(Instant(clock.now() + hostTimings.probeRetry), () => this.check());
+  }
+
+  /**
+   * For `mayHoldAddress`: probes a silent machine now, with or without replicas. `holderUrl` is given for the holder of the address,
+   * which may not have reported to this leader. True if the probe failed.
+   */
+  async probeEarly(machine: string, holderUrl?: string): Promise<boolean> {
+    const { table, http, clock } = this.#modules;
+    const [known, now] = [table.machines.get(machine), clock.now()];
+    const isSilent =
+      holderUrl === undefined
+        ? table.conditionOf(machine, now) === "suspect"
+        : !known || now - known.receivedAt > hostTimings.holderOverdue;
+    const url = known?.report.machine.clientUrl ?? holderUrl;
+    if (!isSilent || !url || this.#probingEarly.has(machine)) return false;
+    this.#probingEarly.add(machine);
+    const hasFailed = await http.isUnreachable(url, hostTimings.probe);
+    this.#probingEarly.delete(machine);
+    if (hasFailed) table.probeFailed(machine, now);
+    return hasFailed;
   }
 
   async #probe(machine: string): Promise<void> {
     const { table, http, clock, logger, signal, changed } = this.#modules;
     this.#probing.add(machine);
     const { name = "", clientUrl: url } = (await this.#find(machine)) ?? {};
-    const isUnreachable = url && (await http.isUnreachable(url, probeMs));
+    const isUnreachable = url && (await http.isUnreachable(url, hostTimings.probe));
     this.#probing.delete(machine);
     if (url && !isUnreachable) {
       table.answering.add(machine);

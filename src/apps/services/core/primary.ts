@@ -1,4 +1,5 @@
 /** Which replica of a service with Primary= receives its traffic. The application elects it, and the hosts only report the check. */
+import { mayKeepPrimary } from "../../../units/core/host-state.ts";
 import type { Endpoint, Endpoints } from "../../spec/endpoints.ts";
 import { type Cluster, hostName, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -29,7 +30,7 @@ export function choosePrimary(
 ): { readonly primary: Entry | undefined; readonly rivals: readonly string[] } {
   const possible = candidates.filter(([{ report }]) => report?.primary !== false);
   const listed = possible.find(([{ name }]) => name === listedPrimary(before));
-  const known = (listed && isReachable(listed[0], plan.cluster) && before?.rivals) || [];
+  const known = (listed && mayKeepPrimary(listed[0].machine!, plan.cluster) && before?.rivals) || [];
   const passing = possible.filter(([replica]) => passes(replica) && !known.includes(replica.name));
   const stays = listed && (passing.length === 0 || passing.includes(listed));
   if (!stays) return { primary: passing.length === 1 ? passing[0] : undefined, rivals: [] };
@@ -47,10 +48,6 @@ function hasOverlapped({ name, machine }: Replica, other: string, plan: Plan): b
   return plan.hasLasted(`rival ${other}`, name, overlapMs.min + steps * overlapMs.step);
 }
 
-function isReachable({ machine, condition }: Replica, { table }: Cluster): boolean {
-  return condition === "gone" ? table.answering.has(machine!) : !table.isUnreachable(machine!);
-}
-
 /** The replicas that pass the check. Without any but rivals, the listed one counts too while only its agent is silent. */
 export function primariesOf(service: string, replicas: readonly Replica[], cluster: Cluster): Replica[] {
   const endpoints = cluster.catalog.endpoints(service);
@@ -58,7 +55,7 @@ export function primariesOf(service: string, replicas: readonly Replica[], clust
   if (passing.some(({ name }) => !endpoints?.rivals?.includes(name))) return passing;
   const listed = listedPrimary(endpoints);
   return replicas.filter(
-    (replica) => passes(replica) || (replica.name === listed && isReachable(replica, cluster)),
+    (replica) => passes(replica) || (replica.name === listed && mayKeepPrimary(replica.machine!, cluster)),
   );
 }
 

@@ -5,6 +5,7 @@
  *     host unreachable ─► spare created ─┬─► the host returns, and the original is stable ─► the spare is removed
  *                                        └─► the host is gone, or the original does not recover ─► the original is removed
  */
+import { mayBeReplaced } from "../../../units/core/host-state.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { avoidedHosts } from "./moves.ts";
 import { hostName, type Replica } from "./observe.ts";
@@ -49,8 +50,8 @@ export function planSpares(plan: Plan, goal: Version): void {
 }
 
 /** `Lost=run` excludes jobs and replicas with data, and a pin excludes Replicas=all. */
-function isLost({ machine, condition, pin, unit, report }: Replica, { cluster }: Plan): boolean {
-  if (condition !== "suspect" || !cluster.table.isUnreachable(machine!)) return false;
+function isLost({ machine, pin, unit, report }: Replica, { cluster }: Plan): boolean {
+  if (machine === null || !mayBeReplaced(machine, cluster)) return false;
   const shouldRun = unit.desired === "launched" && report?.health !== "succeeded";
   return shouldRun && pin === null && cluster.catalog.registry.lostOf(unit) === "run";
 }

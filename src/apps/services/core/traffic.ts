@@ -5,9 +5,11 @@
  *
  * For a replica with routes, hosts also report its open requests and connections, and it stops as soon as there are none.
  */
+
 import ipaddr from "ipaddr.js";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
+import { mayGetTraffic } from "../../../units/core/host-state.ts";
 import {
   type Endpoint,
   type Endpoints,
@@ -170,16 +172,16 @@ function receiversOf(
   serving: [Replica, Endpoint][],
   silent: [Replica, Endpoint][],
   before: Endpoints | undefined,
-  { table }: Cluster,
+  cluster: Cluster,
 ): [Replica, Endpoint][] {
   if (serving.length === 0) {
     // These replicas may still work, and there is nothing better to send traffic to.
-    const reachable = silent.filter(([{ machine }]) => !table.isUnreachable(machine!));
+    const reachable = silent.filter(([{ machine }]) => !cluster.table.isUnreachable(machine!));
     return reachable.length > 0 ? reachable : silent;
   }
   // The few hosts that a new or overloaded leader hears from must not get the traffic of all.
   const listed = new Set(before?.replicas.map(({ unit }) => unit));
-  const kept = silent.filter(([{ name, machine }]) => listed.has(name) && table.presumedUp.has(machine!));
+  const kept = silent.filter(([{ name, machine }]) => listed.has(name) && mayGetTraffic(machine!, cluster));
   return [...serving, ...kept].sort(([a], [b]) => a.serial - b.serial);
 }
 

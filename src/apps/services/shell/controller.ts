@@ -10,7 +10,8 @@ import { TaskLoop } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
-import { stretchFor } from "../../../units/core/pace.ts";
+import { lateMsMax } from "../../../units/core/host-state.ts";
+import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -34,8 +35,7 @@ export type WriteOptions = Pick<CallOptions, "onFullDisk">;
 /** For a command that an operator needs to free disk space. */
 export const freesSpace: WriteOptions = { onFullDisk: "command" };
 
-/** A worker may need several seconds to notice that its server is lost, and to find the next leader. */
-const lateReportMs = { max: 7000, poll: 100 } as const;
+const latePollMs = 100;
 const sliceMs = 4;
 const writesMax = 16;
 const retryMs = { refused: 50, failed: 1000 } as const;
@@ -95,6 +95,10 @@ export class Controller implements EngineCompanion {
     this.#listeners.push(listener);
   }
 
+  get prober(): EngineContext["prober"] {
+    return this.#context.prober;
+  }
+
   get cluster(): Cluster {
     const { clock } = this.#modules;
     const { engine, table } = this.#context;
@@ -105,11 +109,11 @@ export class Controller implements EngineCompanion {
   async awaitLateHosts(): Promise<void> {
     const { clock } = this.#modules;
     const withVolumes = this.#catalog.allVolumes().map(({ machine }) => machine);
-    const end = clock.now() + lateReportMs.max;
+    const end = clock.now() + hostTimings.late;
     while (clock.now() < end && !this.isClosed) {
       const silences = [...this.#context.table.silences(withVolumes, clock.now()).values()];
-      if (silences.every((ms) => ms >= lateReportMs.max)) return;
-      await sleep(clock, lateReportMs.poll);
+      if (silences.every((ms) => ms >= hostTimings.late)) return;
+      await sleep(clock, latePollMs);
     }
   }
 
@@ -118,10 +122,10 @@ export class Controller implements EngineCompanion {
     await this.awaitLateHosts();
     const { cluster } = this;
     const { table, catalog, now } = cluster;
-    const limitMs = lateReportMs.max * stretchFor(table.joined?.ids?.size ?? table.machines.size);
+    const limitMs = lateMsMax(cluster);
     const withVolumes = new Set(catalog.allVolumes().map(({ machine }) => machine));
     for (const [id, silentMs] of table.silences(withVolumes, now))
-      if (withVolumes.has(id) && silentMs >= lateReportMs.max && silentMs < limitMs)
+      if (withVolumes.has(id) && silentMs >= hostTimings.late && silentMs < limitMs)
         throw conflict(
           `${hostName(id, cluster)} has volumes and may only be late with its report; try again in ${Math.ceil((limitMs - silentMs) / 1000)} s`,
         );

@@ -1,5 +1,6 @@
 /** Finds volumes, the services that mount them, and a host that can take them. */
 
+import { isLate } from "../../../units/core/host-state.ts";
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { type Cluster, hostName, obstacleText, replicasOf } from "../../services/core/observe.ts";
@@ -158,17 +159,6 @@ export function isLive(machine: string, { table, now }: Cluster): boolean {
 
 /** A rejection that a host's next report may end: the host is late, is starting, or has not yet reported to a new leader. */
 export class LateHostError extends ServiceError {}
-
-/** An agent reports before it has opened the overlay. */
-const overlayStartMs = 10_000;
-
-function isLate(id: string, { table, now }: Cluster): boolean {
-  const known = table.machines.get(id);
-  const isStarting =
-    known?.report.machine.offer?.features.includes("overlay") === false &&
-    now - known.steadySince < overlayStartMs;
-  return (isStarting || table.conditionOf(id, now) === "suspect") && !table.isRemoved(id);
-}
 
 function hostError(error: ServiceError, mayPass: boolean): ServiceError {
   return mayPass ? new LateHostError(error.detail.code, error.message) : error;

@@ -8,6 +8,7 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
+import { hostTimings } from "../../../units/core/host-timings.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
@@ -79,7 +80,7 @@ interface OwnTask {
 const pollMs = 20;
 const watchMs = 500;
 /** After a host has missed its reports. */
-const silenceMs = 5000;
+const silenceMs = hostTimings.down;
 /** The host first waits for the records, which never arrive if its watch is stalled. */
 const settleMsMax = 30_000;
 const retryMs = 1000;

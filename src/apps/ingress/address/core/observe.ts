@@ -1,4 +1,5 @@
 /** The ingress address as the leader sees it in the hosts' reports. */
+import { mayHoldAddress } from "../../../../units/core/host-state.ts";
 import type { AddressReport } from "../../../../units/core/report.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import { type AddressHolder, type AddressRecord, addressRecordIn } from "../../../spec/ingress.ts";
@@ -19,10 +20,8 @@ export function candidatesIn(cluster: Cluster, record: AddressRecord): Candidate
 }
 
 export function standingOf(id: string, cluster: Cluster, record: AddressRecord): Standing {
-  const { table, now } = cluster;
-  const condition = table.conditionOf(id, now);
-  const hasLeft = !table.machines.has(id) && table.descriptionOf(id) !== undefined;
-  if (condition === "gone" || hasLeft || table.isRemoved(id) || table.isUnreachable(id)) return "unfit";
+  const { table } = cluster;
+  if (!mayHoldAddress(id, cluster)) return "unfit";
   const report = reportOf(id, cluster, record);
   if (!report) return "unknown";
   if (report.state === "ready") return table.descriptionOf(id)!.draining ? "draining" : "serving";

@@ -9,19 +9,13 @@ import { candidatesIn, standingOf } from "../core/observe.ts";
 import { AddressCommand, type RunCommand } from "./command.ts";
 
 export interface AddressLeaderModules {
-  readonly controller: Pick<Controller, "cluster" | "change" | "onRecords" | "signal">;
-  /** True if the host's kernel neither accepts nor refuses a connection. */
-  readonly isUnreachable: (url: string, timeoutMs: number) => Promise<boolean>;
+  readonly controller: Pick<Controller, "cluster" | "change" | "onRecords" | "prober" | "signal">;
   readonly runCommand: RunCommand;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 const stepMs = 500;
-/** The holder reports every second, and is probed after this much silence. */
-const overdueMs = 1750;
-/** Linux repeats a SYN after a second, so one lost packet is no failure. */
-const probeMs = 1250;
 /** Until then, healthy hosts may not have reported yet, and the command would withdraw them. */
 const gatherMs = 3000;
 
@@ -30,9 +24,6 @@ export class AddressLeader {
   readonly #chooser = new HolderChooser();
   readonly #loop: TaskLoop;
   readonly #command: AddressCommand;
-  readonly #probing = new Set<string>();
-  /** By machine, the start of a failed probe. A later report overrules it. */
-  readonly #unreachableAt = new Map<string, number>();
   #gathering: { readonly address: string | undefined; readonly until: number } | null = null;
 
   constructor(modules: AddressLeaderModules) {
@@ -80,33 +71,14 @@ export class AddressLeader {
   /** While the holder serves, only a command needs the other hosts. */
   #candidates(cluster: Cluster, record: AddressRecord): Candidate[] {
     const { holder, settings } = record;
-    const probed = (host: Candidate): Candidate =>
-      this.#isDown(host, cluster, record) ? { ...host, standing: "unfit" } : host;
-    const current = holder && probed({ ...holder, standing: standingOf(holder.id, cluster, record) });
-    return current?.standing === "serving" && !settings.addressCommand
-      ? [current]
-      : candidatesIn(cluster, record).map(probed);
-  }
-
-  /** Starts a probe if the host is silent. The engine's own probes come seconds later, and only for hosts with replicas. */
-  #isDown({ id, standing }: Candidate, { table, now }: Cluster, { holder }: AddressRecord): boolean {
-    const known = table.machines.get(id);
-    const heardAt = known?.receivedAt ?? Number.NEGATIVE_INFINITY;
-    if (heardAt < (this.#unreachableAt.get(id) ?? heardAt)) return true;
-    this.#unreachableAt.delete(id);
-    const isSilent = id === holder?.id ? now - heardAt > overdueMs : table.conditionOf(id, now) === "suspect";
-    const url = (known?.report.machine ?? holder)?.clientUrl;
-    if (isSilent && url && standing !== "unfit" && !this.#probing.has(id)) void this.#probe(id, url, now);
-    return false;
-  }
-
-  async #probe(id: string, url: string, startedAt: number): Promise<void> {
-    this.#probing.add(id);
-    const isUnreachable = await this.#modules.isUnreachable(url, probeMs);
-    this.#probing.delete(id);
-    if (!isUnreachable) return;
-    this.#unreachableAt.set(id, startedAt);
-    this.#loop.wake();
+    const current = holder && { ...holder, standing: standingOf(holder.id, cluster, record) };
+    const hosts =
+      current?.standing === "serving" && !settings.addressCommand ? [current] : candidatesIn(cluster, record);
+    for (const { id } of hosts.filter(({ standing }) => standing !== "unfit"))
+      void this.#modules.controller.prober
+        ?.probeEarly(id, id === holder?.id ? (holder.clientUrl ?? "") : undefined)
+        .then((hasFailed) => hasFailed && this.#loop.wake());
+    return hosts;
   }
 
   #update(changes: (record: AddressRecord) => Partial<AddressRecord>): Promise<void> {

@@ -5,7 +5,6 @@ import { isWithin } from "../../../../network/core/address.ts";
 import { openProbeCalls } from "../../../../network/host/probe/calls.ts";
 import type { OverlayAttacher } from "../../../../network/shell/cni/attacher.ts";
 import { recordsPrefix } from "../../../../units/core/registry.ts";
-import { isUnreachable } from "../../../../units/shell/peer-http.ts";
 import type { BalancerOfAgent } from "../../../balancer/shell/open.ts";
 import type { AppsContext } from "../../../runtime/open.ts";
 import type { Secrets } from "../../../secrets/shell/store.ts";
@@ -32,7 +31,7 @@ export interface AddressContext extends AppsContext {
 const readTimeoutMs = 2000;
 
 export function leadAddress(controller: Controller, { secrets, clock, logger }: AddressContext): void {
-  new AddressLeader({ controller, isUnreachable, runCommand: commandRunner(secrets, logger), clock, logger });
+  new AddressLeader({ controller, runCommand: commandRunner(secrets, logger), clock, logger });
 }
 
 /** Rejects with AgentError. */
