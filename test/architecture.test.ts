@@ -28,6 +28,7 @@ const levels = [
     "apps/dns",
     "apps/balancer",
     "apps/isolation",
+    "apps/health",
     "apps/logs",
     "apps/exec",
     "apps/secrets",

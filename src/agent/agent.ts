@@ -119,7 +119,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const routes: FastifyPluginAsync[] = [];
   const overlayListeners: OverlayListener[] = [];
   const longRequests = new Scope();
-  const { units, runtime, dns, balancer, backups, images } = await openSubsystems({
+  const { units, runtime, dns, balancer, backups, images, hostFault } = await openSubsystems({
     config,
     machineId,
     kv,
@@ -157,6 +157,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
       balancer,
       backups,
       images,
+      hostFault,
       units: runtime,
       pass: storePass,
       probe: (urls) => probeServer(urls, servers),

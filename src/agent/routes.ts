@@ -1,4 +1,5 @@
 /** All declared routes of the client port. */
+
 import { type AccessOf, gatewayUsers, nobody } from "../api/core/access.ts";
 import { callerRoutes, dashboardRoutes } from "../api/dashboard.ts";
 import { documentRoutes } from "../api/openapi/route.ts";
@@ -10,6 +11,7 @@ import { backupRoutes } from "../apps/backup/api/routes.ts";
 import { balancerRoutes } from "../apps/balancer/routes.ts";
 import { certificateRoutes } from "../apps/certificates/api/routes.ts";
 import { sessionRoutes } from "../apps/exec/routes.ts";
+import { healthRoutes } from "../apps/health/routes.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { ingressRoutes } from "../apps/ingress/api/routes.ts";
@@ -49,6 +51,7 @@ export const routeGroups = [
   certificateRoutes,
   usageRoutes,
   alertRoutes,
+  healthRoutes,
   unitRoutes,
   machineRoutes,
   engineRoutes,

@@ -6,6 +6,7 @@ import { openBalancer } from "../apps/balancer/open.ts";
 import { openCertificates } from "../apps/certificates/open.ts";
 import { openDns } from "../apps/dns/open.ts";
 import { openSessions } from "../apps/exec/open.ts";
+import { openHealth } from "../apps/health/open.ts";
 import { openImages } from "../apps/images/open.ts";
 import { openIngress, openIngressUnit } from "../apps/ingress/open.ts";
 import { openIsolation } from "../apps/isolation/open.ts";
@@ -49,6 +50,7 @@ export function openSubsystems(context: AgentContext) {
     .add(serveSecrets)
     .add(openStoreAccess)
     .add(openIsolation)
+    .add(openHealth)
     .add(openBalancer)
     .add(openDns)
     .add(openImages)

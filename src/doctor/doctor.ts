@@ -4,7 +4,15 @@ import { AgentError, errnoOf, isUsageError, messageOf } from "../base/errors.ts"
 import { certificateFiles, readValidity } from "../config/certificate-files.ts";
 import { clusterFacts } from "./cluster-facts.ts";
 import { type CheckResult, diagnose, withoutConfiguration } from "./core/checks.ts";
-import { diskFacts, firewallFacts, fsyncFacts, kernelFacts, memoryFacts, portFacts } from "./host-facts.ts";
+import {
+  diskFacts,
+  firewallFacts,
+  firstDiskProblem,
+  fsyncFacts,
+  kernelFacts,
+  memoryFacts,
+  portFacts,
+} from "./host-facts.ts";
 import { findAgent, type LocalAgent } from "./local-agent.ts";
 import type { DoctorOptions, DoctorPorts } from "./ports.ts";
 import { replicaFacts } from "./replica-facts.ts";
@@ -27,6 +35,7 @@ export async function runChecks(
   const { config, isSecured, state, areFlagsAssumed = false } = local;
   // Measured first, because it blocks the event loop and would distort the probes.
   const fsync = await fsyncFacts(config);
+  const diskProblem = await firstDiskProblem(config);
   const [{ network, addressRange, memory, ...cluster }, disks, ports, certificates] = await Promise.all([
     clusterFacts(local, options, connect),
     diskFacts(config),
@@ -54,6 +63,7 @@ export async function runChecks(
   const replica = await replicaFacts(local);
   return diagnose({
     ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
+    diskProblem,
     ...{ ...cluster, fsync, disks, ports, certificates, kernel, firewall, programs, replica },
   });
 }

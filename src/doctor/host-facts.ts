@@ -1,9 +1,13 @@
 /** Collects the facts about this host, none of which needs a running agent. */
+
 import { existsSync, fdatasyncSync, writeSync } from "node:fs";
 import { open, realpath, statfs, unlink } from "node:fs/promises";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { diskProblem } from "../apps/health/core/messages.ts";
+import { DiskProbe } from "../apps/health/host/disk-probe.ts";
+import { volumesDirectory } from "../apps/spec/volumes.ts";
 import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
 import type { Problem } from "../base/problem.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -19,6 +23,7 @@ import { openLibc } from "../network/host/netlink/libc.ts";
 import { Rtnetlink } from "../network/host/netlink/rtnetlink.ts";
 import { extensionNames } from "../network/host/nft/extension-names.ts";
 import { Nft } from "../network/host/nft/nft.ts";
+import { hostTimings } from "../units/core/host-timings.ts";
 import type { OverlaySettings } from "./cluster-facts.ts";
 import {
   type DiskFacts,
@@ -50,6 +55,19 @@ export function diskFacts(config: AgentConfig): Promise<DiskFacts[]> {
       ),
     ),
   );
+}
+
+/** The agent's own disk check, on the usual directories. A running agent also checks the disk of each volume. */
+export async function firstDiskProblem(config: AgentConfig): Promise<Problem | undefined> {
+  const paths = [config.dataDir, ...directoriesOf(config).slice(1), "/var/lib/containers", volumesDirectory];
+  // One at a time, because each hung write keeps a thread of the pool.
+  for (const path of paths) {
+    const probe = new DiskProbe(path);
+    const hung = delay(hostTimings.hungDisk, "hung" as const, { ref: false });
+    const fault = await Promise.race([probe.run().finally(() => probe.close()), hung]);
+    if (fault) return diskProblem(fault, path);
+  }
+  return undefined;
 }
 
 export async function fsyncFacts(config: AgentConfig): Promise<Facts["fsync"]> {

@@ -59,6 +59,7 @@ interface StatusModules {
   readonly units: UnitsStatusSource | null;
   /** Null until it has started, which is after the API. */
   readonly network: () => NetworkModule | null;
+  readonly hostFault?: () => string | null;
   readonly dns?: { readonly problem: string | null };
   readonly images?: { problems(): Promise<string[]> };
   readonly backups?: { status(): Promise<{ readonly problems: readonly string[] } | null> };
@@ -94,6 +95,8 @@ export class StatusGatherer implements StatusSource {
     problems.push(...(secured?.problems ?? []).map(problemOfText));
     const passProblem = this.#modules.pass?.problem;
     if (passProblem) problems.push(problemIn("units", passProblem));
+    const hostFault = this.#modules.hostFault?.();
+    if (hostFault) problems.push(problemOfText(hostFault));
     const network = this.#modules.network();
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)

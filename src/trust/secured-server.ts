@@ -126,6 +126,10 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     clusterKey,
     callLeader,
     checkIns: roster,
+    useHostStates(states) {
+      roster.storedAsGone = new Set(states.hosts.flatMap(({ id, gone }) => (gone ? id : [])));
+      connections.cutOff(states);
+    },
     link,
     serviceAccounts: new ServiceAccounts({ server, records, authority }),
     async machineOf(request) {

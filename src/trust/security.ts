@@ -1,4 +1,5 @@
 /** What the agent of a secured cluster adds to its client port. secured-server.ts and secured-worker.ts provide it. */
+
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { AccessOf, Role } from "../api/core/access.ts";
 import type { MonitorModules } from "../api/ops/plugin.ts";
@@ -9,6 +10,7 @@ import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
+import type { HostStates } from "../units/core/host-record.ts";
 import type { CheckIns, LeaderLocator } from "../units/shell/ports.ts";
 import type { HostView } from "./core/messages.ts";
 import type { CredentialRecord } from "./core/records.ts";
@@ -46,6 +48,8 @@ export interface Security {
   readonly link: Pick<HostLink, "servers" | "onRenewal">;
   /** Only on a server. */
   readonly serviceAccounts?: ServiceAccounts;
+  /** Only on a server. Call it whenever the stored states have changed. */
+  readonly useHostStates?: (states: HostStates) => void;
   /** The machine ID that the calling host joined with. Null for other clients, and on a worker. */
   readonly machineOf: (request: FastifyRequest) => Promise<string | null>;
   /** Null on a worker. */

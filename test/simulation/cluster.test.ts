@@ -65,6 +65,13 @@ test("a lost host gets spares within seconds, and nothing else causes any", asyn
   t.comment(text);
 });
 
+test("hosts that half fail, among other faults", async (t) => {
+  const seed = process.env.ARGOSY_SEED ?? "1";
+  const { code, text } = await node("./cluster/run.ts", "--partial", "--seed", seed, "--minutes", "3");
+  t.equal(code, 0, text);
+  t.match(text, /evictions [1-9]/, "the checks had something to check");
+});
+
 test("services under faults", async (t) => {
   const { code, text } = await node(
     "./cluster/run.ts",

@@ -261,9 +261,16 @@ export async function servicesWorld(
     },
     /** The next leader finds the same store. */
     async replaceLeader(waitMs = ttlMs) {
+      this.restartEngine();
+      await pass(waitMs);
+    },
+    restartEngine() {
       engine.close();
       engine = startEngine();
-      await pass(waitMs);
+    },
+    describe(id, changes) {
+      descriptions.set(id, { ...descriptions.get(id), ...changes });
+      machines.get(id).describe(descriptions.get(id));
     },
     /** Returns when the new leader takes commands. The host's reports arrive again a second later. */
     async replaceLeaderWithLateHost(id) {

@@ -10,9 +10,13 @@ function isBelow(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.replace(/\/*$/, "/"));
 }
 
+export function isSystemPath(path: string): boolean {
+  return systemPaths.some((each) => isBelow(path, each));
+}
+
 /** False for the host's own files, and for SharedPaths=. */
 export function mayHoldData({ sharedPaths = [] }: ServiceSpec, { source }: VolumeSpec): boolean {
-  return ![...systemPaths, ...sharedPaths].some((each) => isBelow(source, each));
+  return !isSystemPath(source) && !sharedPaths.some((each) => isBelow(source, each));
 }
 
 /** The host paths that only one replica writes to at a time. */

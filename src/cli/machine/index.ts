@@ -119,6 +119,17 @@ export const machine: Group = {
     forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
       return (await import("./drain.ts")).handleUndrain;
     }),
+    {
+      name: "eviction",
+      positionals: "[state]",
+      summary: "Show or set whether work moves away from hosts with a faulty disk or network",
+      options: { ...connectionOptions, ...outputOption },
+      examples: [
+        ["machine eviction off", "Only report faulty hosts"],
+        ["machine eviction on", "Evict them again, which is the default"],
+      ],
+      load: async () => (await import("./eviction.ts")).handleEviction,
+    },
     add,
     {
       name: "remove",

@@ -25,7 +25,7 @@ export function screen(status: AgentStatus, found: readonly ClusterProblem[] = [
     .join("\n");
   return [
     `${head}\n`,
-    ...hosts(status),
+    ...hosts(status, found),
     members(status),
     ...(status.isOwnHostOnly ? [] : [machines(status)]),
     units(status),
@@ -52,8 +52,15 @@ function memoryLine({ memory }: AgentStatus): string[] {
 }
 
 /** An agent of an older release sends no hosts. */
-function hosts({ hosts: list = [] }: AgentStatus): string[] {
-  const rows = list.map(({ name, role, address, state, version }) => [name, role, address, state, version]);
+function hosts({ hosts: list = [] }: AgentStatus, found: readonly ClusterProblem[]): string[] {
+  const faulty = found.filter(({ kind }) => kind === "host-faulty").map(({ subject }) => subject);
+  const rows = list.map(({ name, role, address, state, version }) => [
+    name,
+    role,
+    address,
+    state === "up" && faulty.includes(name) ? "faulty" : state,
+    version,
+  ]);
   return list.length === 0 ? [] : [table(["HOST", "ROLE", "ADDRESS", "STATE", "VERSION"], rows)];
 }
 

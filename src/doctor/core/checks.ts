@@ -121,7 +121,7 @@ const fsync: Check = ({ fsync, role }, report) => {
   return summary;
 };
 
-const disk: Check = ({ disks }, report) => {
+const disk: Check = ({ disks, diskProblem }, report) => {
   const summaries: string[] = [];
   for (const space of disks) {
     if (!report.has(space)) continue;
@@ -135,6 +135,7 @@ const disk: Check = ({ disks }, report) => {
         `grow the file system or delete other files until ${capacityText(wanted)} is free; do not delete anything in the data directory`,
       );
   }
+  if (diskProblem && report.findings.length === 0) report.fail(diskProblem.problem, diskProblem.advice);
   return summaries.join(", ");
 };
 

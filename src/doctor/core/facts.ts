@@ -30,6 +30,7 @@ export interface Facts {
   /** Null if no replica on this host has an overlay address. */
   readonly replica: Maybe<ReplicaFacts | null>;
   readonly disks: readonly DiskFacts[];
+  readonly diskProblem?: Problem | undefined;
   /** Durations of synchronous writes where the write-ahead log is. */
   readonly fsync: Maybe<{ readonly path: string; readonly samplesMs: readonly number[] }>;
   readonly memory: MemoryFacts;

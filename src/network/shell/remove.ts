@@ -8,7 +8,7 @@ import { Commands } from "../../host/command/commands.ts";
 import { isWithin } from "../core/address.ts";
 import { natTransaction } from "../core/cni/nat.ts";
 import type { Ruleset } from "../core/firewall/rules.ts";
-import { isolationTable, serviceTable } from "../core/firewall/service-table.ts";
+import { cutOffTable, isolationTable, serviceTable } from "../core/firewall/service-table.ts";
 import type { KernelPort } from "../core/kernel-port.ts";
 import type { Change, Territory } from "../core/kernel-state.ts";
 import { removeNatHooks } from "../host/firewall/nat-hooks.ts";
@@ -54,7 +54,7 @@ export async function removeOverlay(
     const libc = await openLibc();
     removeServiceRoute(libc, virtualRange);
     removeIsolationRules(libc);
-    for (const table of [serviceTable, isolationTable].filter((each) => hasTable(libc, each)))
+    for (const table of [serviceTable, isolationTable, cutOffTable].filter((each) => hasTable(libc, each)))
       await new Nft({ commands }).apply("remove the service rules", [{ delete: { table } }]);
   } finally {
     await kernel.close();

@@ -1,8 +1,10 @@
 /** Decides which certificates may connect to a server's ports, and closes the connections of those that are revoked. */
+
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { AgentError } from "../../base/errors.ts";
 import type { Consistency } from "../../records/update.ts";
+import type { HostStates } from "../../units/core/host-record.ts";
 import { type Identity, identityOf, userOf } from "../core/identity.ts";
 import type { TrustState } from "../core/records.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -20,10 +22,23 @@ export class Connections {
   #store: ConnectionsStore | null = null;
   /** A copy of the deny list. The peer port must not wait for the store, which a joining member receives through that port. */
   #revoked: ReadonlySet<string> = new Set();
+  #hostStates: HostStates["hosts"] = [];
 
   attach(store: ConnectionsStore): void {
     this.#store = store;
     void this.closeRevoked();
+  }
+
+  /** A member that is cut off must lose its lock, so that its database elects another. */
+  cutOff({ hosts }: HostStates): void {
+    this.#hostStates = hosts.filter(({ fault }) => fault?.cutOff.length);
+    if (this.#hostStates.length > 0) void this.closeRevoked();
+  }
+
+  #isCutOff({ kind, name, host }: Identity, hosts: TrustState["hosts"]): boolean {
+    const machine = kind === "service" && hosts.find(({ id }) => id === host)?.machineId;
+    const cutOff = this.#hostStates.find(({ id }) => id === machine)?.fault?.cutOff;
+    return cutOff?.some(({ service }) => service === name) ?? false;
   }
 
   /** Why the certificate, which the cluster's CA has signed, may not use the port; null if it may. */
@@ -41,6 +56,11 @@ export class Connections {
       // A revocation during the lookup did not find this connection yet.
       if (port === "client" && !(await this.#isCurrent(identity, "local")))
         return `the certificate of ${user} has been revoked`;
+      if (
+        identity.kind === "service" &&
+        this.#isCutOff(identity, await this.#store!.records.list("hosts", "local"))
+      )
+        return `${user} is cut off, because its host is faulty`;
       return null;
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
@@ -63,7 +83,8 @@ export class Connections {
     const current = new Set([...state.hosts, ...state.credentials, ...state.services].map(({ id }) => id));
     const isCurrent = ({ id, host = id }: Identity): boolean => current.has(id) && current.has(host);
     for (const [socket, { identity, port }] of earlier)
-      if (port === "client" && !isCurrent(identity)) socket.destroy();
+      if (port === "client" && (!isCurrent(identity) || this.#isCutOff(identity, state.hosts)))
+        socket.destroy();
     for (const [socket, { identity }] of this.#open) if (this.#revoked.has(identity.id)) socket.destroy();
   }
 

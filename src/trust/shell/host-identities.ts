@@ -86,6 +86,10 @@ export class HostIdentities implements WatchedHosts {
     return this.#hosts.get(machineId)?.name;
   }
 
+  addressOf(machineId: string): string | undefined {
+    return this.#hosts.get(machineId)?.address;
+  }
+
   hasSubnet(machineId: string): boolean {
     return this.#leasesByAddress.get(this.#hosts.get(machineId)?.address ?? "").size > 0;
   }

@@ -41,6 +41,8 @@ const warmUpMs = 2 * checkInMs;
 const announcementsMax = 10;
 
 export class Roster {
+  /** Machine IDs. A new leader does not wait for these hosts. */
+  storedAsGone: ReadonlySet<string> = new Set();
   readonly #modules: RosterModules;
   /** By host ID. */
   readonly #seenAt = new Map<string, number>();
@@ -122,7 +124,8 @@ export class Roster {
     const { records, clock } = this.#modules;
     const { hosts } = await records.state("local");
     this.#stretch = stretchFor(hosts.length);
-    const isAwaited = (host: HostRecord): boolean => this.#stateOf(host) === "down";
+    const isAwaited = (host: HostRecord): boolean =>
+      this.#stateOf(host) === "down" && !this.storedAsGone.has(host.machineId);
     while (clock.now() < this.#leadingSince + warmUpMs && hosts.some(isAwaited)) await sleep(clock, 100);
     return hosts.map((host) => {
       const { name, role, address, machineId, version } = host;
@@ -165,6 +168,7 @@ export class Roster {
     if (!this.isLeader) return "unknown";
     const contact = {
       seenAt: this.#contactAt(host),
+      isStoredAsGone: this.storedAsGone.has(host.machineId),
       leadingSince: this.#leadingSince,
       stretch: this.#stretch,
     };

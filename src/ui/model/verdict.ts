@@ -103,7 +103,7 @@ function reportedFindings(reported: readonly ClusterProblem[], status: AgentStat
 }
 
 function linkOf({ id, kind, subject }: ClusterProblem, status: AgentStatus): string | undefined {
-  if (kind === "host-lost" || kind === "disk-filling") {
+  if (kind === "host-lost" || kind === "host-faulty" || kind === "disk-filling") {
     const machine = hostsOf(status).find(({ name }) => name === subject)?.id;
     return linkTo("machines", machine);
   }

@@ -13,10 +13,13 @@
  * Here: a unit with a release is placed on another machine only when the one that had it has acted on the release and
  * no longer reports the unit, or is gone; and never while any other machine that is not gone reports it.
  */
+
 import type { Instant } from "../../base/ids.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { Custody } from "./custody.ts";
 import { type MachineVerdict, reasonOf, type UnitExplanation, unavailability } from "./explain.ts";
+import { hostStatesKey } from "./host-record.ts";
+import { mayTakeReplicas } from "./host-state.ts";
 import type { MachineTable, ReportChange } from "./machine-table.ts";
 import { NameQueue } from "./name-queue.ts";
 import { OutageLimits } from "./outage.ts";
@@ -92,7 +95,7 @@ export class Engine {
   registryChanged(delta: RegistryDelta): void {
     for (const unit of delta.units) this.#changedUnits.add(unit);
     for (const machine of delta.metadata) this.#changedMachines.add(machine);
-    if (delta.everywhere)
+    if (delta.everywhere || delta.records.has(hostStatesKey))
       for (const machine of this.#placement.machines.keys()) this.#changedMachines.add(machine);
   }
 
@@ -343,6 +346,7 @@ export class Engine {
     this.#placement.update(machine, {
       condition,
       draining: known?.draining === true,
+      isLastResort: !mayTakeReplicas(id, { table: this.#table }),
       metadata,
       offer: known?.offer ?? null,
     });

@@ -9,9 +9,36 @@ export interface Hosts {
   readonly now: Instant;
 }
 
-/** Whether the listed replicas of a silent host keep their traffic although others could take it. */
-export function mayGetTraffic(id: string, { table, now }: Hosts): boolean {
-  return table.conditionOf(id, now) === "live" || table.presumedUp.has(id);
+/** A faulty host that the cluster can do without. With `project`, false if only that host can serve the project. */
+export function isEvicted(id: string, { table }: Pick<Hosts, "table">, project?: string | null): boolean {
+  const fault = table.storedHost(id)?.fault;
+  return fault?.isEvicted === true && (project === undefined || !fault.keeps.includes(project ?? ""));
+}
+
+/** Whether the host's members of a service with Primary= are cut off from the overlay and the store. */
+export function isCutOff(id: string, service: string, { table }: Pick<Hosts, "table">): boolean {
+  return table.storedHost(id)?.fault?.cutOff.some((each) => each.service === service) ?? false;
+}
+
+/** Whether a project's healthy replicas on this host get traffic while others could take it. */
+export function mayGetTraffic(id: string, project: string | null, hosts: Hosts): boolean {
+  const isUp = hosts.table.conditionOf(id, hosts.now) === "live" || hosts.table.presumedUp.has(id);
+  return isUp && !isEvicted(id, hosts, project);
+}
+
+/** If not, it gets only the units that fit nowhere else. */
+export function mayTakeReplicas(id: string, hosts: Pick<Hosts, "table">): boolean {
+  return !isEvicted(id, hosts);
+}
+
+/** Whether an evicted leader may hand over to this host. */
+export function mayLead(id: string, { table, now }: Hosts): boolean {
+  return table.conditionOf(id, now) === "live" && !table.storedHost(id)?.fault;
+}
+
+/** Whether any sound host is a better holder. A holder keeps the address for the projects that only it can serve. */
+export function yieldsAddress(id: string, isHolder: boolean, hosts: Hosts): boolean {
+  return isEvicted(id, hosts) && !(isHolder && hosts.table.storedHost(id)!.fault!.keeps.length > 0);
 }
 
 /** Moving the address is cheap, so any failed probe counts. */
@@ -27,8 +54,10 @@ export function mayKeepPrimary(id: string, { table, now }: Hosts): boolean {
 }
 
 /** Whether its replicas that may run twice get spares. Those of a gone host are moved instead. */
-export function mayBeReplaced(id: string, { table, now }: Hosts): boolean {
-  return table.conditionOf(id, now) === "suspect" && table.isUnreachable(id);
+export function mayBeReplaced(id: string, project: string | null, hosts: Hosts): boolean {
+  const condition = hosts.table.conditionOf(id, hosts.now);
+  if (condition === "gone") return false;
+  return (condition === "suspect" && hosts.table.isUnreachable(id)) || isEvicted(id, hosts, project);
 }
 
 /** Whether the host's next report may end a rejection: it is overdue, is starting, or has not yet found a new leader. */
@@ -45,9 +74,16 @@ export function lateMsMax({ table }: Hosts): number {
   return hostTimings.late * stretchFor(table.joined?.ids?.size ?? table.machines.size);
 }
 
+/** Whether the results of its checks are current. A host that loses packets is often late. */
+export function hasRecentReport(id: string, hosts: Hosts): boolean {
+  const known = hosts.table.machines.get(id);
+  return known !== undefined && hosts.now - known.receivedAt < lateMsMax(hosts);
+}
+
 /** The leader's last contact with a joined host. Check-ins count too, because an agent with `--units off` sends no reports. */
 export interface Contact {
   readonly seenAt: number | undefined;
+  readonly isStoredAsGone: boolean;
   readonly leadingSince: number;
   /** See `stretchFor`. */
   readonly stretch: number;
@@ -57,7 +93,7 @@ export interface Contact {
 export function listedState(contact: Contact, now: number): "up" | "down" | "unknown" {
   const { seenAt = Number.NEGATIVE_INFINITY, leadingSince, stretch } = contact;
   // The workers of a large cluster need time to find a new leader.
-  const mayBeSearching = now < leadingSince + hostTimings.down * (stretch - 1);
+  const mayBeSearching = !contact.isStoredAsGone && now < leadingSince + hostTimings.down * (stretch - 1);
   if (seenAt < leadingSince && mayBeSearching) return "unknown";
   return now - seenAt < hostTimings.down * stretch ? "up" : "down";
 }

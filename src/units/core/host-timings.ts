@@ -6,6 +6,8 @@ export const hostTimings = {
   ttlLimitMin: 30_000,
   /** A new leader waits this long for first reports before it acts. */
   introduction: 1500,
+  /** The same for a host that is stored as gone. It may have returned just before the election. */
+  storedGone: 1000,
   /** Without contact for this long, times `stretchFor`, a host is listed as down. */
   down: 5000,
   /** A worker may need this long, times `stretchFor`, to notice that its server is lost and to find the next leader. */
@@ -29,4 +31,24 @@ export const hostTimings = {
   repeatedSilence: { first: 8000, max: 32_000 },
   /** For how long a failure counts against a host that has recovered. */
   failureMemory: 600_000,
+
+  /** Between two checks of a host's disks and links. */
+  check: 3000,
+  /** Between two checks of a link that has lost a packet. */
+  linkRound: 1000,
+  ping: 900,
+  /** A host needs this long to notice that its links are back. */
+  linkRecovery: 3000,
+  /** A disk hangs if a write takes this long while the device completes no other. */
+  hungDisk: 9000,
+  /** The same, if it does complete others. */
+  busyDisk: 120_000,
+  /** Between two diagnoses of the leader. */
+  diagnosis: 1000,
+  /** A diagnosis must last this long, so that every host has had a check and a shared fault shows as such. */
+  verdict: 3000,
+  /** How long a faulty host must pass its checks. It doubles with each relapse. */
+  recovery: { first: 30_000, max: 960_000 },
+  /** The time that a database gets to work without its cut-off member. */
+  election: 180_000,
 } as const;

@@ -6,7 +6,9 @@
 
 import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
+import { hostStatesIn, type StoredHost } from "./host-record.ts";
 import { hostTimings } from "./host-timings.ts";
+import type { Registry } from "./registry.ts";
 import { type MachineDescription, type MachineReport, reportPeriodMs, type UnitReport } from "./report.ts";
 
 export type Condition = "live" | "suspect" | "gone";
@@ -45,6 +47,7 @@ export interface JoinedHosts {
   /** Machine IDs, without those of removed hosts. Null until the records have been read. */
   readonly ids: ReadonlySet<string> | null;
   nameOf(machine: string): string | undefined;
+  addressOf?(machine: string): string | undefined;
   hasSubnet(machine: string): boolean;
 }
 
@@ -53,6 +56,7 @@ export interface MachineTableOptions {
   readonly since: Instant;
   readonly hasFencedUnits?: (machine: string) => boolean;
   readonly joined?: JoinedHosts | undefined;
+  readonly registry?: Pick<Registry, "records">;
 }
 
 export interface LostMachine {
@@ -80,8 +84,12 @@ export class MachineTable {
   readonly joined: JoinedHosts | undefined;
 
   readonly #hasFencedUnits: (machine: string) => boolean;
+  readonly #registry: MachineTableOptions["registry"];
+  /** The machines that an earlier leader found gone, with their silence when this one began. */
+  readonly #inherited = new Map<string, number>();
 
   constructor(options: MachineTableOptions) {
+    this.#registry = options.registry;
     this.joined = options.joined;
     this.#hasFencedUnits = options.hasFencedUnits ?? (() => true);
     this.#ttlMs = options.ttlMs;
@@ -91,6 +99,23 @@ export class MachineTable {
   /** From now on no machine is gone before a full TTL: for an engine that claims again, or that did not listen for a while. */
   renew(now: Instant): void {
     this.#since = now;
+    this.#inherited.clear();
+  }
+
+  /**
+   * Takes over the machines that are stored as gone. The registry must include this engine's claim. The record may be out of date, so a
+   * machine with fenced units still gets its full TTL.
+   */
+  inherit(wallMs: number): void {
+    for (const { id, gone } of hostStatesIn(this.#registry?.records).hosts) {
+      if (!gone || this.#hasFencedUnits(id)) continue;
+      this.#inherited.set(id, this.#ttlMs + Math.max(0, wallMs - gone.since));
+      if (gone.answered) this.answering.add(id);
+    }
+  }
+
+  storedHost(machine: string): StoredHost | undefined {
+    return hostStatesIn(this.#registry?.records).hosts.find(({ id }) => id === machine);
   }
 
   /**
@@ -125,6 +150,12 @@ export class MachineTable {
   /** Whether the machine has failed a probe since its last report (silent-hosts.ts). It says nothing about what still runs there. */
   isUnreachable(machine: string): boolean {
     return this.#unreachable.has(machine);
+  }
+
+  get unreachableAddresses(): string[] {
+    return [...this.#unreachable].flatMap(
+      (id) => this.descriptionOf(id)?.primaryIp ?? this.joined?.addressOf?.(id) ?? [],
+    );
   }
 
   markUnreachable(machine: string): void {
@@ -164,7 +195,7 @@ export class MachineTable {
   awaitsFirstReports(now: Instant): boolean {
     if (now >= this.#since + this.#ttlMs) return false;
     const ids = this.joined?.ids;
-    return !ids || [...ids].some((id) => !this.descriptionOf(id));
+    return !ids || [...ids].some((id) => !this.descriptionOf(id) && !this.#inherited.has(id));
   }
 
   /** For how many milliseconds each machine that should report has not. `named`: the machines that the registry names. */
@@ -173,14 +204,15 @@ export class MachineTable {
     for (const id of this.joined?.ids ?? [...named, ...this.#machines.keys(), ...this.#lost.keys()]) {
       const last = this.#machines.get(id) ?? this.#lost.get(id);
       if (!this.#left.has(id) && this.conditionOf(id, now) !== "live")
-        silences.set(id, now - (last?.receivedAt ?? this.#since));
+        silences.set(id, now - (last?.receivedAt ?? this.#since - (this.#inherited.get(id) ?? 0)));
     }
     return silences;
   }
 
-  /** 0 for a stable machine, and infinite for one that is not live. */
+  /** 0 for a stable machine, and infinite for one that is not live or is evicted. */
   stableInMs(machine: string, now: Instant): number {
-    if (this.conditionOf(machine, now) !== "live") return Number.POSITIVE_INFINITY;
+    if (this.conditionOf(machine, now) !== "live" || this.storedHost(machine)?.fault?.isEvicted)
+      return Number.POSITIVE_INFINITY;
     const { steadySince, returns } = this.#machines.get(machine)!;
     return Math.max(0, steadySince + backoffMs(hostTimings.stable, Math.max(1, returns)) - now);
   }
@@ -201,6 +233,7 @@ export class MachineTable {
     const former = this.#lost.get(id) ?? this.#left.get(id);
     this.#lost.delete(id);
     this.#left.delete(id);
+    this.#inherited.delete(id);
     this.#unreachable.delete(id);
     this.#failedProbes.delete(id);
     this.answering.delete(id);
@@ -234,6 +267,7 @@ export class MachineTable {
 
   conditionOf(machine: string, now: Instant): Condition {
     const known = this.#machines.get(machine);
+    if (!known && this.#inherited.has(machine) && now >= this.#since + hostTimings.storedGone) return "gone";
     if (!known) return now >= this.#since + this.#ttlMs ? "gone" : "suspect";
     if (known.report.left || now >= this.#goneAt(known)) return "gone";
     return now - known.receivedAt > this.#suspectAfterMs(known) ? "suspect" : "live";
@@ -242,6 +276,8 @@ export class MachineTable {
   /** When the condition of any machine may change next by silence alone; null if never. */
   nextChange(now: Instant): Instant | null {
     let next = now < this.#since + this.#ttlMs ? this.#since + this.#ttlMs : Number.POSITIVE_INFINITY;
+    const inheritedAt = this.#since + hostTimings.storedGone;
+    if (this.#inherited.size > 0 && now < inheritedAt) next = Math.min(next, inheritedAt);
     for (const known of this.#machines.values()) {
       // One millisecond late, because a machine is suspect only beyond the limit.
       const suspectAt = known.receivedAt + this.#suspectAfterMs(known) + 1;

@@ -34,6 +34,8 @@ export interface PlacedMachine {
   readonly id: string;
   condition: Condition;
   draining: boolean;
+  /** It gets only the units that fit nowhere else. */
+  isLastResort: boolean;
   /** Null until it has reported to this engine. */
   metadata: Readonly<Record<string, string>> | null;
   offer: HostOffer | null;
@@ -146,6 +148,7 @@ export class Placement {
       id,
       condition: "suspect",
       draining: false,
+      isLastResort: false,
       metadata: null,
       offer: null,
       reserved: { cpuMillis: 0, memoryBytes: 0, exclusive: new Map() },
@@ -162,7 +165,7 @@ export class Placement {
   /** Changes what is known of a machine. */
   update(
     machine: PlacedMachine,
-    facts: Pick<PlacedMachine, "condition" | "draining" | "metadata" | "offer">,
+    facts: Pick<PlacedMachine, "condition" | "draining" | "isLastResort" | "metadata" | "offer">,
   ): void {
     if (isOpen(machine)) {
       this.#unsort(machine);
@@ -291,6 +294,12 @@ export class Placement {
 
   /** The least loaded open machine that can run the unit and is not excluded. Replicas are spread first. */
   find(unit: PlacedUnit, allows: (machine: PlacedMachine) => boolean): PlacedMachine | undefined {
+    const best = this.#findAmong(unit, allows);
+    if (!best?.isLastResort) return best;
+    return this.#findAmong(unit, (machine) => !machine.isLastResort && allows(machine)) ?? best;
+  }
+
+  #findAmong(unit: PlacedUnit, allows: (machine: PlacedMachine) => boolean): PlacedMachine | undefined {
     const isEligible = (machine: PlacedMachine): boolean =>
       (isOpen(machine) || keeps(machine, unit)) && allows(machine) && this.isAble(unit, machine);
     const { replica } = unit.unit!.requirements;

@@ -7,6 +7,7 @@
  * `lease/engine-leader`: rewritten by each new engine; its mod revision is compared by every transaction of that engine, so that a former one is refused.
  */
 
+import { drainingKey } from "./report.ts";
 import { commonRequirementsOf, type Requirements, requirementsOf } from "./requirements.ts";
 import { type DesiredState, desiredStateOf, type LostMode, lostModeDefault, lostModeOf } from "./state.ts";
 import { parseUnitFile, type UnitOption } from "./unit-file.ts";
@@ -132,6 +133,7 @@ export class Registry {
   #lastRelease = new Map<string, number>();
   /** Dynamic metadata by machine id; an empty text hides the key. */
   #metadata = new Map<string, Map<string, string>>();
+  #undrains = new Map<string, number>();
   #records = new Map<string, StoredRecord>();
   #defaultLost: LostMode = lostModeDefault;
   #resetRevision = 0;
@@ -215,6 +217,11 @@ export class Registry {
     return Object.fromEntries([...merged].filter(([, value]) => value !== ""));
   }
 
+  /** The revision of the machine's last `agent machine undrain`, or 0. */
+  undrainedAt(machine: string): number {
+    return this.#undrains.get(machine) ?? 0;
+  }
+
   /** The revision of the last list: what happened and was undone before it is not known. */
   get resetRevision(): number {
     return this.#resetRevision;
@@ -256,6 +263,7 @@ export class Registry {
     this.#releases = fresh.#releases;
     this.#lastRelease = fresh.#lastRelease;
     this.#metadata = fresh.#metadata;
+    this.#undrains = fresh.#undrains;
     this.#defaultLost = fresh.#defaultLost;
     this.#engine = fresh.#engine;
     this.#resetRevision = revision;
@@ -309,6 +317,8 @@ export class Registry {
       touched.units.add(first);
     } else if (kind === "machines" && second === "metadata") {
       this.#takeMetadata(first, third, change.value);
+      if (third === drainingKey && change.value === "") this.#undrains.set(first, change.revision);
+      else if (third === drainingKey) this.#undrains.delete(first);
       touched.metadata.add(first);
     } else if (kind === "services") {
       const key = change.key.slice(recordsPrefix.length);

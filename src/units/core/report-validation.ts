@@ -7,6 +7,7 @@
 
 import ipaddr from "ipaddr.js";
 import { printable } from "../../base/printable.ts";
+import { validChecks } from "./host-checks.ts";
 import type { KnownMachine } from "./machine-table.ts";
 import type { Registry } from "./registry.ts";
 import type { HostOffer } from "./replica.ts";
@@ -162,6 +163,7 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     ...(balancer && { balancer: validBalancer(balancer, registry) }),
     ...(ingress && { ingress: validIngress(ingress, registry) }),
     ...(given.ingressAddress && { ingressAddress: validIngressAddress(given.ingressAddress) }),
+    ...(given.checks && { checks: validChecks(given.checks, (text) => line(text, reportLimits.name)) }),
     ...(fullDisks && {
       fullDisks: fullDisks.slice(0, reportLimits.disks).map(({ path, percent }) => ({
         path: line(path, reportLimits.name),

@@ -5,6 +5,7 @@
  */
 
 import { isObject } from "../../base/json.ts";
+import type { HostChecks } from "./host-checks.ts";
 import type { HostOffer } from "./replica.ts";
 import type { SystemdState } from "./state.ts";
 
@@ -30,6 +31,8 @@ export interface MachineDescription {
   readonly ingressAddress?: AddressReport | undefined;
   /** The file systems that are at least `reportedDiskPercent` full. Absent until the agent has looked, and in older releases. */
   readonly fullDisks?: readonly { readonly path: string; readonly percent: number }[];
+  /** Absent until the cluster has a service, and in older releases. */
+  readonly checks?: HostChecks;
 }
 
 export const reportedDiskPercent = 85;

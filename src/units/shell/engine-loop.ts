@@ -275,10 +275,12 @@ export class EngineLoop {
         ttlMs: this.#options.ttlMs,
         since: now,
         joined: this.#modules.joined,
+        registry: view.registry,
         hasFencedUnits: (machine) => view.registry.hasFencedUnits(machine),
       });
       // Where there are no units it has nothing to do, and on servers that are called etcd there may never be one.
       const isUsed = this.#claim.revision > 0;
+      if (isUsed && view.registry.revision >= this.#claim.revision) table.inherit(clock.wallMs());
       if (isUsed) logger.info({ revision: this.#claim.revision }, "unit engine started");
       const placesFrom = Instant(now + (isUsed ? gatherMs : 0));
       const engine = new Engine({ registry: view.registry, table });

@@ -39,7 +39,15 @@ import { listUnits, viewOfUnit } from "./unit-view.ts";
 export interface UnitsOptions
   extends Pick<
     MachineDescription,
-    "version" | "memberId" | "clientUrl" | "offer" | "balancer" | "ingress" | "ingressAddress" | "fullDisks"
+    | "version"
+    | "memberId"
+    | "clientUrl"
+    | "offer"
+    | "balancer"
+    | "ingress"
+    | "ingressAddress"
+    | "fullDisks"
+    | "checks"
   > {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
@@ -146,7 +154,14 @@ export class UnitsModule implements UnitsService {
     description: Partial<
       Pick<
         UnitsOptions,
-        "primaryIp" | "metadata" | "offer" | "balancer" | "ingress" | "ingressAddress" | "fullDisks"
+        | "primaryIp"
+        | "metadata"
+        | "offer"
+        | "balancer"
+        | "ingress"
+        | "ingressAddress"
+        | "fullDisks"
+        | "checks"
       >
     >,
     isUrgent = true,
@@ -180,6 +195,7 @@ export class UnitsModule implements UnitsService {
       ingress,
       ingressAddress,
       fullDisks,
+      checks,
     } = this.#options;
     const agent = {
       ...(version !== undefined && { version }),
@@ -198,6 +214,7 @@ export class UnitsModule implements UnitsService {
       ...(ingress && { ingress }),
       ...(ingressAddress && { ingressAddress }),
       ...(fullDisks && { fullDisks }),
+      ...(checks && { checks }),
     };
   }
 

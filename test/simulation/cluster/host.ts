@@ -44,6 +44,7 @@ import { clientKv } from "./client-kv.ts";
 import type { Deployer } from "./deployer.ts";
 import { FakeKernel } from "./kernel.ts";
 import type { SimNetwork } from "./network.ts";
+import type { PartialFailures } from "./partial-failures.ts";
 import type { Plan } from "./plan.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import { StateDisk, type StateDiskModules } from "./state-disk.ts";
@@ -63,6 +64,7 @@ export interface HostModules {
   readonly removed: (host: Host) => void;
   readonly logger: (host: Host) => Logger;
   readonly deployer: Deployer | null;
+  readonly partial: PartialFailures | null;
 }
 
 /** What runs on a host while its process lives. */
@@ -419,6 +421,7 @@ export class Host {
         lookUpImage: deployer.images.lookUp,
       });
     if (deployer) this.#startVolumes(life, server);
+    this.#modules.partial?.lead(this, life, logger);
     const startController = (context: EngineContext) => {
       engine = context;
       return life.services!.startController(context);
@@ -429,6 +432,7 @@ export class Host {
         incarnation: deployer ? this.name : `${this.name} ${this.random.uint32()}`,
         name: this.name,
         primaryIp: "",
+        ...(plan.partial && { memberId: server.identity.memberId.toString(16) }),
         ...(deployer && { balancer: { revision: 0, busyPorts: [] } }),
         metadata: {},
         ...(deployer && {
@@ -450,6 +454,7 @@ export class Host {
       },
     );
     life.scope.defer(() => life.units?.close());
+    this.#modules.partial?.check(this, life, logger);
     deployer?.images.follow(life);
     deployer?.certificates?.follow(life, server.kv);
     if (deployer) this.balancer.follow(life.units, process, this.random);
@@ -499,7 +504,7 @@ export class Host {
         const [self, to] = [server.identity.memberId, this.#byUrl(url)!];
         const answers = () =>
           to.hasPower && !network.isCut(self, to.memberId!) && !network.isCut(to.memberId!, self);
-        if (!plan.failover || answers()) return false;
+        if (!(plan.failover || plan.partial) || answers()) return false;
         await sleep(process, 1000);
         if (answers()) return false;
         await sleep(process, timeoutMs - 1000);

@@ -70,6 +70,8 @@ export interface Plan {
   /** With `services`: the leader also orders certificates (certificates.ts). It is separate, so that it changes no other run. */
   readonly certificates?: boolean;
   readonly oneOffs?: boolean;
+  /** With `services`: hosts run their checks, and half fail (partial-failures.ts). */
+  readonly partial?: boolean;
   /** With `services`: hosts fail probes, and the scenarios of failover.ts come before the faults. */
   readonly failover?: boolean;
   /** All clients use the leader, and one writes back to back around each fault (bursts.ts). */
@@ -87,6 +89,7 @@ export interface PlanOptions {
   readonly services?: boolean;
   readonly certificates?: boolean;
   readonly oneOffs?: boolean;
+  readonly partial?: boolean;
   readonly failover?: boolean;
   readonly bursts?: boolean;
 }
@@ -99,6 +102,11 @@ export function planOf(seed: number, options: PlanOptions = {}): Plan {
   if (options.bursts)
     return { ...planOf(seed, { ...options, bursts: false }), bursts: true, units: 0, network: false };
   if (options.failover) return failoverPlanOf(seed, options);
+  if (options.partial) {
+    // An eviction needs some quiet seconds.
+    const plan = servicePlanOf(seed, options);
+    return { ...plan, partial: true, faults: plan.faults.filter((_, index) => index % 3 === 0) };
+  }
   if (options.oneOffs) return { ...servicePlanOf(seed, options), oneOffs: true };
   if (options.certificates) return { ...servicePlanOf(seed, options), certificates: true };
   if (options.services) return servicePlanOf(seed, options);

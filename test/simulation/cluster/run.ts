@@ -29,6 +29,8 @@ const { values } = parseArgs({
     "one-offs": { type: "boolean", default: false },
     /** As `services`, after the scenarios of failover.ts, and with spares. */
     failover: { type: "boolean", default: false },
+    /** As `services`, with faulty disks and links. */
+    partial: { type: "boolean", default: false },
     /** Writes back to back around each fault. */
     bursts: { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
@@ -63,6 +65,7 @@ nextTurn(() => {
             services: values.services,
             certificates: values.certificates,
             failover: values.failover,
+            partial: values.partial,
             bursts: values.bursts,
             fraction: Number(values.fraction),
             oneOffs: values["one-offs"],
@@ -122,6 +125,7 @@ function fail(seed: number, { plan, violation, atMs, story }: Outcome): void {
       ? ""
       : ` --minutes ${values.minutes ?? plan.durationMs / 60_000}`) +
     (values.failover ? " --failover" : "") +
+    (values.partial ? " --partial" : "") +
     (values.bursts ? " --bursts" : "") +
     (values["one-offs"] ? " --one-offs" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");

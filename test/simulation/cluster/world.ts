@@ -2,6 +2,7 @@
  * One run: a cluster of whole servers under a plan of faults, with clients that remember. Everything happens in virtual
  * time, in one synchronous computation (turns.ts): the same plan gives the same run, which its digest tells.
  */
+
 import { AssertionFailure } from "../../../src/base/assert.ts";
 import { AgentError, errnoOf, messageOf } from "../../../src/base/errors.ts";
 import { hex, type Index, Instant } from "../../../src/base/ids.ts";
@@ -21,6 +22,7 @@ import { Faults } from "./faults.ts";
 import { Host } from "./host.ts";
 import { SimNetwork } from "./network.ts";
 import { Operator } from "./operator.ts";
+import { PartialFailures } from "./partial-failures.ts";
 import type { Plan } from "./plan.ts";
 import { Residents } from "./residents.ts";
 import { type SimProcess, Turns, takeOverTheLoop } from "./turns.ts";
@@ -67,6 +69,7 @@ class World {
   readonly #deployer: Deployer | null;
   /** In some runs: they cost time. */
   readonly #v2: V2Clients | null;
+  readonly #partial: PartialFailures | null;
   readonly #failover: FailoverScenarios | null;
   readonly #bursts = new Bursts(this.#turns, () => this.#leader());
   #workload: Workload | null = null;
@@ -95,8 +98,12 @@ class World {
     this.#deployer = plan.services
       ? new Deployer({ plan, turns, clock: this.#clock, random, hosts: this.#hosts, narrate, violate })
       : null;
+    this.#partial = plan.partial
+      ? new PartialFailures({ plan, turns, hosts: this.#hosts, network: this.#network })
+      : null;
     const modules = {
       plan,
+      partial: this.#partial,
       deployer: this.#deployer,
       turns,
       network: this.#network,
@@ -202,6 +209,7 @@ class World {
         ...(this.#plan.bursts && { burstWrites: this.#bursts.acknowledged.length }),
         ...this.#v2?.counts,
         ...this.#failover?.counts,
+        ...this.#partial?.counts,
         ...this.#deployer?.counts,
         ...this.#deployer?.volumes.counts,
         ...this.#deployer?.images.counts,
@@ -297,6 +305,8 @@ class World {
     if (!this.#until(patienceMs, () => this.#allEqual())) return [`not equal at the end: ${this.#stands()}`];
     if (!this.#until(patienceMs, () => this.#residents.allRunOnce()))
       return ["not every unit runs on one machine"];
+    if (this.#partial && !this.#until(patienceMs * 3, () => this.#partial!.problem() === null))
+      return [this.#partial.problem()!];
     if (this.#deployer && !this.#until(patienceMs * 3, () => this.#deployer!.problem() === null))
       return [this.#deployer.problem()!];
     const certificates = this.#deployer?.certificates;

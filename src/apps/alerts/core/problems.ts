@@ -1,4 +1,5 @@
 /** Derives the problems of a cluster from what its leader knows. Commands, alerts, metrics and the dashboard all show this list. */
+
 import { printable } from "../../../base/printable.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { HostView } from "../../../trust/core/messages.ts";
@@ -11,6 +12,7 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { lacksEvidence } from "./evidence.ts";
+import { faultyHosts } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
@@ -47,8 +49,11 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
       state === "down" ? [[machineId, hostProblemId(name)]] : [],
     ),
   );
+  const faulty = faultyHosts(cluster);
+  for (const [machine, { id }] of faulty) if (!lost.has(machine)) lost.set(machine, id);
   const all = [
     ...hostFindings(facts),
+    ...faulty.values(),
     ...alarmFindings(facts),
     ...upgradeFindings(facts),
     ...credentialFindings(facts),
@@ -78,7 +83,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     findings: findings.map((each) => ({
       ...each,
       message: clipped(each.message),
-      holdMs: urgent.has(each.id) ? hostHoldMs.usual : each.holdMs,
+      holdMs: urgent.has(each.id) ? Math.min(each.holdMs, hostHoldMs.usual) : each.holdMs,
     })),
     undecided: new Set(all.filter((each) => typeof each === "string")),
     unproven: announced.flatMap((problem) => (lacksEvidence(problem, evidence) ? problem.id : [])),

@@ -2,6 +2,7 @@
 
 export const problemKinds = [
   "host-lost",
+  "host-faulty",
   "store-alarm",
   "disk-filling",
   "service-down",

@@ -54,9 +54,14 @@ export class LocalReplicas {
     );
   }
 
+  /** As `all`, but empty without a driver. */
+  known(): LocalReplica[] {
+    return [...(this.#replicas?.values() ?? [])];
+  }
+
   /** The other replicas in its network namespace. */
   podOf(unit: ReplicaUnit): LocalReplica[] {
-    const all = unit.settings.pod ? [...(this.#replicas?.values() ?? [])] : [];
+    const all = unit.settings.pod ? this.known() : [];
     return all.filter((other) => other.unit !== unit && other.unit.files.namespace === unit.files.namespace);
   }
 

@@ -1,4 +1,5 @@
 /** What this host offers to replicas. */
+
 import { readFileSync, readlinkSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { Instant } from "../../../base/ids.ts";
@@ -6,6 +7,7 @@ import type { Timer } from "../../../base/ports.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import { formatGate } from "../../../host/format-gate.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
+import { checksFeature } from "../../../units/core/host-checks.ts";
 import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { addressFormat } from "../../spec/ingress.ts";
@@ -92,6 +94,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
       ...[...settingFeatures, addressFormat].filter(formatGate(dataDir)),
       imagesFeature,
       oneOffFeature,
+      checksFeature,
       architectureFeature(hostArchitecture),
     ],
   };

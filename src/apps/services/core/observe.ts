@@ -1,6 +1,8 @@
 /** What the leader knows about hosts and replicas at one moment, from the registry and the machines' reports. */
+
 import type { Instant } from "../../../base/ids.ts";
 import type { Engine } from "../../../units/core/engine.ts";
+import { isCutOff } from "../../../units/core/host-state.ts";
 import type { Condition, MachineTable } from "../../../units/core/machine-table.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { UnitReport } from "../../../units/core/report.ts";
@@ -36,6 +38,8 @@ export interface Replica {
   readonly pin: string | null;
   /** A one-shot that is recorded as done. It has no process, whichever host has its unit. */
   readonly isCompleted: boolean;
+  /** A member on a faulty host that no other host talks to. Its own checks do not count. */
+  readonly isCutOff: boolean;
   readonly report: UnitReport | undefined;
   readonly health: ReplicaView["health"];
 }
@@ -68,12 +72,11 @@ export function observe(
   const isCompleted = completed.includes(name);
   const report = isCompleted ? { ...completedReport, name } : known?.units.get(name);
   const isWithdrawn = withdrawn.includes(name);
-  const { version } = requirements.replica!;
+  const { service, version } = requirements.replica!;
+  const cutOff = machine !== null && isCutOff(machine, service, { table });
+  const own = ((report?.launched || report?.cannotStart) && report.health) || "starting";
   // The last report of a silent host proves nothing about the present.
-  const reported =
-    condition === "live"
-      ? ((report?.launched || report?.cannotStart) && report.health) || "starting"
-      : "unknown";
+  const reported = condition === "live" && !cutOff ? own : "unknown";
   const hasCompleted =
     reported === "succeeded" && !requirements.replica!.once && !requirements.replica!.pullOnly;
   return {
@@ -87,6 +90,7 @@ export function observe(
     draining: known?.report.machine.draining === true,
     pin: requirements.machineId,
     isCompleted,
+    isCutOff: cutOff,
     report,
     health: isWithdrawn
       ? "draining"
@@ -177,6 +181,8 @@ export function obstacleText(obstacle: string): string {
 export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const { name, machine, condition, report, pin } = replica;
   if (replica.isCompleted) return null;
+  if (replica.isCutOff && condition !== "gone")
+    return `it is cut off, because its host ${hostName(machine!, cluster)} is faulty; see agent status`;
   const lost = lostVolumeOf(replica, cluster);
   if (lost && cluster.table.isRemoved(lost.machine))
     return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;

@@ -9,8 +9,8 @@ type Entry = [Replica, Endpoint];
 /** Longer than the period of the check, so that a later report has a new result. */
 const overlapMs = { min: 2500, step: 500 } as const;
 
-function passes({ condition, report }: Replica): boolean {
-  return condition === "live" && report?.primary === true;
+function passes({ condition, report, isCutOff }: Replica): boolean {
+  return condition === "live" && !isCutOff && report?.primary === true;
 }
 
 /** The unit that the record sends the traffic to. */

@@ -21,7 +21,7 @@ export interface SetMember {
   readonly service: string;
   readonly slot: number;
   readonly replica: Replica | undefined;
-  /** `absent` cannot start, because its host is lost or drained. */
+  /** `absent` cannot start, because its host is lost, faulty or drained. */
   readonly state: "stable" | "healthy" | "unknown" | "down" | "absent";
   /** Such as `db-2 on h2 is starting`. */
   readonly text: string;
@@ -87,6 +87,7 @@ function memberOf(
     return { id: memberId(service, slot), service, slot, replica, state, text };
   };
   if (drainedHost) return member("absent", "is stopped until its host is undrained");
+  if (replica?.isCutOff) return member("absent", "is cut off, because its host is faulty");
   if (replica?.health === "stable") return member("stable", "is healthy");
   if (replica?.health === "healthy") return member("healthy", "has only just become healthy");
   if (replica?.health === "unhealthy") return member("down", "is unhealthy");

@@ -1,14 +1,16 @@
 /**
- * Replaces the replicas of an unreachable host without waiting for the agent TTL. Each replica that may run twice gets a spare: a replica
+ * Replaces the replicas of an unreachable or evicted host without waiting for the agent TTL. Each replica that may run twice gets a spare: a replica
  * in the same slot whose unit names it. While both exist, converge.ts sees only the original, and the engine does not move it.
  *
  *     host unreachable ─► spare created ─┬─► the host returns, and the original is stable ─► the spare is removed
  *                                        └─► the host is gone, or the original does not recover ─► the original is removed
  */
-import { mayBeReplaced } from "../../../units/core/host-state.ts";
+
+import { isEvicted, mayBeReplaced, mayTakeReplicas } from "../../../units/core/host-state.ts";
+import { projectOf } from "../../spec/names.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { avoidedHosts } from "./moves.ts";
-import { hostName, type Replica } from "./observe.ts";
+import { type Cluster, hostName, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { type Version, withReplicas } from "./records.ts";
 import { forbidsOverlap, trialUnit } from "./template.ts";
@@ -44,19 +46,27 @@ export function planSpares(plan: Plan, goal: Version): void {
   for (const [number, replicas] of Map.groupBy(lost, ({ version }) => version)) {
     const stored = plan.version(number);
     const version = stored && withReplicas(stored, goal.spec.replicas);
-    if (version && [version, goal].every((each) => mayOverlap(each, plan)))
+    if (version && [version, goal].every((each) => mayOverlap(each, plan.cluster)))
       createSpares(plan, version, replicas);
   }
 }
 
-/** `Lost=run` excludes jobs and replicas with data, and a pin excludes Replicas=all. */
-function isLost({ machine, pin, unit, report }: Replica, { cluster }: Plan): boolean {
-  if (machine === null || !mayBeReplaced(machine, cluster)) return false;
-  const shouldRun = unit.desired === "launched" && report?.health !== "succeeded";
-  return shouldRun && pin === null && cluster.catalog.registry.lostOf(unit) === "run";
+function isLost(replica: Replica, { state, cluster }: Plan): boolean {
+  const { machine, unit, report } = replica;
+  if (machine === null || !mayBeReplaced(machine, projectOf(state.name), cluster)) return false;
+  return unit.desired === "launched" && report?.health !== "succeeded" && mayRunTwice(replica, cluster);
 }
 
-function mayOverlap({ spec }: Version, { cluster }: Plan): boolean {
+export function mayGetSpare(replica: Replica, version: Version, cluster: Cluster): boolean {
+  return mayRunTwice(replica, cluster) && mayOverlap(version, cluster);
+}
+
+/** `Lost=run` excludes jobs and replicas with data, and a pin excludes Replicas=all. */
+function mayRunTwice({ pin, unit }: Replica, { catalog }: Cluster): boolean {
+  return pin === null && catalog.registry.lostOf(unit) === "run";
+}
+
+function mayOverlap({ spec }: Version, cluster: Cluster): boolean {
   return !forbidsOverlap(spec, cluster.catalog.registry.defaultLost) && unknownSettingsOf(spec).length === 0;
 }
 
@@ -64,16 +74,19 @@ function mayOverlap({ spec }: Version, { cluster }: Plan): boolean {
 function createSpares(plan: Plan, version: Version, originals: readonly Replica[]): void {
   const avoid = avoidedHosts(plan.state);
   const units = originals.map((_, index) => trialUnit(version, index));
-  const room = plan.cluster.engine.tryPlacing({ units }).filter(({ machine }) => machine !== null).length;
+  const room = plan.cluster.engine
+    .tryPlacing({ units })
+    .filter(({ machine }) => machine !== null && mayTakeReplicas(machine, plan.cluster)).length;
   for (const { name, slot, machine } of originals.slice(0, room)) {
-    const reason = `a spare for ${name}, because ${hostName(machine!, plan.cluster)} is unreachable`;
+    const state = isEvicted(machine!, plan.cluster) ? "faulty" : "unreachable";
+    const reason = `a spare for ${name}, because ${hostName(machine!, plan.cluster)} is ${state}`;
     plan.create(version, { slot, avoid, spareFor: name }, reason);
   }
 }
 
 function keepOne(plan: Plan, original: Replica, spare: Replica): void {
   const { name, condition, health } = original;
-  if (condition === "suspect") return;
+  if (condition === "suspect" || isLost(original, plan)) return;
   const dropSpare = (why: string): boolean => plan.remove(spare, `it was a spare for ${name}, ${why}`);
   const dropOriginal = (why: string): boolean => plan.remove(original, `${why}; ${spare.name} replaces it`);
   if (condition !== "live") {

@@ -19,6 +19,7 @@ import {
   virtualRange,
 } from "../../spec/endpoints.ts";
 import { hasMembership } from "../../spec/membership.ts";
+import { projectOf } from "../../spec/names.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import { hostName } from "./observe.ts";
@@ -143,7 +144,7 @@ export function updateEndpoints(plan: Plan): void {
     });
   const best = primary
     ? [primary]
-    : receiversOf(serving.filter(isUnchecked), silent.filter(isUnchecked), before, plan.cluster);
+    : receiversOf(serving.filter(isUnchecked), silent.filter(isUnchecked), before, plan);
   const others = primaryOnly ? [] : silent.filter((entry) => !best.includes(entry));
   const replicas = listOf(best);
   const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
@@ -172,7 +173,7 @@ function receiversOf(
   serving: [Replica, Endpoint][],
   silent: [Replica, Endpoint][],
   before: Endpoints | undefined,
-  cluster: Cluster,
+  { state, cluster }: Plan,
 ): [Replica, Endpoint][] {
   if (serving.length === 0) {
     // These replicas may still work, and there is nothing better to send traffic to.
@@ -181,8 +182,9 @@ function receiversOf(
   }
   // The few hosts that a new or overloaded leader hears from must not get the traffic of all.
   const listed = new Set(before?.replicas.map(({ unit }) => unit));
-  const kept = silent.filter(([{ name, machine }]) => listed.has(name) && mayGetTraffic(machine!, cluster));
-  return [...serving, ...kept].sort(([a], [b]) => a.serial - b.serial);
+  const all = [...serving, ...silent.filter(([{ name }]) => listed.has(name))];
+  const sound = all.filter(([{ machine }]) => mayGetTraffic(machine!, projectOf(state.name), cluster));
+  return sound.length > 0 ? sound.sort(([a], [b]) => a.serial - b.serial) : serving;
 }
 
 /** Of two units in a slot, the one that receives traffic has the name, or else one on a live host, or else the newer. */
@@ -227,7 +229,7 @@ function membersOf(
   before: Endpoints | undefined,
 ): Record<"serving" | "silent", [Replica, Endpoint][]> {
   const known = new Map(listedIn(before).map((endpoint) => [endpoint.unit, endpoint]));
-  const staying = plan.replicas.filter((replica) => !plan.isLeaving(replica));
+  const staying = plan.replicas.filter((replica) => !plan.isLeaving(replica) && !replica.isCutOff);
   const serving = staying.flatMap((replica): [Replica, Endpoint][] => {
     const endpoint = endpointOf(replica, plan);
     if (!endpoint) return [];

@@ -2,6 +2,7 @@
  * The shell of the service controller. It runs beside the unit engine on the leader, plans each service whose records, replicas or
  * hosts have changed, and writes the plans. It keeps nothing that the next leader would need.
  */
+
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
@@ -10,6 +11,7 @@ import { TaskLoop } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
+import { hostStatesKey } from "../../../units/core/host-record.ts";
 import { lateMsMax } from "../../../units/core/host-state.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
@@ -137,7 +139,8 @@ export class Controller implements EngineCompanion {
       if (delta.records.has(recordKeys.state(service))) this.#touchPeers(service);
     }
     if (!this.isClosed) for (const listener of this.#listeners) listener(delta.records);
-    if (delta.metadata.size > 0 || delta.everywhere) this.machinesChanged();
+    if (delta.metadata.size > 0 || delta.everywhere || delta.records.has(hostStatesKey))
+      this.machinesChanged();
   }
 
   unitsReported(names: Iterable<string>): void {

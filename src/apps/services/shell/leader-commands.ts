@@ -54,6 +54,7 @@ export function commandOf(call: Partial<ForwardedCall> | null): string {
 /** By subject, the commands that change nothing. */
 export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
   services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret", "checkSecret"],
+  hosts: ["settings"],
   volumes: ["list", "status"],
   backups: ["status", "job", "list"],
   routes: ["list", "settings"],

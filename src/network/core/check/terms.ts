@@ -15,7 +15,7 @@ export function checkTerms(
 }
 
 /** What a firewall between the hosts has to let pass. */
-function carrierOf(backend: BackendConfig): string {
+export function carrierOf(backend: BackendConfig): string {
   switch (backend.type) {
     case "vxlan":
       return `UDP port ${backend.port ?? 8472}`;

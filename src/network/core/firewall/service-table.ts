@@ -4,6 +4,9 @@ export const serviceTable = { family: "ip", name: "argosy-services" } as const;
 /** The table that isolates replicas (apps/isolation/DESIGN.md). */
 export const isolationTable = { family: "inet", name: "argosy-isolation" } as const;
 
+/** The table that cuts off the database members on a faulty host (docs/internals/host-state.md). */
+export const cutOffTable = { family: "inet", name: "argosy-cut-off" } as const;
+
 /** The interface group of the links to isolated replicas. */
 export const isolatedGroup = 0xa590;
 

@@ -1,14 +1,14 @@
 /**
  * The leader's choice of the host that holds the ingress address.
  *
- * 1. A serving host is better than a draining one, and that is better than one whose proxy has failed. No other host is chosen.
+ * 1. The order of preference is a serving host, a draining one, a faulty one, and one whose proxy has failed. No other host is chosen.
  * 2. The address moves only to a better host, so it never moves back, and it stays if all hosts are drained or broken.
  * 3. A host keeps its standing for a while if its agent is silent or its proxy fails, because both may just be restarting.
  */
 import type { AddressHolder } from "../../../spec/ingress.ts";
 
 /** `unknown`: its agent is silent or starting. `unfit`: it is down, removed, not selected, or on another network. */
-export type Standing = "serving" | "draining" | "failed" | "unknown" | "unfit";
+export type Standing = "serving" | "draining" | "faulty" | "failed" | "unknown" | "unfit";
 
 export interface Candidate extends AddressHolder {
   readonly standing: Standing;
@@ -25,6 +25,7 @@ export interface Choice {
 export const graceMs: Readonly<Record<Standing, number>> = {
   serving: 0,
   draining: 0,
+  faulty: 0,
   failed: 2000,
   unknown: 20_000,
   unfit: 0,
@@ -33,13 +34,15 @@ export const graceMs: Readonly<Record<Standing, number>> = {
 const ranks: Readonly<Record<Standing, number>> = {
   serving: 0,
   draining: 1,
-  failed: 2,
-  unknown: 3,
-  unfit: 3,
+  faulty: 2,
+  failed: 3,
+  unknown: 4,
+  unfit: 4,
 };
 const reasons: Readonly<Record<Standing, string>> = {
   serving: "is serving",
   draining: "is draining",
+  faulty: "is faulty",
   failed: "has no working proxy or balancer",
   unknown: "has no working agent",
   unfit: "is down or can no longer hold it",

@@ -1,5 +1,5 @@
 /** The ingress address as the leader sees it in the hosts' reports. */
-import { mayHoldAddress } from "../../../../units/core/host-state.ts";
+import { mayHoldAddress, yieldsAddress } from "../../../../units/core/host-state.ts";
 import type { AddressReport } from "../../../../units/core/report.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import { type AddressHolder, type AddressRecord, addressRecordIn } from "../../../spec/ingress.ts";
@@ -23,7 +23,9 @@ export function standingOf(id: string, cluster: Cluster, record: AddressRecord):
   const { table } = cluster;
   if (!mayHoldAddress(id, cluster)) return "unfit";
   const report = reportOf(id, cluster, record);
-  if (!report) return "unknown";
+  const isFaulty = yieldsAddress(id, id === record.holder?.id, cluster);
+  if (!report) return isFaulty ? "unfit" : "unknown";
+  if (report.state === "ready" && isFaulty) return "faulty";
   if (report.state === "ready") return table.descriptionOf(id)!.draining ? "draining" : "serving";
   if (report.state !== "starting") return report.state;
   // A restarted agent still has the address. Without it, the host has rebooted, and clients are waiting.

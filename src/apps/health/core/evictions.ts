@@ -1,0 +1,166 @@
+/**
+ * Decides the next stored state of each host.
+ *
+ *     healthy ── the diagnosis names it for some seconds ─► faulty ◄─► recovering ── it stays sound ─► healthy
+ *
+ * 1. Faulty hosts are evicted only while they do not outnumber the sound ones. Recovering hosts are the first to be used again.
+ * 2. A database member on an evicted host is cut off if most members are healthy elsewhere, and reconnected if they cannot do without it.
+ */
+import { backoffMs } from "../../../base/backoff.ts";
+import { problemText } from "../../../base/problem.ts";
+import { checksFeature } from "../../../units/core/host-checks.ts";
+import {
+  type HostStates,
+  hostStatesIn,
+  type StoredFault,
+  type StoredHost,
+} from "../../../units/core/host-record.ts";
+import { hasRecentReport } from "../../../units/core/host-state.ts";
+import { hostTimings } from "../../../units/core/host-timings.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { diagnose, type Fault, type HostEvidence } from "./diagnosis.ts";
+import { evidenceIn } from "./evidence.ts";
+import { diskProblem, linkProblem } from "./messages.ts";
+import { databasesOn, evictionCost, keptProjects } from "./workloads.ts";
+
+type Actions = Pick<StoredFault, "isEvicted" | "keeps" | "cutOff" | "reconnected">;
+
+const noActions: Actions = { isEvicted: false, keeps: [], cutOff: [], reconnected: [] };
+
+interface Step {
+  readonly cluster: Cluster;
+  readonly hosts: readonly HostEvidence[];
+  readonly diagnosis: ReadonlyMap<string, Fault>;
+  readonly carrier: () => string;
+  /** Whether every step of the last `ms` has asked with this key. */
+  readonly hasLasted: (key: string, ms: number) => boolean;
+}
+
+/** Its waiting times start again with each leader. */
+export class Evictions {
+  readonly #leader: string;
+  readonly #carrier: () => string;
+  #since = new Map<string, number>();
+
+  constructor(leader: string, carrier: () => string) {
+    this.#leader = leader;
+    this.#carrier = carrier;
+  }
+
+  next(cluster: Cluster): HostStates {
+    const before = this.#since;
+    this.#since = new Map();
+    const hasLasted = (key: string, ms: number): boolean => {
+      const since = before.get(key) ?? cluster.now;
+      this.#since.set(key, since);
+      return cluster.now - since >= ms;
+    };
+    const hosts = evidenceIn(cluster, this.#leader);
+    const costs = new Map<string, number>();
+    const diagnosis = diagnose(hosts, (id) => {
+      if (!costs.has(id)) costs.set(id, evictionCost(id, this.#leader, cluster));
+      return costs.get(id)!;
+    });
+    return nextStates({ cluster, hosts, diagnosis, carrier: this.#carrier, hasLasted });
+  }
+}
+
+function nextStates(step: Step): HostStates {
+  const { reportOnly } = hostStatesIn(step.cluster.catalog.registry.records);
+  const states = step.hosts
+    .map((host) => nextState(host, step))
+    .filter(({ gone, fault, recoveries }) => gone ?? fault ?? recoveries);
+  const faulty = states.filter(({ fault }) => fault);
+  const evicted = new Set(reportOnly || faulty.length === 0 ? [] : toEvict(faulty, step).map(({ id }) => id));
+  const withActions = ({ id, fault }: StoredHost): StoredFault | undefined =>
+    fault && { ...fault, ...(evicted.has(id) ? actionsOn(id, fault, evicted, step) : noActions) };
+  return { reportOnly, hosts: states.map((host) => ({ ...host, fault: withActions(host) })) };
+}
+
+function nextState({ id, address }: HostEvidence, step: Step): StoredHost {
+  const { table, wallMs } = step.cluster;
+  const stored = table.storedHost(id);
+  const fault = nextFault(id, stored, step);
+  let recoveries = stored?.recoveries;
+  if (stored?.fault && !fault) recoveries = { count: (recoveries?.count ?? 0) + 1, at: wallMs };
+  if (recoveries && !fault && wallMs - recoveries.at > hostTimings.failureMemory) recoveries = undefined;
+  return { id, address, gone: nextGone(id, stored, step.cluster), fault, recoveries };
+}
+
+function nextGone(id: string, stored: StoredHost | undefined, cluster: Cluster): StoredHost["gone"] {
+  const { table, catalog, now, wallMs } = cluster;
+  if (table.conditionOf(id, now) !== "gone") return table.machines.has(id) ? undefined : stored?.gone;
+  // A host with `--units off` never reports.
+  const hasReported = table.descriptionOf(id) !== undefined || catalog.registry.assignedTo(id).size > 0;
+  return stored?.gone ?? (hasReported ? { since: wallMs, answered: table.answering.has(id) } : undefined);
+}
+
+function nextFault(id: string, stored: StoredHost | undefined, step: Step): StoredFault | undefined {
+  const { cluster, diagnosis, hasLasted } = step;
+  const { registry } = cluster.catalog;
+  const [found, known] = [diagnosis.get(id), stored?.fault];
+  if (found) {
+    if (!known && !hasLasted(`faulty ${id}`, hostTimings.verdict)) return undefined;
+    const isKnown = known?.kind === found.kind && known.peers.length >= (found.peers?.length ?? 0);
+    const start = known ?? { ...noActions, since: cluster.wallMs, revision: registry.revision };
+    return { ...start, ...(isKnown ? known : describe(found, step)), isRecovering: false };
+  }
+  // Silence is no evidence of a repair.
+  if (!known || !hasRecentReport(id, cluster)) return known;
+  const isSound = hasLasted(`sound ${id}`, hostTimings.verdict);
+  const isStable = hasLasted(
+    `sound ${id}`,
+    backoffMs(hostTimings.recovery, 1 + (stored?.recoveries?.count ?? 0)),
+  );
+  if (isStable || (isSound && registry.undrainedAt(id) > known.revision)) return undefined;
+  return isSound ? { ...known, isRecovering: true } : known;
+}
+
+function describe(fault: Fault, { carrier }: Step): Pick<StoredFault, "kind" | "message" | "peers"> {
+  const { kind, peers = [] } = fault;
+  const problem = fault.peers
+    ? linkProblem(
+        fault.kind,
+        peers.map(({ name }) => name),
+        carrier(),
+      )
+    : diskProblem(fault.kind, fault.path);
+  return { kind, message: problemText(problem), peers: peers.map(({ address }) => address) };
+}
+
+/** Rule 1. */
+function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: Step): readonly StoredHost[] {
+  const isIsolated = ({ checks }: HostEvidence): boolean =>
+    checks !== undefined && checks.links.length > 0 && checks.reached.length === 0;
+  const usable = hosts.filter((host) => hasRecentReport(host.id, cluster) && !isIsolated(host));
+  const canSpare = (ids: readonly string[]): boolean =>
+    new Set(ids).size <= usable.filter(({ id }) => !ids.includes(id)).length;
+  const current = faulty.filter(({ fault }) => !fault!.isRecovering);
+  const chosen = [faulty, current].find((list) => canSpare(list.map(({ id }) => id))) ?? [];
+  // A fault that all hosts share shows on one of them first.
+  return chosen.filter(({ fault }) => fault!.isEvicted || canSpare([...diagnosis.keys()]));
+}
+
+/** Rule 2. */
+function actionsOn(id: string, fault: StoredFault, evicted: ReadonlySet<string>, step: Step): Actions {
+  const { cluster, hasLasted } = step;
+  const keeps = fault.peers.length > 0 ? keptProjects(id, cluster) : [];
+  // Through a host of an earlier release, a primary could keep its lock while it is cut off from the rest.
+  const isEnforced = [...cluster.table.machines.values()].every(({ report }) =>
+    report.machine.offer?.features.includes(checksFeature),
+  );
+  const cutOff: StoredFault["cutOff"][number][] = [];
+  const reconnected = [...fault.reconnected];
+  for (const database of isEnforced ? databasesOn(id, evicted, cluster) : []) {
+    const { service, project, addresses, hasMajority, hasHealthyMajority, hasPrimary } = database;
+    const wasCutOff = fault.cutOff.some((each) => each.service === service);
+    const works = hasPrimary && hasHealthyMajority;
+    const isWanted = fault.isRecovering
+      ? wasCutOff && works
+      : hasHealthyMajority || (wasCutOff && hasMajority);
+    if (!isWanted || keeps.includes(project) || reconnected.includes(service)) continue;
+    if (!works && hasLasted(`election ${id} ${service}`, hostTimings.election)) reconnected.push(service);
+    else cutOff.push({ service, addresses });
+  }
+  return { isEvicted: true, keeps, cutOff, reconnected };
+}

@@ -1,0 +1,37 @@
+/** The cause and the remedy of each fault, for the status, alerts and `agent doctor`. */
+import type { Problem } from "../../../base/problem.ts";
+import type { DiskFault, LinkFault } from "../../../units/core/host-checks.ts";
+import type { HostStates, StoredFault } from "../../../units/core/host-record.ts";
+
+const namesMax = 3;
+
+export function diskProblem(fault: DiskFault, path: string): Problem {
+  const [state, advice] = {
+    hung: ["does not respond", "check the device and dmesg"],
+    full: ["is full", "free some space"],
+    "read-only": ["is read-only", "check dmesg, and repair the file system"],
+    failing: ["returns I/O errors", "check the device and dmesg"],
+  }[fault] as [string, string];
+  return { problem: `the disk of ${path} ${state}`, advice };
+}
+
+/** `carrier` is what a firewall must allow, such as `UDP port 8472`. */
+export function linkProblem(fault: LinkFault, names: readonly string[], carrier: string): Problem {
+  const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
+  const peers = names.toSorted().slice(0, namesMax).join(", ") + more;
+  const [problem, advice] = {
+    down: [`its link to ${peers} is broken`, "check the routes and firewalls between them"],
+    blocked: [`it cannot reach ${peers} over the overlay`, `allow ${carrier} in both directions`],
+    mtu: [`large packets between it and ${peers} are lost`, "check the MTU of the network between them"],
+    loss: [`many packets between it and ${peers} are lost`, "check its cable, network card and switch port"],
+  }[fault] as [string, string];
+  return { problem, advice };
+}
+
+export function faultMessage(name: string, fault: StoredFault, { reportOnly }: HostStates): string {
+  if (fault.isRecovering)
+    return `host ${name} passes its checks again, and counts as faulty until it is stable (${fault.message.split("; ")[0]})`;
+  if (fault.isEvicted) return `host ${name} is faulty and evicted: ${fault.message}`;
+  const reason = reportOnly ? "eviction is off" : "too few hosts are healthy";
+  return `host ${name} is faulty, and stays in use because ${reason}: ${fault.message}`;
+}

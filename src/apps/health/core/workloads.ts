@@ -1,0 +1,100 @@
+/** What the eviction of a host means for the services on it. */
+import type { CutOff } from "../../../units/core/host-record.ts";
+import { mayKeepPrimary } from "../../../units/core/host-state.ts";
+import { type Cluster, type Replica, replicasOf } from "../../services/core/observe.ts";
+import { mayGetSpare } from "../../services/core/spares.ts";
+import { trialUnit } from "../../services/core/template.ts";
+import { isRoutable } from "../../services/core/traffic.ts";
+import { addressRecordIn } from "../../spec/ingress.ts";
+import { projectOf } from "../../spec/names.ts";
+
+/** Each outweighs any usual number of the next. */
+const costs = { keptProject: 1e8, primary: 1e6, leader: 2000, address: 1000, replica: 1 } as const;
+
+function servicesOn(id: string, { catalog }: Cluster): string[] {
+  const units = [...catalog.registry.assignedTo(id).values()];
+  const names = new Set(units.flatMap(({ requirements }) => requirements.replica?.service ?? []));
+  return [...names].filter((name) => catalog.endpoints(name)).sort();
+}
+
+export function evictionCost(id: string, leader: string, cluster: Cluster): number {
+  const { catalog } = cluster;
+  const primaries = servicesOn(id, cluster)
+    .map((name) => catalog.endpoints(name)!)
+    .filter(({ primaryOnly, replicas }) => primaryOnly && replicas[0]?.machine === id);
+  return (
+    costs.keptProject * keptProjects(id, cluster).length +
+    costs.primary * primaries.length +
+    costs.leader * Number(id === leader) +
+    costs.address * Number(addressRecordIn(catalog.registry.records)?.holder?.id === id) +
+    costs.replica * catalog.registry.assignedTo(id).size
+  );
+}
+
+/**
+ * The projects that still work on a host with a broken network, and would work nowhere else: it has a replica that receives outside
+ * traffic, and all replicas of a service that cannot leave.
+ */
+export function keptProjects(id: string, cluster: Cluster): string[] {
+  const isExposed = (name: string): boolean => {
+    const { routes, published, bound } = cluster.catalog.endpoints(name)!;
+    return Boolean(routes?.length || published.length || bound?.length);
+  };
+  const isStuck = (name: string): boolean => {
+    const running = replicasOf(name, cluster).filter(({ machine, isCompleted }) => machine && !isCompleted);
+    return (
+      running.length > 0 && running.every((each) => each.machine === id && !canLeave(name, each, cluster))
+    );
+  };
+  return [...Map.groupBy(servicesOn(id, cluster), (name) => projectOf(name) ?? "")]
+    .filter(([, names]) => names.some(isExposed) && names.some(isStuck))
+    .map(([project]) => project);
+}
+
+function canLeave(service: string, replica: Replica, cluster: Cluster): boolean {
+  const version = cluster.catalog.version(service, replica.version);
+  if (!version || !mayGetSpare(replica, version, cluster)) return false;
+  const { verdicts } = cluster.engine.tryPlacing({ units: [trialUnit(version, 0)], withVerdicts: true })[0]!;
+  return verdicts.some(({ id, obstacle }) => id !== replica.machine && obstacle === null);
+}
+
+/** A service with Primary= that has members on a faulty host, and the state of its members on the sound ones. */
+export interface Database extends CutOff {
+  readonly project: string;
+  /** Most members are on sound hosts. */
+  readonly hasMajority: boolean;
+  readonly hasHealthyMajority: boolean;
+  readonly hasPrimary: boolean;
+}
+
+export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: Cluster): Database[] {
+  const { catalog } = cluster;
+  return servicesOn(id, cluster).flatMap((service) => {
+    const endpoints = catalog.endpoints(service)!;
+    const all = endpoints.primaryOnly ? replicasOf(service, cluster) : [];
+    // On the host's network, a member has no address of its own.
+    const own = all.filter(
+      ({ machine, version }) => machine === id && catalog.version(service, version)?.network !== "host",
+    );
+    if (own.length === 0) return [];
+    const others = all.filter(
+      ({ machine }) => machine && !evicted.has(machine) && mayKeepPrimary(machine, cluster),
+    );
+    const isMajority = (members: readonly Replica[]): boolean =>
+      2 * members.length > (endpoints.slots?.length ?? all.length);
+    const addressesOf = ({ name, report }: Replica): readonly (string | undefined)[] =>
+      report
+        ? [report.address, report.address6]
+        : (endpoints.slots?.find((slot) => slot?.unit === name)?.addresses ?? []);
+    return {
+      service,
+      project: projectOf(service) ?? "",
+      addresses: own.flatMap(addressesOf).filter(isRoutable),
+      hasMajority: isMajority(others),
+      hasHealthyMajority: isMajority(
+        others.filter(({ health }) => health === "healthy" || health === "stable"),
+      ),
+      hasPrimary: others.some(({ name }) => name === endpoints.replicas[0]?.unit),
+    };
+  });
+}

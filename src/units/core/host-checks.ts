@@ -1,0 +1,39 @@
+/** What a host reports about its own disks and links (apps/health). */
+import { isObject } from "../../base/json.ts";
+
+/** Offered by the releases that run the checks, and that enforce a cut-off. */
+export const checksFeature = "host-checks";
+
+export const diskFaults = ["hung", "full", "read-only", "failing"] as const;
+/** `down`: nothing passes. `blocked`: only packets outside the overlay do. `mtu`: only small ones do. */
+export const linkFaults = ["down", "blocked", "mtu", "loss"] as const;
+
+export type DiskFault = (typeof diskFaults)[number];
+export type LinkFault = (typeof linkFaults)[number];
+
+/** The failing links that a host follows at once. */
+export const linksMax = 6;
+
+export interface HostChecks {
+  readonly disk?: { readonly fault: DiskFault; readonly path: string } | undefined;
+  /** Peers are named by their public IP. */
+  readonly links: readonly { readonly fault: LinkFault; readonly peer: string }[];
+  /** Those of its fixed peers that answered their last check. */
+  readonly reached: readonly string[];
+}
+
+/** Drops what is malformed or unknown, because a host whose reports are rejected loses its units. `line` limits and escapes a text. */
+export function validChecks(given: HostChecks, line: (text: string) => string): HostChecks {
+  const first = <Item>(list: readonly Item[]): Item[] => (Array.isArray(list) ? list.slice(0, linksMax) : []);
+  const { disk } = given;
+  const hasDisk = disk && diskFaults.includes(disk.fault) && typeof disk.path === "string";
+  return {
+    ...(hasDisk && { disk: { fault: disk.fault, path: line(disk.path) } }),
+    links: first(given.links)
+      .filter((link) => isObject(link) && linkFaults.includes(link.fault) && typeof link.peer === "string")
+      .map(({ fault, peer }) => ({ fault, peer: line(peer) })),
+    reached: first(given.reached)
+      .filter((peer) => typeof peer === "string")
+      .map(line),
+  };
+}

@@ -1,0 +1,233 @@
+/** Hosts that half fail, with the real checks, diagnosis, controller and engine in virtual time. */
+import { test } from "tap";
+import { candidatesIn } from "../../src/apps/ingress/address/core/observe.ts";
+import { diskFaults } from "../../src/units/core/host-checks.ts";
+import { healthWorld } from "../support/health-world.ts";
+import { repetitions } from "../support/repetitions.ts";
+import { spec } from "../support/services-world.ts";
+
+const namedMs = 20_000;
+const kinds = [...diskFaults, "blocked", "mtu", "loss"];
+
+async function assertAtRest(t, world, what) {
+  const { revision } = world.view.registry;
+  await world.run(20_000);
+  t.equal(world.view.registry.revision, revision, `nothing is written ${what}`);
+}
+
+const firstSeed = Number(process.env.ARGOSY_SEED ?? 1);
+for (let seed = firstSeed; seed < firstSeed + Math.max(kinds.length, repetitions(42)); seed++)
+  test(`seed ${seed}: one fault is repaired, and the cluster comes to rest`, async (t) => {
+    const world = await healthWorld(t, { seed, count: [3, 3, 4, 8][seed % 4] });
+    const { random, names } = world;
+    world.lead(random.pick(names.slice(0, 3)));
+    await world.run(random.between(3000, 15_000));
+    const kind = kinds[seed % kinds.length];
+    const bad = random.pick([world.leader, world.receivers(), random.pick(names)]);
+    const units = [...world.running.keys()];
+    (diskFaults.includes(kind) ? world.badDisks : world.links).set(bad, kind);
+    await world.run(namedMs);
+    t.equal(world.evicted(), bad, `${kind} on ${bad} of ${names.length}`);
+    if (random.chance(0.5)) world.lead(world.leader);
+    await world.run(25_000);
+    t.equal(world.faulty(), bad);
+    t.not(world.leader, bad);
+    t.match(world.receivers(), new RegExp(`^(?!${bad})h\\d$`), "another host has the primary");
+    t.equal(world.serving("web").filter((id) => id !== bad).length, names.length);
+    t.notOk(world.serving("web").includes(bad));
+    await assertAtRest(t, world, "while the fault lasts");
+    world.badDisks.clear();
+    world.links.clear();
+    await world.run(55_000);
+    t.equal(world.faulty(), "");
+    t.same([...world.running.keys()], units, "the original replicas run, and no spare");
+    await assertAtRest(t, world, "after the repair");
+  });
+
+test("a broken link evicts the end that costs less", async (t) => {
+  for (const leader of ["h1", "h2", "h3"]) {
+    const world = await healthWorld(t);
+    const primary = world.receivers();
+    const other = world.names.find((id) => id !== primary);
+    world.lead(leader);
+    await world.run(15_000);
+    world.links.set(`${primary} ${other}`, "down");
+    await world.run(namedMs);
+    t.equal(world.evicted(), other, `with ${leader} as the leader`);
+    t.match(world.message(other), `its link to ${primary} is broken`);
+    await world.run(50_000);
+    t.same([world.evicted(), world.receivers()], [other, primary]);
+    await assertAtRest(t, world, "afterwards");
+  }
+});
+
+test("a link between two hosts that are no neighbours is found in its turn", async (t) => {
+  const world = await healthWorld(t, { count: 8 });
+  world.links.set("h4 h7", "blocked");
+  await world.run(8 * 3000 + namedMs);
+  t.match(world.evicted(), /^h[47]$/);
+  t.match(world.message(world.evicted()), "allow UDP port 8472");
+});
+
+test("a host whose reports are lost with its large packets is named by two peers", async (t) => {
+  const world = await healthWorld(t);
+  world.links.set("h3", "mtu");
+  world.silenced.add("h3");
+  await world.run(namedMs);
+  t.match(world.message("h3"), "large packets between it and h1, h2 are lost");
+  await world.run(60_000);
+  t.equal(world.cutOff(), "h3", "also once it is gone");
+});
+
+test("these evict nothing", async (t) => {
+  const world = await healthWorld(t);
+  const cases = [
+    ["light loss", "light-loss", 40_000],
+    ["a firewall that drops only pings", "no-pings", 25_000],
+    ["a short interruption", "blocked", 4000],
+    ["a partition that heals", "down", 11_000],
+    ["a long one", "down", 25_000],
+  ];
+  for (const [what, kind, ms] of cases) {
+    world.links.set("h3", kind);
+    await world.run(ms);
+    world.links.clear();
+    await world.run(10_000);
+    t.equal(world.faulty(), "", what);
+  }
+  const links = ["10.0.0.1", "10.0.0.2"].map((peer) => ({ peer, fault: "loss" }));
+  world.describe("h3", { checks: { links, reached: [] } });
+  world.silenced.add("h2");
+  await world.run(namedMs);
+  t.equal(world.faulty(), "", "the word of one host");
+});
+
+test("a fault of most hosts is only reported", async (t) => {
+  for (const [count, kind] of [
+    [3, "hung"],
+    [3, "blocked"],
+    [8, "blocked"],
+  ]) {
+    const world = await healthWorld(t, { count });
+    const events = world.events(undefined).length;
+    for (const id of world.names.slice(1)) (kind === "hung" ? world.badDisks : world.links).set(id, kind);
+    await world.run(30_000);
+    t.match(world.message(world.faulty().split(" ")[0]), "stays in use because too few hosts are healthy");
+    t.same(world.events(undefined).slice(events), [], `${kind} on ${count} hosts`);
+  }
+});
+
+test("the eviction can be turned off, also while a host is evicted", async (t) => {
+  const world = await healthWorld(t);
+  world.badDisks.set("h3", "full");
+  await world.run(namedMs);
+  t.equal(world.cutOff(), "h3");
+  void world.commands.configure({ enabled: false });
+  await world.run(2000);
+  world.lead("h2");
+  await world.run(namedMs);
+  t.match(world.message("h3"), "eviction is off: the disk of /data is full; free some space");
+  t.same([world.cutOff(), world.serving("web")], ["", world.names]);
+});
+
+test("a host that flaps stays out for longer, unless it is undrained", async (t) => {
+  const world = await healthWorld(t);
+  const flap = async (soundMs) => {
+    world.badDisks.set("h3", "hung");
+    await world.run(10_000);
+    world.badDisks.clear();
+    await world.run(soundMs);
+    return world.evicted();
+  };
+  t.same([await flap(20_000), await flap(40_000), await flap(40_000)], ["h3", "", "h3"]);
+  await world.drain("h3", "");
+  await world.run(2000);
+  t.equal(world.faulty(), "");
+  t.equal(await flap(20_000), "h3", "the undrain does not cover a later fault");
+});
+
+test("a recovering host is used again when another one fails", async (t) => {
+  const world = await healthWorld(t);
+  world.badDisks.set("h3", "hung");
+  await world.run(10_000);
+  world.badDisks = new Map([["h2", "hung"]]);
+  await world.run(12_000);
+  t.same([world.faulty(), world.evicted(), world.cutOff()], ["h2 h3", "h2", "h2"]);
+});
+
+test("a member is cut off only while its database can do without it", async (t) => {
+  const world = await healthWorld(t);
+  const primary = world.receivers();
+  const standby = world.names.find((id) => id !== primary);
+  world.elects = false;
+  world.on(standby).set({ health: "unhealthy" });
+  world.badDisks.set(primary, "full");
+  await world.run(namedMs);
+  t.same(
+    [world.evicted(), world.cutOff(), world.receivers()],
+    [primary, "", primary],
+    "a standby is unhealthy",
+  );
+  world.on(standby).set({ health: "stable" });
+  await world.run(3000);
+  t.same([world.cutOff(), world.receivers()], [primary, ""]);
+  await t.rejects(world.call("restart", "db"), /is cut off, because its host is faulty/);
+  await world.run(185_000);
+  t.same([world.cutOff(), world.receivers()], ["", primary], "no successor was elected");
+  await assertAtRest(t, world, "afterwards");
+});
+
+test("no member is cut off while a host runs an earlier release", async (t) => {
+  const world = await healthWorld(t);
+  const { offer } = world.cluster().table.descriptionOf("h2");
+  world.describe("h2", {
+    offer: { ...offer, features: offer.features.filter((each) => each !== "host-checks") },
+  });
+  world.badDisks.set("h3", "hung");
+  await world.run(namedMs);
+  t.same([world.evicted(), world.cutOff()], ["h3", ""]);
+});
+
+test("a host without its overlay keeps the address and the traffic of a site that only it can serve", async (t) => {
+  const publish = [{ hostPort: 80, port: 80, protocol: "tcp", localOnly: false }];
+  const unit = [{ section: "X-Fleet", name: "MachineID", value: "h3" }];
+  const world = await healthWorld(t, { services: [spec("blog", "good", { publish, unit })] });
+  world.describe("h3", { ingressAddress: { address: "10.0.0.100", state: "ready", isHeld: true } });
+  const standing = (id) =>
+    candidatesIn(world.cluster(), { settings: { address: "10.0.0.100" }, holder: { id } }).find(
+      (each) => each.id === "h3",
+    ).standing;
+  world.links.set("h3", "blocked");
+  await world.run(namedMs);
+  t.same([standing("h3"), standing("h1"), world.serving("web")], ["serving", "faulty", world.names]);
+  await world.call("remove", "blog");
+  await world.run(namedMs);
+  t.same([standing("h3"), world.serving("web").includes("h3")], ["faulty", false]);
+});
+
+test("an evicted host gets only the replicas that fit nowhere else", async (t) => {
+  const world = await healthWorld(t);
+  world.badDisks.set("h3", "full");
+  await world.run(namedMs);
+  const unit = [{ section: "X-Fleet", name: "MachineID", value: "h3" }];
+  await world.deploy(spec("free", "good", { replicas: 4 }), spec("pinned", "good", { unit }));
+  t.same([world.hostsOf("free"), world.serving("pinned")], ["h1 h1 h2 h2", ["h3"]]);
+});
+
+test("a new leader knows that a host is gone, but waits for its fence", async (t) => {
+  const unit = Object.entries({ Lost: "stop", MachineID: "h5" }).map(([name, value]) => ({
+    section: "X-Fleet",
+    name,
+    value,
+  }));
+  const world = await healthWorld(t, { count: 5, services: [spec("fenced", "good", { unit })] });
+  const conditions = () => ["h3", "h5"].map((id) => world.cluster().table.conditionOf(id, world.clock.now()));
+  world.silenced = new Set(["h3", "h5"]);
+  await world.run(30_000);
+  world.lead("h2");
+  await world.run(1500);
+  t.same(conditions(), ["gone", "suspect"]);
+  world.silenced.clear();
+  await world.run(10_000);
+  t.same([conditions(), world.states().hosts], [["live", "live"], []]);
+});
