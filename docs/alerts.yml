@@ -73,6 +73,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A machine has stopped reporting. See agent status.
+      - alert: ArgosyHostsFaulty
+        expr: max by (cluster) (argosy_problems{kind="host-faulty"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A host has a faulty disk or link. See agent status.
       - alert: ArgosyUnitsFailed
         expr: max by (cluster) (argosy_problems{kind="unit-failed"}) > 0
         for: 5m

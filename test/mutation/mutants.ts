@@ -1,7 +1,9 @@
 /** The one list of all mutants. docs/internals/mutants.md shows it; test/harness/mutation compares the two. */
+
 import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { deployMutants } from "./mutants-deploys.ts";
+import { hostMutants } from "./mutants-hosts.ts";
 import { raftMutants } from "./mutants-raft.ts";
 import { serviceMutants } from "./mutants-services.ts";
 import { snapshotMutants } from "./mutants-snapshots.ts";
@@ -16,6 +18,7 @@ export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...serviceMutants,
   ...deployMutants,
+  ...hostMutants,
 ];
 
 /** The mutant of that name. Throws with the list of names if there is none. */

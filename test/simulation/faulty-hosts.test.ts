@@ -10,9 +10,15 @@ const namedMs = 20_000;
 const kinds = [...diskFaults, "blocked", "mtu", "loss"];
 
 async function assertAtRest(t, world, what) {
-  const { revision } = world.view.registry;
+  const written = [];
+  world.view.onChange(({ records, units }) => written.push(...records, ...units));
   await world.run(20_000);
-  t.equal(world.view.registry.revision, revision, `nothing is written ${what}`);
+  // The sizes of volumes are recorded on a schedule.
+  t.same(
+    written.filter((key) => !key.startsWith("volumes/")),
+    [],
+    `nothing changes ${what}`,
+  );
 }
 
 const firstSeed = Number(process.env.ARGOSY_SEED ?? 1);

@@ -346,7 +346,7 @@ export class Engine {
     this.#placement.update(machine, {
       condition,
       draining: known?.draining === true,
-      isLastResort: !mayTakeReplicas(id, { table: this.#table }),
+      isLastResort: !mayTakeReplicas(id, { table: this.#table, now }),
       metadata,
       offer: known?.offer ?? null,
     });

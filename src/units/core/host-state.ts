@@ -26,9 +26,9 @@ export function mayGetTraffic(id: string, project: string | null, hosts: Hosts):
   return isUp && !isEvicted(id, hosts, project);
 }
 
-/** If not, it gets only the units that fit nowhere else. */
-export function mayTakeReplicas(id: string, hosts: Pick<Hosts, "table">): boolean {
-  return !isEvicted(id, hosts);
+/** An evicted host still gets the units that fit nowhere else. */
+export function mayTakeReplicas(id: string, hosts: Hosts): boolean {
+  return hosts.table.conditionOf(id, hosts.now) === "live" && !isEvicted(id, hosts);
 }
 
 /** Whether an evicted leader may hand over to this host. */

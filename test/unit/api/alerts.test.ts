@@ -40,6 +40,7 @@ const cases = {
   ],
   ArgosyMemoryRejections: [{}, ["argosy_memory_rejections_total", "5", "0+1"]],
   ArgosyMachinesDown: problem("host-lost"),
+  ArgosyHostsFaulty: problem("host-faulty"),
   ArgosyUnitsFailed: problem("unit-failed"),
   ArgosyUnitsPending: problem("unit-pending"),
   ArgosyServiceDown: [
