@@ -53,8 +53,8 @@ export const serviceMutants: readonly Mutant[] = [
     name: "rollout-trusts-silent-host",
     what: "the last report of a silent host counts as the present state",
     file: `${core}/observe.ts`,
-    find: 'const reported =\n    condition === "live"',
-    replace: 'const reported =\n    condition !== "gone"',
+    find: 'const reported = condition === "live"',
+    replace: 'const reported = condition !== "gone"',
   },
   {
     name: "rollout-ignores-stopping",

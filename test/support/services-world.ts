@@ -130,6 +130,10 @@ export async function servicesWorld(
       { ...modules, view, http, startController, ...(hasHostRecords && { joined, findHost }) },
     );
   let engine = startEngine();
+  const restartEngine = () => {
+    engine.close();
+    engine = startEngine();
+  };
   view.onChange((delta) => {
     engine.registryChanged(delta);
     for (const machine of machines.values()) machine.registryChanged(delta);
@@ -261,13 +265,10 @@ export async function servicesWorld(
     },
     /** The next leader finds the same store. */
     async replaceLeader(waitMs = ttlMs) {
-      this.restartEngine();
+      restartEngine();
       await pass(waitMs);
     },
-    restartEngine() {
-      engine.close();
-      engine = startEngine();
-    },
+    restartEngine,
     describe(id, changes) {
       descriptions.set(id, { ...descriptions.get(id), ...changes });
       machines.get(id).describe(descriptions.get(id));
