@@ -72,6 +72,11 @@ export function becomeFollower(raft: Raft, term: Term, leader: MemberId | null):
 
 /** Starts an election: first asks whether it could be won, without disturbing anybody (thesis 9.6). */
 export function campaign(raft: Raft, reason: string): void {
+  if (raft.isPersistStalled) {
+    loseLeader(raft);
+    restartElectionTimer(raft);
+    return;
+  }
   trace(raft, () => `${reason} -> pre-candidate for term=${raft.term + 1}`);
   leaveRole(raft);
   setLeader(raft, null);

@@ -20,6 +20,8 @@ export type RaftEvent = { readonly now: Instant } & (
    * for this member's own vote and the `send-after-persist` messages of those effects may leave.
    */
   | { readonly type: "persisted"; readonly sequence: number; readonly last: EntryId | null }
+  /** The write in flight is overdue. The member does not campaign until the next `persisted`. */
+  | { readonly type: "persist-stalled" }
   /** The state machine has applied everything up to `index`. */
   | { readonly type: "applied"; readonly index: Index }
   /** The state machine's durable state covers `index`: the in-memory log may forget all up to `keepFrom` - 1. */

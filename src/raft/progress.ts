@@ -21,6 +21,8 @@ export interface Window {
   readonly bytesMax: number;
 }
 
+const fullProbesMax = 10;
+
 interface InFlight {
   readonly last: Index;
   readonly bytes: number;
@@ -41,6 +43,7 @@ export class Progress {
   #askedAt = Instant(Number.NEGATIVE_INFINITY);
   /** In probe: an append is unanswered; wait for its answer, or for that of a heartbeat. */
   #probing = false;
+  #probes = 0;
   #inFlight: InFlight[] = [];
   #inFlightBytes = 0;
   readonly #window: Window;
@@ -62,6 +65,11 @@ export class Progress {
     return this.state === "replicate" || this.canSend;
   }
 
+  /** A follower with a hung disk responds to heartbeats only, and would get the same entries after each. */
+  get probesAreEmpty(): boolean {
+    return this.#probes >= fullProbesMax;
+  }
+
   get #isWindowFull(): boolean {
     return (
       this.#inFlight.length >= this.#window.messagesMax ||
@@ -75,7 +83,10 @@ export class Progress {
       this.canSend || (entries.length === 0 && this.canSendEmpty),
       "a paused follower must not be sent entries",
     );
-    if (this.state === "probe") this.#probing = true;
+    if (this.state === "probe") {
+      this.#probing = true;
+      this.#probes++;
+    }
     if (this.state !== "replicate" || entries.length === 0) return;
     const last = Index(entries.firstIndex + entries.length - 1);
     const { bytes } = entries;
@@ -146,6 +157,7 @@ export class Progress {
 
   #enter(state: ProgressState): void {
     this.state = state;
+    this.#probes = 0;
     this.#probing = false;
     this.#inFlight = [];
     this.#inFlightBytes = 0;

@@ -124,6 +124,8 @@ export interface Raft {
   readonly votes: Map<MemberId, boolean>;
   /** The persist that makes the own vote count; 0 when none is awaited. */
   ownVoteSequence: number;
+  /** A campaign would raise the term without a vote request ever leaving, and this member would then ignore its leader. */
+  isPersistStalled: boolean;
 
   /** Leader only: the others. Empty in other roles. */
   readonly progress: Map<MemberId, Progress>;
@@ -170,6 +172,7 @@ export function createRaft(options: RaftOptions): Raft {
     jitter: options.seed >>> 0,
     votes: new Map(),
     ownVoteSequence: 0,
+    isPersistStalled: false,
     progress: new Map(),
     heartbeatDeadline: Instant(Number.POSITIVE_INFINITY),
     uncommittedBytes: 0,

@@ -89,7 +89,7 @@ function proposalBytes(entries: Entries): number {
 /** One append, if there is something to say and the follower may be sent to. Whether entries left. */
 function sendAppend(raft: Raft, to: MemberId, progress: Progress, evenEmpty: boolean): boolean {
   const { log } = raft;
-  const mayCarry = progress.canSend;
+  const mayCarry = progress.canSend && !progress.probesAreEmpty;
   if (!mayCarry && !(evenEmpty && progress.canSendEmpty)) return false;
   const previousIndex = Index(progress.next - 1);
   const previousTerm = log.termAt(previousIndex);

@@ -36,7 +36,11 @@ export function step(raft: Raft, event: RaftEvent): RaftEffect[] {
     case "read":
       read(raft, event.context);
       break;
+    case "persist-stalled":
+      raft.isPersistStalled = true;
+      break;
     case "persisted":
+      raft.isPersistStalled = false;
       raft.persistence.persisted(event.sequence, event.last);
       countOwnVote(raft, event.sequence);
       if (raft.role === "leader") advanceCommit(raft);

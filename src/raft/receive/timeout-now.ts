@@ -7,5 +7,5 @@ import { configurationOf, type Raft } from "../raft.ts";
 export function receiveTimeoutNow(raft: Raft, message: TimeoutNow): void {
   if (raft.role === "leader" || !isVoter(configurationOf(raft), raft.id)) return;
   heardLeader(raft, message.from);
-  campaignForReal(raft, true);
+  if (!raft.isPersistStalled) campaignForReal(raft, true);
 }

@@ -346,3 +346,41 @@ test("read rounds: four in flight at most, later reads share the next, and each 
   t.same(confirm(4), [4n]);
   t.same(confirm(5), [5n, 6n, 7n, 8n, 9n, 10n]);
 });
+
+test("a member does not campaign while its write is stalled", async (t) => {
+  const bench = new Bench();
+  const timeOut = (): string => {
+    bench.now = bench.raft.electionDeadline;
+    bench.step({ type: "wake" });
+    return bench.raft.role;
+  };
+  bench.step({ type: "persist-stalled" });
+  bench.step({ type: "receive", message: { type: "timeout-now", from: m(2), to: m(1), term: Term(1) } });
+  t.equal(bench.raft.leader, m(2));
+  t.equal(timeOut(), "follower");
+  t.equal(bench.raft.leader, null);
+  bench.persist();
+  t.equal(timeOut(), "pre-candidate");
+});
+
+test("a follower that responds only to heartbeats is not sent the same entries for ever", async (t) => {
+  const bench = new Bench().lead();
+  const message: Message = {
+    type: "heartbeat-response",
+    from: m(2),
+    to: m(1),
+    term: bench.raft.term,
+    round: 0,
+  };
+  const sizes = (effects: ReturnType<Bench["step"]>): number[] =>
+    only(effects, "send").flatMap((sent) =>
+      sent.message.type === "append-entries" ? sent.message.entries.length : [],
+    );
+  const probes = Array.from({ length: 12 }, () => {
+    bench.now += 60;
+    bench.step({ type: "wake" });
+    return sizes(bench.step({ type: "receive", message }));
+  });
+  t.same([probes[0], probes.at(-1)], [[1], [0]]);
+  t.same(sizes(bench.has(2, 0)), [1]);
+});
