@@ -30,7 +30,7 @@ groups:
         expr: argosy_disk_low == 1
         labels: { severity: critical }
         annotations:
-          summary: Writes are rejected because this server's disk is almost full. Free space outside the data directory.
+          summary: This server's disk is almost full. Free space outside the data directory.
       - alert: ArgosyDiskFilling
         expr: predict_linear(argosy_disk_free_bytes[1h], 4 * 3600) < 256 * 1024 * 1024
         for: 30m

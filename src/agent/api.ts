@@ -2,6 +2,7 @@
 
 import type { FastifyPluginAsync } from "fastify";
 import { clientHttp } from "../api/client-http.ts";
+import { failoverHeader } from "../api/core/failover.ts";
 import { callerRoutes, dashboardRoutes } from "../api/dashboard.ts";
 import { ClientListener } from "../api/listener.ts";
 import { documentOf, documentRoutes } from "../api/openapi/route.ts";
@@ -77,6 +78,11 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
   const document = documentOf(http, (facts) =>
     requireLazy<typeof OpenApi>(import.meta.url, "./openapi.lazy.ts").generate(routeGroups, facts),
   );
+  http.addHook("onRequest", (request, reply, done) => {
+    if (server?.isBehind() && request.headers[failoverHeader])
+      reply.code(503).header(failoverHeader, "1").send();
+    else done();
+  });
   if (security) await security.install(http, routeAccess);
   else if (server && config.tls.client?.namesUser) {
     http.addHook(

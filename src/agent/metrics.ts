@@ -78,7 +78,7 @@ export class MetricsOfAgent {
       "Bytes free on the file system of the data directory.",
       () => server.disk?.freeBytes ?? 0,
     );
-    registry.gauge("argosy_disk_low", "1 while writes are rejected because the disk is almost full.", () =>
+    registry.gauge("argosy_disk_low", "1 while the disk is almost full.", () =>
       Number(server.disk?.isLow ?? false),
     );
     storeMetrics(registry, {

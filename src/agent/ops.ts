@@ -41,8 +41,7 @@ export function opsOf(modules: {
     isLearner: () => server?.isLearner() ?? false,
     clusterDecided: () => server === null || server.shell.leaderChanges > 0,
     raftStatus: () => server?.raftStatus() ?? null,
-    diskWarning: () =>
-      server?.disk?.isLow ? `low: ${server.disk.freeBytes} bytes free, writes are rejected` : "",
+    diskWarning: () => (server?.disk?.isLow ? `low: ${server.disk.freeBytes} bytes free` : ""),
   };
 }
 

@@ -10,6 +10,7 @@ import { text as readText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { Api } from "../agent/routes.ts";
+import { failoverHeader } from "../api/core/failover.ts";
 import {
   type Input,
   type InputArguments,
@@ -40,6 +41,8 @@ const readsMax = 3;
 
 /** A read has failed on a reused connection, which the server or the network may have dropped while it was idle. */
 class StaleConnection extends Error {}
+/** The server has not run the request, because its disk is stalled or full. */
+class ServerBehind extends Error {}
 
 /** `servers` is unchecked, and undefined if the server's release does not report them. */
 type ServersListener = (reached: string, servers: string | undefined) => void;
@@ -64,6 +67,8 @@ interface RequestOptions {
   readonly body?: string | AsyncIterable<Uint8Array> | undefined;
   readonly agent?: Agent | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Another endpoint is left to try. */
+  readonly canFailOver?: boolean;
   readonly isPooled?: boolean;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Sent instead of the password; an empty one sends nothing. */
@@ -167,7 +172,10 @@ export class ApiClient {
   /** Like `stream`, without any time limit. */
   async download<Key extends keyof Api>(key: Key, input: Input<Api[Key]>): Promise<IncomingMessage> {
     const { method, path } = requestOf(key, input);
-    return this.#accepted(key, await this.#firstReachable(() => this.#ask(method, path, {})));
+    return this.#accepted(
+      key,
+      await this.#firstReachable((canFailOver) => this.#ask(method, path, { canFailOver })),
+    );
   }
 
   /** Sends a tar archive to the agent that was last reached, without any time limit. Throws CliError, including one from `body`. */
@@ -232,9 +240,14 @@ export class ApiClient {
     const { method, path, body } = requestOf(key, input);
     const timeoutMs = input.timeoutMs ?? (leaderRoutes.test(key) ? leaderAnswerMs : answerMs);
     const send = (): Promise<Answer> =>
-      this.#firstReachable(async () => {
+      this.#firstReachable(async (canFailOver) => {
         const signal = AbortSignal.timeout(timeoutMs);
-        const response = await this.#ask(method, path, { body: text ?? body, agent: input.agent, signal });
+        const response = await this.#ask(method, path, {
+          body: text ?? body,
+          agent: input.agent,
+          signal,
+          canFailOver,
+        });
         return { status: response.statusCode ?? 0, text: await readText(response) };
       }, timeoutMs);
     if (method !== "GET" || !this.#tls) return send();
@@ -297,15 +310,18 @@ export class ApiClient {
   }
 
   #open(method: string, path: string, options: RequestOptions): Promise<IncomingMessage> {
-    return this.#firstReachable(() => {
+    return this.#firstReachable((canFailOver) => {
       const late = new AbortController();
       const timer = setTimeout(() => late.abort(new DOMException("", "TimeoutError")), answerMs);
       const signal = AbortSignal.any(options.signal ? [late.signal, options.signal] : [late.signal]);
-      return this.#ask(method, path, { ...options, signal }).finally(() => clearTimeout(timer));
+      return this.#ask(method, path, { ...options, signal, canFailOver }).finally(() => clearTimeout(timer));
     });
   }
 
-  async #firstReachable<Result>(attempt: () => Promise<Result>, timeoutMs = answerMs): Promise<Result> {
+  async #firstReachable<Result>(
+    attempt: (canFailOver: boolean) => Promise<Result>,
+    timeoutMs = answerMs,
+  ): Promise<Result> {
     let loginFailure: CliError | undefined;
     let mayRepeat = true;
     for (let left = this.#places.length; ; ) {
@@ -315,7 +331,7 @@ export class ApiClient {
       try {
         if (this.#dialer) await this.#dialer.prepare(place.url, "http/1.1");
         isConnected = true;
-        return await attempt();
+        return await attempt(left > 1);
       } catch (error) {
         if (error instanceof StaleConnection && mayRepeat) {
           mayRepeat = false;
@@ -329,7 +345,7 @@ export class ApiClient {
         // The pool dials too, if another request has taken the prepared connection.
         if (!isConnected || (error instanceof CliError && error.code === "cli.unreachable"))
           loginFailure ??= failure;
-        else if (!wasNotSent(error)) throw failure;
+        else if (!(error instanceof ServerBehind || wasNotSent(error))) throw failure;
         if (--left === 0) throw loginFailure ?? failure;
         this.#places = [...this.#places.filter((each) => each !== place), place];
       }
@@ -360,7 +376,7 @@ export class ApiClient {
   async #ask(
     method: string,
     path: string,
-    { body, agent, signal, isPooled, token, headers: extra }: RequestOptions,
+    { body, agent, signal, isPooled, canFailOver, token, headers: extra }: RequestOptions,
   ): Promise<IncomingMessage> {
     const { url, socketPath } = this.#places[0]!;
     const isSecure = url.protocol === "https:";
@@ -378,6 +394,7 @@ export class ApiClient {
             ? {}
             : { "content-type": typeof body === "string" ? "application/json" : "application/x-tar" }),
           ...extra,
+          ...(canFailOver && typeof body !== "object" && { [failoverHeader]: "1" }),
           ...(token === undefined ? authorizationOf(this.#credentials) : token && { authorization: token }),
         };
         request = start({
@@ -392,14 +409,17 @@ export class ApiClient {
         });
         if (this.#places.length > 1) request.once("socket", limitConnecting);
         request.on("response", (response) => this.#noteServers(url, response));
-        request.on("response", resolve).on("error", reject).setSocketKeepAlive(true, keepAliveMs);
+        request.on("response", (response) =>
+          canFailOver && response.headers[failoverHeader] ? reject(new ServerBehind()) : resolve(response),
+        );
+        request.on("error", reject).setSocketKeepAlive(true, keepAliveMs);
         if (typeof body === "object") pipeline(body, request, (error) => error && reject(error));
         else request.end(body);
       });
     } catch (error) {
       request?.destroy();
       const isCancelled = signal?.aborted && signal.reason.name !== "TimeoutError";
-      if (!isSecure || !request?.reusedSocket || isCancelled) throw error;
+      if (!isSecure || !request?.reusedSocket || isCancelled || error instanceof ServerBehind) throw error;
       for (const socket of Object.values(pool!.freeSockets).flat()) socket!.destroy();
       throw method === "GET" || method === "HEAD" ? new StaleConnection("", { cause: error }) : error;
     }

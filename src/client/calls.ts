@@ -9,7 +9,7 @@ import { Instant } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
-import { kvErrorOfStatus } from "../store/wire/status.ts";
+import { kvErrorOfStatus, serverBehind } from "../store/wire/status.ts";
 import { answers } from "./answers.ts";
 import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
@@ -102,7 +102,8 @@ export class Calls {
           if (!next.done) await pieces.return(canceledEnd);
         }
         if (next.value.fate === "answered" && next.value.status.code === GrpcCode.OK) return;
-        failure = this.#refused(begun ? "write" : "read", connection, next.value, attempt, options);
+        if (begun) throw kvErrorOfStatus(next.value.status);
+        failure = this.#refused("read", connection, next.value, attempt, options);
       }
     } catch (error) {
       throw this.#meant(error, signal, options);
@@ -132,7 +133,8 @@ export class Calls {
     const failure = kvErrorOfStatus(end.status);
     const askedAll = attempt + 1 >= connections.count;
     const leaderless = failure.code === "kv.no-leader" && options.caller?.requiresLeader === true;
-    if (!mayResend(kind, end) || (leaderless && askedAll)) throw failure;
+    const isBehind = end.status.message === serverBehind;
+    if (!mayResend(kind, end) || ((leaderless || isBehind) && askedAll)) throw failure;
     connections.abandon(connection);
     return failure;
   }

@@ -7,6 +7,7 @@ import type { AdminRpc } from "../store/admin.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import type { TxnRequest } from "../store/wire/messages.ts";
 import type { Init } from "../store/wire/protobuf.ts";
+import { serverBehind } from "../store/wire/status.ts";
 import type { CallEnd } from "./grpc-call.ts";
 
 /** `long`: treated as a write, and the server may take any time for it. */
@@ -15,6 +16,7 @@ export type CallKind = "read" | "write" | "long";
 /** Whether the call that ended so may be sent again. */
 export function mayResend(kind: CallKind, end: CallEnd): boolean {
   if (end.fate === "unseen") return true;
+  if (kind === "write" && end.status.message === serverBehind) return true;
   if (kind !== "read") return false;
   return end.fate === "lost" || end.status.code === GrpcCode.UNAVAILABLE;
 }

@@ -56,20 +56,22 @@ export async function composeServer(
 
 async function start(
   { options, parts, identity, scope, clock, logger }: ServerContext,
-  { store, raft, shell, transport, compaction, kv, maintenance, membership }: Components,
+  { store, raft, shell, transport, compaction, kv, maintenance, membership, diskMonitor }: Components,
 ): Promise<void> {
   const { quotaBytes } = options.limits;
   membership.start(scope);
   await transport.listen();
   scope.defer(() => transport.close());
   scope.defer(async () => {
-    const mayLead = (id: MemberId): boolean => raft.configurations.inForce.voters.includes(id);
-    await handOver({ limitMs: options.electionMs, mayLead }, { shell, transport, clock });
+    const matchOf = (id: MemberId): number => raft.progress.get(id)?.match ?? 0;
+    // A voter whose disk is stalled is connected too, but its log is shorter.
+    const candidates = raft.configurations.inForce.voters.toSorted((a, b) => matchOf(b) - matchOf(a));
+    await handOver({ limitMs: options.electionMs, candidates }, { shell, transport, clock });
     kv.close();
     await shell.close();
     await compaction.idle();
   });
-  if (parts.disk) guardDisk(parts.disk, { identity, store, kv, quotaBytes, scope, logger });
+  if (parts.disk) guardDisk(parts.disk, { identity, store, kv, diskMonitor, quotaBytes, scope, logger });
   await maintenance.checkBeforeServing();
   shell.start();
   compaction.resumeFile();
@@ -79,7 +81,7 @@ async function start(
 /** What the rest of the agent may use and observe. */
 function viewOf(
   { options, parts, identity, meters, etcdVersion }: ServerContext,
-  { store, raft, shell, transport, pending, appends, snapshots, kv, v2, membership }: Components,
+  { store, raft, shell, transport, pending, appends, snapshots, kv, v2, membership, diskMonitor }: Components,
 ): Omit<Server, keyof ReturnType<typeof createAccess> | "published"> {
   return {
     identity,
@@ -99,6 +101,7 @@ function viewOf(
     walBytes: () => parts.log.bytesWritten,
     isLearner: () => membership.isLearner,
     isInstalling: () => snapshots.installing !== null,
+    isBehind: () => diskMonitor.isBehind,
     disk: parts.disk ?? null,
   };
 }

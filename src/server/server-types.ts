@@ -87,6 +87,8 @@ export interface Server {
   readonly etcdVersion: string;
   /** The room on its disks; null in a simulation without one. */
   readonly disk: DiskWatch | null;
+  /** True while its disk is stalled or full and the cluster goes on without it. Its store is out of date then. */
+  readonly isBehind: () => boolean;
   readonly quotaBytes: number;
   /** Who votes in raft now; a new member does when it has the log. */
   readonly voters: () => readonly MemberId[];

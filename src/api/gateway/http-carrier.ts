@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { GrpcStatus } from "../../store/wire/status.ts";
+import { type GrpcStatus, serverBehind } from "../../store/wire/status.ts";
 import { claimOf, type HttpClaim } from "../http-memory.ts";
 import type { InputTurns } from "../transport/input-turns.ts";
 import type { Carrier, CarrierListener, FailureForm } from "./carrier.ts";
@@ -95,7 +95,10 @@ export class HttpCarrier implements Carrier, InputSink {
     const response = this.#response;
     const body = form === "stream" ? `${streamErrorBody(status)}\n` : errorBody(status);
     if (!response.headersSent) this.#head(httpStatusOf(status.code));
-    this.#outbox.close(() => this.#end(body));
+    // Patroni repeats a request on the same server after any complete response, and tries another only after a broken one.
+    if (status.message === serverBehind)
+      this.#outbox.close(() => response.write(body, () => response.destroy()));
+    else this.#outbox.close(() => this.#end(body));
   }
 
   end(): void {

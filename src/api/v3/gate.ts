@@ -2,7 +2,7 @@
  * What stands before every rpc of api/v3: is there a leader for those who ask (etcd.md 1), does this member serve the rpc at
  * all, and who calls (9.4). A method calls `admit` first and hands the caller on to the store, which judges what it may do.
  */
-import type { Caller } from "../../store/kv.ts";
+import type { Caller, KvError } from "../../store/kv.ts";
 import type { Metadata } from "../transport/grpc-method.ts";
 
 export interface Gate {
@@ -14,9 +14,10 @@ export interface Gate {
   admit(path: string, metadata: Metadata): Caller | Promise<Caller>;
   /**
    * For a stream that is open: calls `lost` once if it asked for a leader and there has been none for too long (etcd.md 1).
-   * Returns how to stop that; null for a stream that did not ask. Absent where the server at the other end does this.
+   * Calls it with an error, for any stream, when this server can no longer follow its leader.
+   * Returns how to stop that. Absent where the server at the other end does this.
    */
-  untilLeaderLost?(metadata: Metadata, lost: () => void): (() => void) | null;
+  untilLeaderLost?(metadata: Metadata, lost: (error?: KvError) => void): (() => void) | null;
 }
 
 /** For a client of somebody else's store: the server at the other end judges; the token travels along. */

@@ -23,7 +23,7 @@ export function admitted(
   handle: (stream: GrpcStream, caller: Caller) => void,
 ): StreamMethod {
   const open = (stream: GrpcStream, caller: Caller): void => {
-    const lost = (): void => stream.end(statusOfKvError(new KvError("kv.no-leader")));
+    const lost = (error = new KvError("kv.no-leader")): void => stream.end(statusOfKvError(error));
     const stop = gate.untilLeaderLost?.(stream.metadata, lost);
     if (stop) stream.onDone = stop;
     handle(stream, caller);

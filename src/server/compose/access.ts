@@ -18,7 +18,7 @@ export function createAccess(
   components: Components,
 ): Pick<Server, "admin" | "gate" | "v2Callers" | "httpAuthority"> {
   const { options, authBase, scope, clock } = context;
-  const { store, shell, kv, features, membership } = components;
+  const { store, shell, kv, features, membership, diskMonitor } = components;
   const auth = openAuth(authBase, { ...context, store, kv, features });
   const admin = createAdmin(context, components, auth);
   const leaderLoss = new LeaderLoss(options, { hasLeader: () => shell.leader !== null, clock });
@@ -27,6 +27,7 @@ export function createAccess(
   const gate = new ServerGate({
     hasLeader: () => shell.leader !== null,
     leaderLoss,
+    diskMonitor,
     isLearner: () => membership.isLearner,
     authEnabled: () => store.auth.table.enabled,
     authRevision: () => store.auth.table.revision,

@@ -81,9 +81,10 @@ export function peerHandlers(
       if (message.type === "heartbeat") pending.retryHeld();
     },
     call(_from, method, payload) {
-      const { maintenance, membership, kv } = server.get();
+      const { maintenance, membership, diskMonitor, kv } = server.get();
       return (
         answerFeatures(method, formatGate) ??
+        diskMonitor.answerPeer(method) ??
         maintenance.answerPeer(method, payload) ??
         membership.answerPeer(method, payload) ??
         answerPeer(kv.leaderAnswers, method, payload)

@@ -4,6 +4,7 @@ import { uncommittedBytesMax } from "../../config/limits.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { createRaft } from "../../raft/raft.ts";
 import { KvError } from "../../store/errors.ts";
+import { DiskMonitor } from "../disk/disk-monitor.ts";
 import { hasFeature } from "../features.ts";
 import { AppendStatistics } from "../replication/append-statistics.ts";
 import { LogCompaction, snapshotMetaAt } from "../replication/log-compaction.ts";
@@ -23,6 +24,7 @@ export interface Replication {
   readonly transport: PeerNetwork;
   readonly appends: AppendStatistics;
   readonly shell: RaftShell;
+  readonly diskMonitor: DiskMonitor;
   readonly timeouts: Timeouts;
   readonly pending: PendingProposals;
   readonly compaction: LogCompaction;
@@ -75,6 +77,9 @@ export function createReplication(
       metrics: { syncSeconds: (seconds) => meters.walSyncSeconds.observe(seconds) },
     },
   );
+  const call = transport.call.bind(transport);
+  const diskMonitor = new DiskMonitor(options, { raft, shell, disk: parts.disk, call, clock, logger });
+  scope.defer(() => diskMonitor.close());
   const timeouts = new Timeouts({ timeoutMs }, { hasLeader: () => shell.leader !== null, clock });
   const pending = new PendingProposals(
     {
@@ -92,7 +97,7 @@ export function createReplication(
     { raft, shell, transport },
     recovered.snapshot.index,
   );
-  return { raft, transport, appends, shell, timeouts, pending, ...snapshotting };
+  return { raft, transport, appends, shell, diskMonitor, timeouts, pending, ...snapshotting };
 }
 
 function createSnapshotting(

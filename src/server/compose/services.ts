@@ -60,19 +60,8 @@ export function leasesChanged({ expiry, checkpoints }: Services): void {
 
 /** The other services propose through `kv`, and `kv` consults them through `later` while it serves a request. */
 function createKv(
-  {
-    options,
-    parts,
-    identity,
-    clock,
-    turn,
-    logger,
-    etcdVersion,
-    timeoutMs,
-    memory,
-    formatGate,
-  }: ServerContext,
-  { store, pump, shell, transport, pending, timeouts, snapshots }: State & Replication,
+  { options, identity, clock, turn, logger, etcdVersion, timeoutMs, memory, formatGate }: ServerContext,
+  { store, pump, shell, transport, pending, timeouts, snapshots, diskMonitor }: State & Replication,
   later: Forward<Services>,
 ): Pick<Services, "features" | "kv" | "v2"> {
   const { requestBytesMax, txnOperationsMax, quotaBytes } = options.limits;
@@ -82,7 +71,7 @@ function createKv(
     {
       databaseBytes: () => store.bytesTotal,
       isRaised: () => store.alarms.has(identity.memberId, AlarmType.NOSPACE),
-      isRefusing: () => parts.disk?.isLow === true || store.alarms.isActive(AlarmType.NOSPACE),
+      isRefusing: () => diskMonitor.blocksWrites || store.alarms.isActive(AlarmType.NOSPACE),
       propose: (request) => later.get().kv.proposals.propose("alarm", request),
       logger,
     },

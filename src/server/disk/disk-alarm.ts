@@ -1,7 +1,6 @@
 /**
- * The alarm NOSPACE of a member whose disk is almost full (etcd.md 8.2 knows it for the quota): raised through the log while
- * there is still room to write it, so that every member refuses what would grow the log here too; taken down by us when room
- * is back, unless the quota is a reason to leave it to the operator.
+ * Raises the NOSPACE alarm (etcd.md 8.2) while this disk is almost full and the quorum needs it, so that all members reject writes before
+ * its log runs out of space. Clears it afterwards, unless the database is at its quota.
  */
 import { messageOf } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -10,10 +9,13 @@ import type { Scope } from "../../base/scope.ts";
 import type { Store } from "../../store/store.ts";
 import { AlarmAction, type AlarmRequest, AlarmType } from "../../store/wire/admin-messages.ts";
 import type { Member } from "../kv/member.ts";
+import type { DiskMonitor } from "./disk-monitor.ts";
 import type { DiskWatch } from "./disk-space.ts";
 
 export interface DiskAlarmModules {
   readonly disk: DiskWatch;
+  /** See DiskMonitor. */
+  readonly blocksWrites: () => boolean;
   /** Whether this member's alarm is active. */
   readonly isRaised: () => boolean;
   /** Whether the database is at its quota. */
@@ -27,6 +29,8 @@ export class DiskAlarm {
   readonly #modules: DiskAlarmModules;
   /** The alarm is, or may be, up because of the disk: the reason to take it down. Null until known. */
   #ours: boolean | null = null;
+  /** The `disk-low` file exists. It stays while the disk is low, because the alarm may still be raised. */
+  #isMarked = false;
   #busy = false;
   /** A request to raise it got no answer, and may still be on its way. */
   #unanswered = false;
@@ -39,7 +43,7 @@ export class DiskAlarm {
 
   /** What the last process found, then what the disk says now; one request at a time, tried again at the next look. */
   async #consider(): Promise<void> {
-    const { disk, isRaised, quotaReached } = this.#modules;
+    const { disk, blocksWrites, isRaised, quotaReached } = this.#modules;
     if (this.#busy) return;
     this.#busy = true;
     try {
@@ -48,7 +52,8 @@ export class DiskAlarm {
         // What the last process asked for may still become true.
         this.#unanswered = this.#ours;
       }
-      if (disk.isLow) {
+      this.#isMarked ||= disk.isLow || this.#ours;
+      if (blocksWrites()) {
         // Before it is asked for: a request without an answer may come true, now or much later.
         this.#ours = true;
         if (!isRaised()) {
@@ -62,6 +67,9 @@ export class DiskAlarm {
           await this.#propose(AlarmAction.DEACTIVATE, "disk space recovered; cleared NOSPACE alarm");
         this.#unanswered = false;
         this.#ours = false;
+      }
+      if (this.#isMarked && !this.#ours && !disk.isLow) {
+        this.#isMarked = false;
         await disk.settled();
       }
     } catch (error) {
@@ -84,6 +92,7 @@ export function guardDisk(
     readonly identity: { readonly memberId: MemberId };
     readonly store: Store;
     readonly kv: Member;
+    readonly diskMonitor: DiskMonitor;
     readonly quotaBytes: number;
     readonly scope: Scope;
     readonly logger: Logger;
@@ -93,6 +102,7 @@ export function guardDisk(
   scope.defer(() => disk.close());
   new DiskAlarm(identity, {
     disk,
+    blocksWrites: () => server.diskMonitor.blocksWrites,
     isRaised: () => store.alarms.has(identity.memberId, AlarmType.NOSPACE),
     quotaReached: () => store.bytesTotal >= quotaBytes,
     propose: (request) => kv.proposals.propose("alarm", request),

@@ -1,11 +1,11 @@
 /**
- * Keeps the disk of a member from running full under it. While less is free than the reserve, clients' writes are refused,
- * long before the log or level would be; what was accepted is finished, and reads go on. If the disk is full all the same,
+ * Keeps the disk of a member from running full under it. While less is free than the reserve, the disk is low,
+ * long before a write to the log or to level would fail. If the disk is full all the same,
  * because somebody else filled it within a moment, a reserve file is given back, and writers that still find no room wait
  * here. Nothing is lost and nothing stops; when room is back, everything goes on by itself.
  *
  *     free >= reserve                 ok
- *     free < reserve                  low: clients' writes refused (kv.no-space), alarm raised (disk-alarm.ts)
+ *     free < reserve                  low: writes are rejected if the quorum needs this member (disk-alarm.ts)
  *     ENOSPC for a new log segment    the reserve file goes; then the log waits here, as level does
  *     free >= 1.5 reserve             ok again; the reserve file is made anew
  */
@@ -65,7 +65,7 @@ export class DiskSpace {
   #closed = false;
   /** Bytes free at the last look. */
   freeBytes = 0;
-  /** Clients' writes are refused. */
+  /** Less than the reserve is free. */
   isLow = false;
 
   /** Looks at the disk for the first time. A full one gives half of its reserve back at once, so that the member can be opened. */
@@ -183,14 +183,14 @@ export class DiskSpace {
     if (this.isLow) return;
     this.isLow = true;
     const fields = { freeBytes: this.freeBytes, reserveBytes: this.#reserveBytes };
-    this.#logger.error(fields, "disk almost full; rejecting writes until space is freed");
+    this.#logger.error(fields, "disk almost full; free some space");
     void this.#port.setLow(true).catch(() => {});
   }
 
   async #setOk(): Promise<void> {
     if (this.isLow) {
       this.isLow = false;
-      this.#logger.info({ freeBytes: this.freeBytes }, "disk space recovered; accepting writes");
+      this.#logger.info({ freeBytes: this.freeBytes }, "disk space recovered");
     }
     const needed = 1.5 * this.#reserveBytes + this.#reserveFileBytes;
     if (this.#closed || this.#hasReserve || this.freeBytes < needed || this.#clock.now() < this.#reserveAt)

@@ -21,7 +21,7 @@ export interface QuotaModules {
   /** Whether this member's alarm is active already. */
   readonly isRaised: () => boolean;
   /**
-   * Whether the alarm of any member is active, or this disk is almost full. Then nothing that would be refused when it is applied
+   * Whether the alarm of any member is active, or the quorum needs this almost full disk. Then nothing that would be refused when it is applied
    * is proposed: it would still take room in the log of the member that has none.
    */
   readonly isRefusing?: () => boolean;

@@ -4,12 +4,15 @@ import { authenticatePath, type Metadata } from "../../api/transport/grpc-method
 import { anonymous, callerWithToken, type Gate, tokenOf } from "../../api/v3/gate.ts";
 import { KvError } from "../../store/errors.ts";
 import { type Caller, relayedHeader } from "../../store/kv.ts";
+import { serverBehind } from "../../store/wire/status.ts";
 import type { Identity, Tokens } from "../auth/tokens.ts";
+import type { DiskMonitor } from "../disk/disk-monitor.ts";
 import type { LeaderLoss } from "./leader-loss.ts";
 
 export interface ServerGateModules {
   readonly hasLeader: () => boolean;
   readonly leaderLoss: Pick<LeaderLoss, "listen">;
+  readonly diskMonitor: Pick<DiskMonitor, "isBehind" | "onBehind">;
   readonly isLearner: () => boolean;
   readonly authEnabled: () => boolean;
   readonly authRevision: () => number;
@@ -30,6 +33,11 @@ const streamPaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.Watch/Watch",
   "/etcdserverpb.Lease/LeaseKeepAlive",
 ]);
+/** What a server that is behind still serves, so that operators can inspect it and clients can find the others. */
+const behindPaths: ReadonlySet<string> = new Set([
+  "/etcdserverpb.Maintenance/Status",
+  "/etcdserverpb.Cluster/MemberList",
+]);
 
 export class ServerGate implements Gate {
   readonly #modules: ServerGateModules;
@@ -39,7 +47,8 @@ export class ServerGate implements Gate {
   }
 
   admit(path: string, metadata: Metadata): Caller | Promise<Caller> {
-    const { hasLeader, isLearner, authEnabled, tokens } = this.#modules;
+    const { hasLeader, isLearner, authEnabled, tokens, diskMonitor } = this.#modules;
+    if (diskMonitor.isBehind && !behindPaths.has(path)) throw new KvError("kv.unavailable", serverBehind);
     if (isLearner() && !learnerPaths.has(path)) throw new KvError("kv.learner-unsupported");
     if (!isText(metadata.get("client-api-version"))) throw new KvError("kv.invalid-client-api-version");
     if (metadata.get("hasleader") === "true" && !hasLeader()) throw new KvError("kv.no-leader");
@@ -70,8 +79,15 @@ export class ServerGate implements Gate {
     return new CertifiedCaller(certificateUser, this.#modules.authRevision);
   }
 
-  untilLeaderLost(metadata: Metadata, lost: () => void): (() => void) | null {
-    return metadata.get("hasleader") === "true" ? this.#modules.leaderLoss.listen(lost) : null;
+  untilLeaderLost(metadata: Metadata, lost: (error?: KvError) => void): () => void {
+    const { leaderLoss, diskMonitor } = this.#modules;
+    const stopDisk = diskMonitor.onBehind(() => lost(new KvError("kv.unavailable", serverBehind)));
+    if (metadata.get("hasleader") !== "true") return stopDisk;
+    const stopLeader = leaderLoss.listen(lost);
+    return () => {
+      stopDisk();
+      stopLeader();
+    };
   }
 
   /** Waits only for a token that is not known here yet. */

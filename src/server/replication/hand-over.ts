@@ -4,14 +4,14 @@ import type { Clock } from "../../base/ports.ts";
 import type { PeerNetwork } from "../server-parts.ts";
 import type { RaftShell } from "./raft-shell.ts";
 
-/** Hands leadership to a member that is connected, and waits briefly for that. */
+/** Hands leadership to the first of `candidates` that is connected, and waits briefly for that. */
 export async function handOver(
-  options: { readonly limitMs: number; readonly mayLead: (member: MemberId) => boolean },
+  options: { readonly limitMs: number; readonly candidates: readonly MemberId[] },
   modules: { readonly shell: RaftShell; readonly transport: PeerNetwork; readonly clock: Clock },
 ): Promise<void> {
-  const { limitMs, mayLead } = options;
+  const { limitMs, candidates } = options;
   const { shell, transport, clock } = modules;
-  const to = [...transport.active().keys()].find(mayLead);
+  const to = candidates.find((member) => transport.active().has(member));
   if (shell.role !== "leader" || to === undefined) return;
   shell.post({ type: "transfer-leadership", now: clock.now(), to });
   await new Promise<void>((resolve) => {

@@ -61,6 +61,10 @@ interface LogBatch {
 
 /** Committed entries are applied in batches of about this duration; apply-loop.ts decides how many fit in a time slice. */
 const applyPortionMs = 0.5;
+/** In election timeouts. The database gets longer than the log, because LevelDB pauses writes during a heavy compaction. */
+const diskTimings = { slowWrite: 0.5, slowRemembered: 10, logStall: 1, databaseStall: 10 } as const;
+/** What may wait for a stalled disk. Further messages are dropped, which Raft treats as a lossy network. */
+const stalledMax = { responses: 1024, unappliedBytes: 16 * 1024 * 1024 } as const;
 
 export class RaftShell {
   readonly #raft: Raft;
@@ -85,6 +89,10 @@ export class RaftShell {
 
   #batch: LogBatch | null = null;
   #writing: LogBatch | null = null;
+  /** These three are in Raft time, so that a pause of the process is not blamed on the disk. */
+  #writingSince = 0;
+  #slowUntil: number = Number.NEGATIVE_INFINITY;
+  #drainingSince: Instant | null = null;
   #issuedSequence = 0;
   #durableSequence = 0;
   /** A commit index that needs no sync of its own; it rides with the next batch. */
@@ -101,6 +109,8 @@ export class RaftShell {
   leaderChanges = 0;
   /** Times that this leader woke more than a heartbeat too late. */
   heartbeatsLate = 0;
+  /** Called repeatedly while `isStalled`. */
+  onStall: () => void = () => {};
 
   constructor(
     options: { raft: Raft },
@@ -173,6 +183,24 @@ export class RaftShell {
     return this.#committed.length;
   }
 
+  /** A write to the log or the database is overdue. */
+  get isStalled(): boolean {
+    const since = this.#drainingSince;
+    return (
+      this.#raft.isPersistStalled || (since !== null && this.#hasLasted(since, diskTimings.databaseStall))
+    );
+  }
+
+  /** The current or the latest write is too slow for an election, in which the candidate and then the voters write. */
+  get isSlow(): boolean {
+    const isLate = this.#writing !== null && this.#hasLasted(this.#writingSince, diskTimings.slowWrite);
+    return isLate || this.isStalled || this.#raft.now < this.#slowUntil;
+  }
+
+  #hasLasted(since: number, timeouts: number): boolean {
+    return this.#raft.now - since >= timeouts * this.#raft.limits.electionMs;
+  }
+
   /** Whether this member takes part. Until `start` nothing is stepped; reads and proposals wait. */
   get started(): boolean {
     return this.#started;
@@ -200,6 +228,8 @@ export class RaftShell {
   /** The messages of one read from a peer are a batch already, so they do not wait for the other sockets. */
   receive(message: Message): void {
     if (this.#stopped || !this.#started) return;
+    const isBacklogFull = this.isStalled && this.#committed.bytes > stalledMax.unappliedBytes;
+    if (isBacklogFull && message.type === "append-entries") return;
     this.#peers.received(message);
     this.#inbox.push({ type: "receive", now: this.#clock.now(), message });
     if (this.#inbox.length === 1) void Promise.resolve().then(() => this.#takeTurn());
@@ -316,6 +346,9 @@ export class RaftShell {
     const inbox = this.#inbox;
     this.#inbox = [];
     for (const event of inbox) this.#execute(step(this.#raft, event));
+    if (this.#writing && this.#hasLasted(this.#writingSince, diskTimings.logStall))
+      this.#execute(step(this.#raft, { type: "persist-stalled", now }));
+    if (this.isStalled) this.onStall();
     const context = this.#reads.open(now);
     if (context !== null) this.#execute(step(this.#raft, { type: "read", now, context }));
     if (this.#proposals.length > 0) {
@@ -338,7 +371,8 @@ export class RaftShell {
           break;
         case "send-after-persist":
           if (this.#durableSequence >= this.#issuedSequence) this.#peers.send(effect.message);
-          else this.#afterPersist.push({ sequence: this.#issuedSequence, message: effect.message });
+          else if (!this.isStalled || this.#afterPersist.length < stalledMax.responses)
+            this.#afterPersist.push({ sequence: this.#issuedSequence, message: effect.message });
           break;
         case "apply":
           this.#committed = this.#committed.concat(effect.entries);
@@ -433,10 +467,15 @@ export class RaftShell {
     }
     this.#deferredHardState = null;
     this.#writing = batch;
+    this.#writingSince = this.#raft.now;
     const started = this.#clock.now();
     this.#log.append({ hardState, entries: batch.entries, sync: true }).then(
       () => {
         this.#metrics.syncSeconds((this.#clock.now() - started) / 1000);
+        const timeouts = this.#hasLasted(this.#writingSince, diskTimings.slowWrite)
+          ? diskTimings.slowRemembered
+          : 0;
+        this.#slowUntil = this.#raft.now + timeouts * this.#raft.limits.electionMs;
         this.#writing = null;
         // Not in the next turn of the loop: a client that waits for its answer would wait for that too (measured: 16 % of a put).
         this.#takeTurn(batch);
@@ -458,6 +497,18 @@ export class RaftShell {
     this.#execute(step(this.#raft, { type: "persisted", now, sequence: batch.lastSequence, last }));
   }
 
+  #awaitDatabase(): void {
+    if (this.#drainingSince !== null) return;
+    this.#drainingSince = this.#raft.now;
+    this.#machine.drained().then(
+      () => {
+        this.#drainingSince = null;
+        this.#schedule();
+      },
+      (error) => this.#fail(error),
+    );
+  }
+
   /** Applies some of what is committed and serves reads that waited for it; whether there is more to do at once. */
   #applyBatch(): boolean {
     if (this.#stopped || this.#installing) return false;
@@ -469,10 +520,7 @@ export class RaftShell {
         // Not for want of room: it is in the middle of an entry that changes very many keys.
         more = true;
       } else if (taken === 0) {
-        this.#machine.drained().then(
-          () => this.#schedule(),
-          (error) => this.#fail(error),
-        );
+        this.#awaitDatabase();
       } else {
         this.#applied = Index(this.#committed.firstIndex + taken - 1);
         const term = this.#committed.slice(0, taken).last!.term;

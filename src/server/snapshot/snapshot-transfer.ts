@@ -4,10 +4,12 @@
  * follower builds a new database as the rows arrive, and installs it once the whole stream is verified. After a stream, it creates its
  * own snapshot file in the background: writing both at once would take twice as long on a slow disk.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AgentError, messageOf } from "../../base/errors.ts";
 import { hex, Index, type MemberId, type Term } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 import { PeerError } from "../../peer/errors.ts";
 import type { SnapshotDelivery, SnapshotOffer, SnapshotSource } from "../../peer/snapshot-offer.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
@@ -28,6 +30,8 @@ import type { SnapshotMaker } from "./snapshot-maker.ts";
 
 /** Pieces of a file, or slices of rows, after which the sender hears that something happens here. */
 const itemsPerProgress = 64;
+/** A disk can stay full for days, and Raft would offer a snapshot after every heartbeat. */
+const fullRetryMs = 5000;
 
 /** Why a transfer did not happen; the leader tries again. */
 export class SnapshotError extends AgentError<{
@@ -84,6 +88,7 @@ export class SnapshotTransfer {
     const started = clock.now();
     let index = Index(0);
     let ok = false;
+    let isFull = false;
     try {
       const streams =
         !this.#needFile.has(to) && this.#recentFile() === null && (await this.#modules.acceptsStream(to));
@@ -93,8 +98,10 @@ export class SnapshotTransfer {
       logger.info({ peer: hex(to), index }, "snapshot sent");
     } catch (error) {
       logger.warn({ peer: hex(to), error: messageOf(error) }, "failed to send snapshot");
+      isFull = remoteCodeOf(error) === "snapshot-file.no-room";
     }
     meters.snapshots.sent(hex(to), ok, (clock.now() - started) / 1000);
+    if (isFull) await sleep(clock, fullRetryMs);
     shell.post({ type: "snapshot-sent", now: clock.now(), to, index, ok });
   }
 
@@ -241,7 +248,7 @@ export class SnapshotTransfer {
       return meta.index;
     } catch (error) {
       // It would be as bad for everybody, every time: the next attempt makes another.
-      if (isDamage(error) || wasDamaged(error)) await files.discard(file);
+      if (isDamage(error) || remoteCodeOf(error) === "level.stream-damaged") await files.discard(file);
       throw error;
     } finally {
       hold.release();
@@ -321,13 +328,9 @@ function isDamage(error: unknown): boolean {
   return error instanceof AgentError && damage.includes(error.code);
 }
 
-/** Whether the receiver found no rows in what came, although each piece came as it was sent. */
-function wasDamaged(error: unknown): boolean {
-  return (
-    error instanceof PeerError &&
-    error.detail.code === "peer.call-failed" &&
-    error.detail.remote === "level.stream-damaged"
-  );
+/** The error code with which the receiver rejected the snapshot. */
+function remoteCodeOf(error: unknown): string | null {
+  return error instanceof PeerError && error.detail.code === "peer.call-failed" ? error.detail.remote : null;
 }
 
 /** The same items; `each` is called once in a while. */

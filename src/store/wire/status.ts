@@ -178,6 +178,9 @@ export const statusTable: Readonly<Record<KvErrorCode, StatusRow>> = {
 export const responseRejected =
   "argosy: not enough memory for the response; request fewer keys at a time, retry later, or raise --memory-limit";
 
+/** The message of `kv.unavailable` from a server that has not run the request, which another server can therefore take. */
+export const serverBehind = "argosy: this server's disk is stalled or full; use another server";
+
 const codeByText: ReadonlyMap<string, KvErrorCode> = new Map(
   (Object.keys(statusTable) as KvErrorCode[]).flatMap((code) => {
     const { text } = statusTable[code];

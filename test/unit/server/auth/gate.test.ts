@@ -18,6 +18,7 @@ function world() {
   const gate = new ServerGate({
     hasLeader: () => state.leader,
     leaderLoss: { listen: () => () => {} },
+    diskMonitor: { isBehind: false, onBehind: () => () => {} },
     isLearner: () => state.learner,
     authEnabled: () => state.enabled,
     authRevision: () => 7,

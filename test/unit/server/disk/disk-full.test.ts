@@ -1,6 +1,6 @@
 /**
- * A member whose file system is small and gets full, for real (tmpfs): writes are refused everywhere, reads go on, and when
- * there is room again everything goes on by itself, with nothing lost that was acknowledged.
+ * Servers on a small file system (tmpfs) that fills up. A full majority rejects writes and serves reads, and a full minority falls behind
+ * alone. Both recover when there is space, with every acknowledged write.
  */
 
 import { execFileSync } from "node:child_process";
@@ -9,6 +9,10 @@ import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
+import { silent } from "../../../../src/base/ports.ts";
+import { ApiClient } from "../../../../src/cli/client.ts";
+import { RemoteKv } from "../../../../src/client/remote-kv.ts";
+import { systemClock } from "../../../../src/host/clock.ts";
 import { automaticBytesMax } from "../../../../src/server/kv/full-disk.ts";
 import type { KvClient } from "../../../../src/store/kv.ts";
 import { type TestAgent, testAgent } from "../../../support/agents.ts";
@@ -18,10 +22,10 @@ import { until } from "../../../support/until.ts";
 const skip = process.getuid?.() === 0 ? false : "needs root to mount a small file system";
 const mebi = 1024 * 1024;
 
-/** Three servers; the first one's data is on a file system of `bytes`. */
-async function cluster(bytes: number) {
+/** Three servers; the first `sharing` of them have their data on one file system of `bytes`. */
+async function cluster(bytes: number, sharing = 2) {
   const root = mkdtempSync(join(tmpdir(), "argosy-full-"));
-  const small = join(root, "m1");
+  const small = join(root, "small");
   mkdirSync(small);
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${bytes}`, "tmpfs", small]);
   const ports = await freePorts(6);
@@ -30,7 +34,7 @@ async function cluster(bytes: number) {
     testAgent(`m${n}`, ports[n + 2]!, {
       name: `m${n}`,
       "initial-cluster": initial,
-      "data-dir": join(root, `m${n}`, "data"),
+      "data-dir": join(n <= sharing ? small : root, `m${n}`),
       "listen-client-urls": `http://127.0.0.1:${ports[n + 2]}`,
       units: "off",
       network: "off",
@@ -48,7 +52,7 @@ async function cluster(bytes: number) {
     await close();
     throw error;
   }
-  return { agents, small, close };
+  return { agents, small, close, urls: ports.slice(3).map((port) => `http://127.0.0.1:${port}`) };
 }
 
 function freeBytes(directory: string): number {
@@ -113,7 +117,7 @@ for (const [how, leave] of [
   ["almost full", 2 * mebi],
   ["full to the last byte", 0],
 ] as const) {
-  test(`a disk that is ${how} under load`, { skip }, async (t) => {
+  test(`a majority that is ${how} under load`, { skip }, async (t) => {
     const { agents, small, close } = await cluster(64 * mebi);
     t.teardown(close);
     const kvs = agents.map(({ agent }) => agent.kv);
@@ -124,13 +128,13 @@ for (const [how, leave] of [
       await until("writes are refused", async () => (await outcome(kv, "probe")) === "kv.no-space");
     for (const [n, kv] of kvs.entries()) {
       // What the others took before they knew may have found no room here: it then serves what it has.
-      const serializable = n === 0 && leave === 0;
+      const serializable = n < 2 && leave === 0;
       const { kvs: found } = await kv.range({ key: key("k0-1"), serializable });
       t.equal(found.length, 1, "reads go on");
     }
     t.equal(await outcome(kvs[1]!, "probe"), "kv.no-space");
-    t.ok(agents[0]!.said.includes("disk almost full; rejecting writes until space is freed"));
-    await kvs[1]!.deleteRange({ key: key("k1-1") });
+    t.ok(agents[0]!.said.includes("disk almost full; free some space"));
+    await kvs[2]!.deleteRange({ key: key("k1-1") });
     remove();
     for (const kv of kvs) await until("writes are taken", async () => (await outcome(kv, "probe")) === "ok");
     const acknowledged = (await Promise.all(loads.map((one) => one.stop()))).flat();
@@ -142,6 +146,54 @@ for (const [how, leave] of [
     t.strictSame(await missing(agents[0]!.agent.kv, names), [], "after a restart");
   });
 }
+
+test("a full minority falls behind alone, sends its clients away, and catches up", { skip }, async (t) => {
+  const { agents, small, close, urls } = await cluster(128 * mebi, 1);
+  t.teardown(close);
+  const [full, other] = [agents[0]!.agent.server!, agents[1]!.agent.server!];
+  const connect = (endpoints: string[]): RemoteKv => {
+    const remote = new RemoteKv(
+      { endpoints, requestTimeoutMs: 60_000 },
+      { clock: systemClock, logger: silent },
+    );
+    t.teardown(() => remote.close());
+    return remote;
+  };
+  const seen = { created: false, events: 0 };
+  const watch = connect(urls).openWatch({
+    deliver({ events }) {
+      seen.created = true;
+      seen.events += events.length;
+      return true;
+    },
+    closed() {},
+  });
+  watch.create({ key: key("late") });
+  await until("the watch is created", () => seen.created);
+  const remove = await fill(small, 0);
+  const names = Array.from({ length: 16 }, (_, n) => `large${n}`);
+  for (const name of names)
+    await until(
+      `${name} is written`,
+      async () => (await outcome(other.kv, name, Buffer.alloc(mebi))) === "ok",
+    );
+  await until("it is a follower, and behind", () => full.isBehind() && full.shell.role === "follower");
+
+  t.equal(await outcome(connect(urls.slice(0, 1)), "rejected"), "kv.unavailable");
+  t.equal(await outcome(connect(urls), "late"), "ok", "a write moves to the next server");
+  await until("the watch has moved", () => seen.events === 1);
+  const response = await fetch(`${urls[0]}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}' });
+  t.equal(response.status, 503);
+  await t.rejects(response.text(), "the gateway breaks the connection");
+  const cli = new ApiClient(urls.join());
+  await cli.call("GET /argosy/v1/status");
+  t.equal(cli.endpoint, urls[1]);
+  t.equal(other.store.alarms.size, 0);
+
+  remove();
+  await until("it catches up", () => !full.isBehind() && full.store.revision === other.store.revision);
+  t.strictSame(await missing(connect(urls.slice(0, 1)), [...names, "late", "rejected"]), ["rejected"]);
+});
 
 test("the agent's own writes pass the alarm of a full disk, within a budget", { skip }, async (t) => {
   const { agents, small, close } = await cluster(64 * mebi);
@@ -156,7 +208,8 @@ test("the agent's own writes pass the alarm of a full disk, within a budget", { 
       );
   await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
   const remove = await fill(small, 0);
-  await until("the alarm is raised", async () => (await outcome(kvs[1]!, "probe")) === "kv.no-space");
+  await until("the alarm is raised", async () => (await outcome(kvs[2]!, "probe")) === "kv.no-space");
+  await agents[0]!.agent.server!.kv.barrier();
   t.equal(await write("client"), "kv.no-space");
   t.equal(await write("first", "automatic", automaticBytesMax), "ok");
   await kvs[0]!.txn(
@@ -201,10 +254,10 @@ test("a log whose own disk gets full refuses writes, and goes on", { skip }, asy
   t.strictSame(await missing(kv, names), []);
 });
 
-test("a member that starts on a full disk serves reads, and writes when there is room", {
+test("a member that starts on a full disk serves clients while its log has space", {
   skip,
 }, async (t) => {
-  const { agents, small, close } = await cluster(64 * mebi);
+  const { agents, small, close } = await cluster(64 * mebi, 1);
   t.teardown(close);
   const [m1, m2] = agents as [TestAgent, TestAgent];
   t.equal(await outcome(m2.agent.kv, "before"), "ok");
@@ -221,7 +274,6 @@ test("a member that starts on a full disk serves reads, and writes when there is
   const remove = await fill(small, 0);
   await m1.start();
   t.equal((await m1.agent.kv.range({ key: key("before") })).kvs.length, 1);
-  t.equal(await outcome(m1.agent.kv, "probe"), "kv.no-space");
-  remove();
   await until("writes are taken", async () => (await outcome(m1.agent.kv, "probe")) === "ok");
+  remove();
 });

@@ -122,6 +122,7 @@ for (const [name, quota, wasLow, expected] of [
       { memberId: MemberId(1n) },
       {
         disk,
+        blocksWrites: () => disk.isLow,
         isRaised: () => raised,
         quotaReached: () => quota,
         propose: async ({ action }) => {

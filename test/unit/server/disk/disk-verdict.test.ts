@@ -1,0 +1,42 @@
+import { test } from "tap";
+import { diskVerdict, type PeerDisk } from "../../../../src/server/disk/disk-verdict.ts";
+import { configuration, m } from "../../raft/support.ts";
+
+const good = { isSound: true, isFast: true, match: 5 };
+const full = { ...good, isSound: false, match: 9 };
+const slow = { ...good, isFast: false };
+const unled = { ...good, match: null };
+
+type Row = [
+  name: string,
+  own: "low" | "stuck" | "behind",
+  peers: Omit<PeerDisk, "id">[],
+  isBehind: boolean,
+  successor: number | null,
+];
+
+const rows: Row[] = [
+  ["a single server", "stuck", [], false, null],
+  ["one of two", "stuck", [good], false, null],
+  ["the longest log takes over", "stuck", [good, { ...good, match: 6 }], true, 3],
+  ["a full voter can still vote", "stuck", [full, good], true, 3],
+  ["a slow majority", "stuck", [good, slow], false, null],
+  ["two of five", "stuck", [slow, good, good, good], true, 3],
+  ["a follower", "stuck", [unled, unled], true, null],
+  ["stale data stays hidden", "behind", [slow, slow], true, null],
+  ["a full leader", "low", [good, good], false, 2],
+  ["a full majority", "low", [full, good], false, null],
+];
+
+test("a server steps aside only if the others can go on", async (t) => {
+  for (const [name, own, peers, isBehind, successor] of rows) {
+    const verdict = diskVerdict({
+      configuration: configuration([1, ...peers.map((_, n) => n + 2)]),
+      isLow: own === "low",
+      isStuck: own !== "low",
+      wasBehind: own === "behind",
+      peers: peers.map((peer, n) => ({ ...peer, id: m(n + 2) })),
+    });
+    t.strictSame(verdict, { isBehind, successor: successor && m(successor) }, name);
+  }
+});
