@@ -63,6 +63,8 @@ export class SimDisk {
   capacityBytes: number;
   /** What others keep on the disk: level, other programs. */
   otherBytes = 0;
+  /** While above zero, no operation completes. */
+  hangs = 0;
   readonly inFlight: Set<InFlight> = new Set();
   #process: SimProcessFiles | null = null;
 
@@ -178,7 +180,10 @@ class SimProcessFiles implements LogFiles {
     return {
       size: inode.bytes.length,
       write: (bytes, position) => this.#writeDurable(inode, bytes, position, path),
-      writeBlocking: (bytes, position) => this.#finishWrite(this.#beginWrite(inode, bytes, position, path)),
+      writeBlocking: (bytes, position) =>
+        this.#disk.hangs > 0 || this.#disk.faults.latencyMs[0] > 5
+          ? this.#writeDurable(inode, bytes, position, path)
+          : this.#finishWrite(this.#beginWrite(inode, bytes, position, path)),
       close() {},
     };
   }
@@ -305,9 +310,12 @@ class SimProcessFiles implements LogFiles {
     const [low, high] = this.#disk.faults.latencyMs;
     return new Promise((resolve) => {
       if (!this.alive) return;
-      this.#clock.at(Instant(this.#clock.now() + this.#disk.random.between(low, high)), () => {
-        if (this.alive) resolve();
-      });
+      const complete = (): void => {
+        if (!this.alive) return;
+        if (this.#disk.hangs > 0) this.#clock.at(Instant(this.#clock.now() + 250), complete);
+        else resolve();
+      };
+      this.#clock.at(Instant(this.#clock.now() + this.#disk.random.between(low, high)), complete);
     });
   }
 }

@@ -124,6 +124,10 @@ export class Faults {
           host!.disk.faults.latencyMs = fairDisk.latencyMs;
         });
         return true;
+      case "hung-disk":
+        host!.disk.hangs++;
+        this.#lasting(fault.ms, () => host!.disk.hangs--);
+        return true;
       case "bad-disk":
         if (!host!.alive) return false;
         host!.diskSuspect = true;

@@ -31,6 +31,7 @@ export type FaultDeed =
       readonly ms: number;
     }
   | { readonly type: "slow-disk"; readonly host: number; readonly syncMs: number; readonly ms: number }
+  | { readonly type: "hung-disk"; readonly host: number; readonly ms: number }
   /** The next write or sync fails: the member has to stop. */
   | { readonly type: "bad-disk"; readonly host: number; readonly downMs: number }
   | { readonly type: "full-disk"; readonly host: number; readonly ms: number }
@@ -76,6 +77,8 @@ export interface Plan {
   readonly failover?: boolean;
   /** All clients use the leader, and one writes back to back around each fault (bursts.ts). */
   readonly bursts?: boolean;
+  /** The scenarios of disks.ts are the only faults. */
+  readonly disks?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -92,6 +95,7 @@ export interface PlanOptions {
   readonly partial?: boolean;
   readonly failover?: boolean;
   readonly bursts?: boolean;
+  readonly disks?: boolean;
 }
 
 /** The time that the scenarios of failover.ts may take. */
@@ -101,6 +105,7 @@ export const scenariosMs = 415_000;
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
   if (options.bursts)
     return { ...planOf(seed, { ...options, bursts: false }), bursts: true, units: 0, network: false };
+  if (options.disks) return diskPlanOf(seed);
   if (options.failover) return failoverPlanOf(seed, options);
   if (options.partial) {
     // An eviction needs some quiet seconds.
@@ -164,6 +169,20 @@ function servicePlanOf(seed: number, { minutes = 4 }: PlanOptions): Plan {
   return {
     ...{ seed, ...pace, heartbeatMs: 100, snapshotCount: 400, catchUpEntries: 50, segmentBytes: 64 * 1024 },
     ...{ clients: 1, thinkMs: [0, 20_000], units: 0, network: false, services: true, faults },
+  };
+}
+
+function diskPlanOf(seed: number): Plan {
+  const plan = servicePlanOf(seed, { minutes: 3.5 });
+  return {
+    ...plan,
+    members: 3,
+    hosts: 3,
+    clients: 6,
+    thinkMs: [0, 1000],
+    services: false,
+    disks: true,
+    faults: [],
   };
 }
 
@@ -248,7 +267,11 @@ function deedOf(type: Kind, random: SeededRandom, { electionMs, hosts, members }
         ms: span(1, 10),
       };
     case "slow-disk":
-      return { type, host, syncMs: 0.2 * electionMs, ms: span(1, 6) };
+    case "hung-disk": {
+      const ms = span(1, 6);
+      if (ms > 3.5 * electionMs) return { type: "hung-disk", host, ms: 2 * ms };
+      return { type: "slow-disk", host, syncMs: 0.2 * electionMs, ms };
+    }
     case "bad-disk":
     case "bit-flip":
       return { type, host, downMs: span(0.1, 2) };

@@ -33,6 +33,8 @@ const { values } = parseArgs({
     partial: { type: "boolean", default: false },
     /** Writes back to back around each fault. */
     bursts: { type: "boolean", default: false },
+    /** The scenarios of disks.ts. */
+    disks: { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -66,6 +68,7 @@ nextTurn(() => {
             certificates: values.certificates,
             failover: values.failover,
             partial: values.partial,
+            disks: values.disks,
             bursts: values.bursts,
             fraction: Number(values.fraction),
             oneOffs: values["one-offs"],

@@ -17,6 +17,7 @@ import { Violation } from "../checks.ts";
 import { Bursts } from "./bursts.ts";
 import { ClusterChecks } from "./checks.ts";
 import { Deployer } from "./deployer.ts";
+import { DiskScenarios } from "./disks.ts";
 import { FailoverScenarios } from "./failover.ts";
 import { Faults } from "./faults.ts";
 import { Host } from "./host.ts";
@@ -71,6 +72,7 @@ class World {
   readonly #v2: V2Clients | null;
   readonly #partial: PartialFailures | null;
   readonly #failover: FailoverScenarios | null;
+  readonly #disks: DiskScenarios | null;
   readonly #bursts = new Bursts(this.#turns, () => this.#leader());
   #workload: Workload | null = null;
   #violation: string | null = null;
@@ -146,6 +148,7 @@ class World {
     this.#failover = plan.failover
       ? new FailoverScenarios({ ...common, random: seededRandom(plan.seed ^ 0xfa11), faults: this.#faults })
       : null;
+    this.#disks = plan.disks ? new DiskScenarios({ ...common, faults: this.#faults }) : null;
     this.#residents = new Residents({
       plan,
       turns,
@@ -210,6 +213,7 @@ class World {
         ...this.#v2?.counts,
         ...this.#failover?.counts,
         ...this.#partial?.counts,
+        ...this.#disks?.counts,
         ...this.#deployer?.counts,
         ...this.#deployer?.volumes.counts,
         ...this.#deployer?.images.counts,
@@ -238,6 +242,7 @@ class World {
       );
       this.#residents.start();
       this.#v2?.start();
+      void this.#disks?.run();
       if (plan.bursts) this.#bursts.start(plan.faults);
       if (this.#failover) void this.#failover.run().then(() => this.#deployer!.start());
       else this.#deployer?.start();
