@@ -13,7 +13,6 @@ import { MemoryKeeper } from "../host/memory-keeper.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
 import { nameProcess } from "../host/process-name.ts";
 import { ProcessMemory } from "../host/spare-memory.ts";
-import { startThreadPool } from "../host/thread-pool.ts";
 import { unblockSigusr1 } from "../host/unblock-signal.ts";
 import { asWorker } from "../server/bootstrap/as-worker.ts";
 import { notifyReady } from "../units/systemd/notify.ts";
@@ -52,7 +51,6 @@ export async function runAgent(
   /** What is run: a whole agent, unless somebody wants a part of it. */
   start: StartAgent = startOrServe,
 ): Promise<Ending> {
-  startThreadPool();
   const { logger, setLevel } = openLog(config);
   for (const { message, fields } of remarks) logger.warn(fields, message);
   const ended = Promise.withResolvers<Ending>();

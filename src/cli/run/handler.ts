@@ -6,6 +6,7 @@ import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/c
 import type { RunFlags } from "../../config/flags.ts";
 import { read } from "../../config/flags.ts";
 import { ConfigError } from "../../config/values.ts";
+import { startThreadPool } from "../../host/thread-pool.ts";
 import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
 import { securedFlags } from "../../trust/host/run-flags.ts";
@@ -15,6 +16,7 @@ import { runOptions } from "./options.ts";
 
 /** Throws ConfigError for a flag that cannot stand, before anything on the machine is touched. */
 export const handleRun: Handler = async (line) => {
+  startThreadPool();
   const given = line.maybe("output") === "json" ? line.with({ "log-format": "json" }) : line;
   const first = readSettings(given);
   const { role, dataDir, name } = configOf(given, first, null);
