@@ -48,6 +48,7 @@ export class DiskMonitor {
   readonly #listeners = new Set<() => void>();
   /** A peer that has not been polled yet counts as sound. */
   readonly #soundUntil = new Map<MemberId, number>();
+  readonly #tried = new Set<MemberId>();
   /** Set while this server is known to lack committed entries. */
   #lag: { readonly applied: number; readonly target: number; readonly since: Instant } | null = null;
   #nextTransferAt: number = Number.NEGATIVE_INFINITY;
@@ -112,7 +113,10 @@ export class DiskMonitor {
     if (this.#closed || this.#timer) return;
     if (this.#hasFault || this.#lag)
       this.#timer = this.#modules.clock.at(this.#after(timeouts), () => void this.#poll());
-    else this.#soundUntil.clear();
+    else {
+      this.#soundUntil.clear();
+      this.#tried.clear();
+    }
   }
 
   async #poll(): Promise<void> {
@@ -153,7 +157,13 @@ export class DiskMonitor {
       this.#soundUntil.set(id, this.#after(report?.isSound === false ? 0 : timings.silence));
     const progress = this.#modules.raft.progress.get(id);
     const match = progress?.state === "replicate" ? progress.match : null;
-    return { id, isSound: this.#isSound(id), isFast: report?.isFast === true, match };
+    return {
+      id,
+      isSound: this.#isSound(id),
+      isFast: report?.isFast === true,
+      wasTried: this.#tried.has(id),
+      match,
+    };
   }
 
   /** After the fault, the lag lasts until the missed entries are applied, which may take a snapshot. */
@@ -179,6 +189,7 @@ export class DiskMonitor {
     const { shell, clock, logger } = this.#modules;
     if (clock.now() < this.#nextTransferAt) return;
     this.#nextTransferAt = this.#after(timings.betweenTransfers);
+    this.#tried.add(to);
     logger.warn({ peer: hex(to) }, "disk stalled or full; transferring leadership");
     shell.post({ type: "transfer-leadership", now: clock.now(), to });
   }

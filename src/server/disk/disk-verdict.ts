@@ -12,6 +12,8 @@ export interface PeerDisk {
   readonly isSound: boolean;
   /** It has just reported writes that are fast enough for an election. */
   readonly isFast: boolean;
+  /** It was offered the leadership during this fault. A host with another fault hands it back, which must not repeat for ever. */
+  readonly wasTried: boolean;
   /** The end of its log, if this server leads and is replicating to it. */
   readonly match: number | null;
 }
@@ -39,9 +41,14 @@ export function diskVerdict({ configuration, isLow, isStuck, wasBehind, peers }:
   const isQuorum = (some: readonly PeerDisk[]): boolean =>
     hasQuorum(configuration, (member) => some.some(({ id }) => id === member));
   const handsOver = (isStuck && isQuorum(fast)) || (isLow && isQuorum(sound));
-  const [best] = (isStuck ? fast : sound)
+  const [best] = (isStuck ? fast : sound.filter(({ wasTried }) => !wasTried))
     .filter(({ id, match }) => match !== null && configuration.voters.includes(id))
-    .sort((left, right) => Number(right.isSound) - Number(left.isSound) || right.match! - left.match!);
+    .sort(
+      (left, right) =>
+        Number(left.wasTried) - Number(right.wasTried) ||
+        Number(right.isSound) - Number(left.isSound) ||
+        right.match! - left.match!,
+    );
   return {
     isBehind: isStuck && (wasBehind || isQuorum(fast)),
     successor: handsOver && best ? best.id : null,

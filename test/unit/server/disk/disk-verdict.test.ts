@@ -2,7 +2,8 @@ import { test } from "tap";
 import { diskVerdict, type PeerDisk } from "../../../../src/server/disk/disk-verdict.ts";
 import { configuration, m } from "../../raft/support.ts";
 
-const good = { isSound: true, isFast: true, match: 5 };
+const good = { isSound: true, isFast: true, wasTried: false, match: 5 };
+const tried = { ...good, wasTried: true };
 const full = { ...good, isSound: false, match: 9 };
 const slow = { ...good, isFast: false };
 const unled = { ...good, match: null };
@@ -25,6 +26,9 @@ const rows: Row[] = [
   ["a follower", "stuck", [unled, unled], true, null],
   ["stale data stays hidden", "behind", [slow, slow], true, null],
   ["a full leader", "low", [good, good], false, 2],
+  ["a full leader tries each voter once", "low", [tried, tried], false, null],
+  ["a stuck leader tries another", "stuck", [tried, good], true, 3],
+  ["a stuck leader keeps trying", "stuck", [tried, tried], true, 2],
   ["a full majority", "low", [full, good], false, null],
 ];
 
