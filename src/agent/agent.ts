@@ -73,7 +73,11 @@ const drainMs = 2000;
 export async function startAgent(config: AgentConfig, modules: AgentModules): Promise<Agent> {
   assertTlsUsable(config);
   if (!config.adminSocket) new HostFiles(config.dataDir).assertUnclaimed();
-  else (await import("./secured.ts")).makeSocketDirectory(config.adminSocket);
+  else {
+    const { assertOwnAddress, makeSocketDirectory } = await import("./secured.ts");
+    await assertOwnAddress(config.dataDir);
+    makeSocketDirectory(config.adminSocket);
+  }
   await assertPortsFree(config);
   // ---------------------------------------------------------------- from here on the machine is touched
   const scope = new Scope();

@@ -7,10 +7,13 @@ import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { ConfigError } from "../config/values.ts";
+import { assertListenable } from "../host/port-probe.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
+import { TrustError } from "../trust/core/errors.ts";
+import { clientUrlOf } from "../trust/core/records.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { secureServer } from "../trust/secured-server.ts";
 import { secureWorker } from "../trust/secured-worker.ts";
@@ -31,6 +34,23 @@ export interface SecuredStart {
       machineId: string;
     },
   ): Promise<Security>;
+}
+
+/** Throws TrustError if the host lacks the address in its certificate. The check of the ports would blame a flag for that. */
+export async function assertOwnAddress(dataDir: string): Promise<void> {
+  const { address, servers } = new HostFiles(dataDir).settings()!;
+  const isMissing = await assertListenable("data-dir", { host: address, port: 0 }).then(
+    () => false,
+    ({ cause }: Error) => errnoOf(cause) === "EADDRNOTAVAIL",
+  );
+  if (!isMissing) return;
+  const remedy = servers.some((url) => url !== clientUrlOf(address))
+    ? "run agent reset and then agent join with a new token, which keeps its volumes"
+    : `run ip address add ${address}/32 dev lo to start this server, and then move the cluster to the new address`;
+  throw new TrustError(
+    "trust.conflict",
+    `this host was set up with the address ${address}, which it no longer has; restore that address, or ${remedy} (see docs/guide/setup.md#change-the-address-of-a-host)`,
+  );
 }
 
 /** Throws ConfigError. */
