@@ -156,7 +156,7 @@ class PathHistory {
     this.#readings.push({ ...path, at: now });
     while (now - this.#readings[1]!.at >= slowMs) this.#readings.shift();
     this.lingering = this.#waitingSince(now - abandonedMs[path.kind], "unanswered");
-    const overdue = path.kind === "fast" ? this.#waitingSince(now - slowMs, "started") : 0;
+    const overdue = path.kind === "fast" ? this.#overdue(now - slowMs) : 0;
     const counted = Math.max(0, Math.min(this.waiting, this.#counted - left));
     this.#counted = Math.max(counted, overdue);
     const added = abandoned + this.#counted - counted;
@@ -168,9 +168,16 @@ class PathHistory {
     return Math.max(1, added);
   }
 
-  /** The waiting requests, less those that `counter` has gained after `time`. */
+  /** Requests to working replicas hide the first hangs of another, so one also counts if the path has never been without a waiting request. */
+  #overdue(time: number): number {
+    return Math.max(this.#waitingSince(time, "started"), Math.min(1, this.#waitingSince(time, "unanswered")));
+  }
+
+  /** The waiting requests, less those that `counter` has gained over its lowest value since `time`. */
   #waitingSince(time: number, counter: "started" | "unanswered"): number {
-    const before = this.#readings.findLast(({ at }) => at <= time);
-    return before ? Math.max(0, this.waiting - (this.#readings.at(-1)![counter] - before[counter])) : 0;
+    const first = this.#readings.findLastIndex(({ at }) => at <= time);
+    if (first < 0) return 0;
+    const values = this.#readings.slice(first).map((each) => each[counter]);
+    return Math.max(0, this.waiting - (values.at(-1)! - Math.min(...values)));
   }
 }

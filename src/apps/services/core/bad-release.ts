@@ -71,7 +71,8 @@ function failedRequests(
   const counts = oldCounts.requests > 0 && oldCounts.failures === 0 ? all : withoutRepeats(all);
   if (!isWorse(counts, baseline)) return null;
   const isDue = !awaitsStart(plan, version) && plan.hasLasted("requests", id, failingMs);
-  if (!isDue && !isLate) {
+  const expectsMore = !hasEnoughFailures(counts) && hasTraffic(plan.cluster, version.spec.routes ?? []);
+  if ((!isDue || expectsMore) && !isLate) {
     plan.withholdStable(version.version);
     return null;
   }

@@ -57,7 +57,7 @@ test("which requests hang, and which of those count against the replica", async 
     ["clients keep waiting", { seconds: 99 }, [10, 10]],
     ["they keep waiting for long", { seconds: 99, until: 60 }, [16, 10]],
     ["visitors leave at once", { seconds: 0.9 }, [0, 0]],
-    ["a slow page", { seconds: 4, responds: "last" }, [0, 0]],
+    ["overlapping slow pages look like one hang", { seconds: 4, responds: "last" }, [1, 0]],
     ["streams", { seconds: 15, responds: "first" }, [0, 0]],
     ["long polls", { kind: "other", seconds: 15, responds: "last" }, [0, 0]],
     ["abandoned, on a path that was never fast", { kind: "other", seconds: 10 }, [10, 0]],

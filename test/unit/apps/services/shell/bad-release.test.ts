@@ -117,6 +117,7 @@ for (const [
     "rolled-back",
     14_000,
   ],
+  ["a first failure of rare requests", { isActive: true, requests: 1, failures: 1 }, "rolling", 20_000],
   ["traffic that stays with the old replica", { isActive: true }, "deployed", 32_000],
   ["late successes", { afterMs: 1000, failures: 0 }, "deployed", 600],
   ["traffic that has ended", { replicas: 3 }, "deployed", 7000],
