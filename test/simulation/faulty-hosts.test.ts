@@ -175,6 +175,10 @@ test("a member is cut off only while its database can do without it", async (t) 
     "a standby is unhealthy",
   );
   world.on(standby).set({ health: "stable" });
+  world.alarms = ["NOSPACE"];
+  await world.run(3000);
+  t.equal(world.cutOff(), "", "the store could not take an election");
+  world.alarms = [];
   await world.run(3000);
   t.same([world.cutOff(), world.receivers()], [primary, ""]);
   await t.rejects(world.call("restart", "db"), /is cut off, because its host is faulty/);

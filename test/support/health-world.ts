@@ -25,6 +25,7 @@ export async function healthWorld(t, { count = 3, seed = 1, services = [] } = {}
     states,
     leader: "h1",
     commands: null,
+    alarms: [],
     /** By host, or by `h1 h2` for one link. */
     links: new Map(),
     badDisks: new Map(),
@@ -68,6 +69,7 @@ export async function healthWorld(t, { count = 3, seed = 1, services = [] } = {}
       const handOver = async ([id]) => id && self.lead(id);
       const modules = {
         machineId: self.leader,
+        alarms: () => self.alarms,
         carrier: () => "UDP port 8472",
         handOver,
         clock,

@@ -33,6 +33,7 @@ export class PartialFailures {
   lead(host: Host, { services, server, process }: Life, logger): void {
     const modules = {
       machineId: host.name,
+      alarms: () => [],
       carrier: () => "",
       handOver: (ids) => handOver(server, ids),
       clock: process,

@@ -27,24 +27,30 @@ type Actions = Pick<StoredFault, "isEvicted" | "keeps" | "cutOff" | "reconnected
 
 const noActions: Actions = { isEvicted: false, keeps: [], cutOff: [], reconnected: [] };
 
+export interface LeaderFacts {
+  readonly machineId: string;
+  /** What a firewall must allow for the overlay. */
+  readonly carrier: () => string;
+  /** The store's active alarms. */
+  readonly alarms: () => readonly string[];
+}
+
 interface Step {
+  readonly leader: LeaderFacts;
   readonly cluster: Cluster;
   readonly hosts: readonly HostEvidence[];
   readonly diagnosis: ReadonlyMap<string, Fault>;
-  readonly carrier: () => string;
   /** Whether every step of the last `ms` has asked with this key. */
   readonly hasLasted: (key: string, ms: number) => boolean;
 }
 
 /** Its waiting times start again with each leader. */
 export class Evictions {
-  readonly #leader: string;
-  readonly #carrier: () => string;
+  readonly #leader: LeaderFacts;
   #since = new Map<string, number>();
 
-  constructor(leader: string, carrier: () => string) {
+  constructor(leader: LeaderFacts) {
     this.#leader = leader;
-    this.#carrier = carrier;
   }
 
   next(cluster: Cluster): HostStates {
@@ -55,13 +61,13 @@ export class Evictions {
       this.#since.set(key, since);
       return cluster.now - since >= ms;
     };
-    const hosts = evidenceIn(cluster, this.#leader);
+    const hosts = evidenceIn(cluster, this.#leader.machineId);
     const costs = new Map<string, number>();
     const diagnosis = diagnose(hosts, (id) => {
-      if (!costs.has(id)) costs.set(id, evictionCost(id, this.#leader, cluster));
+      if (!costs.has(id)) costs.set(id, evictionCost(id, this.#leader.machineId, cluster));
       return costs.get(id)!;
     });
-    return nextStates({ cluster, hosts, diagnosis, carrier: this.#carrier, hasLasted });
+    return nextStates({ cluster, hosts, diagnosis, leader: this.#leader, hasLasted });
   }
 }
 
@@ -116,13 +122,13 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   return isSound ? { ...known, isRecovering: true } : known;
 }
 
-function describe(fault: Fault, { carrier }: Step): Pick<StoredFault, "kind" | "message" | "peers"> {
+function describe(fault: Fault, { leader }: Step): Pick<StoredFault, "kind" | "message" | "peers"> {
   const { kind, peers = [] } = fault;
   const problem = fault.peers
     ? linkProblem(
         fault.kind,
         peers.map(({ name }) => name),
-        carrier(),
+        leader.carrier(),
       )
     : diskProblem(fault.kind, fault.path);
   return { kind, message: problemText(problem), peers: peers.map(({ address }) => address) };
@@ -155,9 +161,11 @@ function actionsOn(id: string, fault: StoredFault, evicted: ReadonlySet<string>,
     const { service, project, addresses, hasMajority, hasHealthyMajority, hasPrimary } = database;
     const wasCutOff = fault.cutOff.some((each) => each.service === service);
     const works = hasPrimary && hasHealthyMajority;
-    const isWanted = fault.isRecovering
-      ? wasCutOff && works
-      : hasHealthyMajority || (wasCutOff && hasMajority);
+    // Without a cause, or while the store rejects the writes of an election, a cut-off continues only if it does no harm.
+    const isWanted =
+      fault.isRecovering || step.leader.alarms().length > 0
+        ? wasCutOff && works
+        : hasHealthyMajority || (wasCutOff && hasMajority);
     if (!isWanted || keeps.includes(project) || reconnected.includes(service)) continue;
     if (!works && hasLasted(`election ${id} ${service}`, hostTimings.election)) reconnected.push(service);
     else cutOff.push({ service, addresses });

@@ -8,13 +8,10 @@ import { isEvicted, lateMsMax, mayLead } from "../../../units/core/host-state.ts
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { type Controller, freesSpace } from "../../services/shell/controller.ts";
-import { Evictions } from "../core/evictions.ts";
+import { Evictions, type LeaderFacts } from "../core/evictions.ts";
 import { faultMessage } from "../core/messages.ts";
 
-export interface HealthLeaderModules {
-  readonly machineId: string;
-  /** What a firewall must allow for the overlay. */
-  readonly carrier: () => string;
+export interface HealthLeaderModules extends LeaderFacts {
   /** Makes one of these members the leader, if any of them votes. Rejects with AgentError. */
   readonly handOver: (memberIds: readonly string[]) => Promise<void>;
   readonly clock: Clock;
@@ -34,7 +31,7 @@ export class HealthLeader {
   constructor(controller: Controller, modules: HealthLeaderModules) {
     this.#controller = controller;
     this.#modules = modules;
-    this.#evictions = new Evictions(modules.machineId, modules.carrier);
+    this.#evictions = new Evictions(modules);
     this.#since = modules.clock.now() - hostTimings.introduction;
     const retryMs = { first: hostTimings.diagnosis, max: hostTimings.check };
     new TaskLoop(
