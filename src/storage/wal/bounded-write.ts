@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import koffi from "koffi";
-import { addressOf, errno } from "../../host/libc.ts";
+import { addressOf } from "../../host/libc.ts";
 
 /** Before glibc 2.34, these functions are not in libc itself. */
 const librt = koffi.load("librt.so.1");
@@ -27,15 +27,18 @@ export class BoundedWriter {
   readonly #list = BigUint64Array.of(addressOf(this.#request));
   readonly #timeout = BigInt64Array.of(0n, waitNs);
 
-  /** The number of bytes written, or its promise if the disk is slow. The caller keeps `bytes` alive and unchanged until then. */
-  write(descriptor: number, bytes: Uint8Array, position: number): number | Promise<number> {
+  /**
+   * The number of bytes written, or its promise if the disk is slow. The caller keeps `bytes` alive and unchanged until then. Null if
+   * nothing was queued, as when the process may not start glibc's thread.
+   */
+  write(descriptor: number, bytes: Uint8Array, position: number): number | Promise<number> | null {
     const request = this.#request;
     request.writeInt32LE(descriptor, aiocb.descriptor);
     request.writeBigUInt64LE(addressOf(bytes), aiocb.buffer);
     request.writeUInt32LE(bytes.length, aiocb.length);
     request.writeInt32LE(SIGEV_NONE, aiocb.notify);
     request.writeUIntLE(position, aiocb.position, 6);
-    if (aioWrite(request) !== 0) throw writeError(errno());
+    if (aioWrite(request) !== 0) return null;
     aioSuspend(this.#list, 1, this.#timeout);
     return this.#result() ?? this.#poll();
   }

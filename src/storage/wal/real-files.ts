@@ -83,9 +83,8 @@ class OpenDurable implements DurableFile {
   }
 
   writeBlocking(bytes: Uint8Array, position: number): number | Promise<number> {
-    if (this.#bounded) return this.#bounded.write(this.#descriptor, bytes, position);
     if (this.#bounded === undefined) void this.#loadBounded().catch(() => {});
-    return this.write(bytes, position);
+    return this.#bounded?.write(this.#descriptor, bytes, position) ?? this.write(bytes, position);
   }
 
   async #loadBounded(): Promise<void> {
