@@ -22,8 +22,8 @@ const failoverMutants = [
     name: "spare-for-every-flap",
     what: "a flapping host gets new spares each time",
     file: "src/units/core/silent-hosts.ts",
-    find: "return failures === 0 ||",
-    replace: "return failures >= 0 ||",
+    find: "failures === 0 ||",
+    replace: "failures >= 0 ||",
   },
   {
     name: "spare-and-move",

@@ -1,7 +1,11 @@
 /** Hosts that half fail, with the real checks, diagnosis, controller and engine in virtual time. */
+
 import { test } from "tap";
 import { candidatesIn } from "../../src/apps/ingress/address/core/observe.ts";
 import { diskFaults } from "../../src/units/core/host-checks.ts";
+import { currentHostStates } from "../../src/units/core/host-record.ts";
+import { registryKeys } from "../../src/units/core/registry.ts";
+import { put } from "../../src/units/core/registry-writes.ts";
 import { healthWorld } from "../support/health-world.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { spec } from "../support/services-world.ts";
@@ -161,6 +165,36 @@ test("a recovering host is used again when another one fails", async (t) => {
   t.same([world.faulty(), world.evicted(), world.cutOff()], ["h2 h3", "h2", "h2"]);
 });
 
+test("an unrelated fault on a second host does not end an eviction", async (t) => {
+  const world = await healthWorld(t);
+  world.links.set("h2", "blocked");
+  await world.run(namedMs);
+  world.badDisks.set("h3", "full");
+  await world.run(namedMs);
+  t.same([world.faulty(), world.evicted(), world.cutOff()], ["h2 h3", "h2", "h2"]);
+});
+
+test("a disk with only other services' volumes cuts off no member", async (t) => {
+  const world = await healthWorld(t);
+  const cutOffWith = async (checks, ms = 6000) => {
+    world.describe("h3", { checks });
+    await world.run(ms);
+    return [world.evicted(), world.cutOff()];
+  };
+  const full = (services) => ({ disk: { fault: "full", path: "/srv", services }, links: [], reached: [] });
+  t.same(await cutOffWith(full(["uploads"])), ["h3", ""]);
+  t.same(await cutOffWith(full(["uploads", "db"])), ["h3", "h3"]);
+  t.same(await cutOffWith(undefined, 40_000), ["h3", "h3"], "a report without checks is no repair");
+  t.equal(currentHostStates(world.view.registry).hosts.length, 1);
+  await world.kv.txn({ success: [put(registryKeys.engineLeader(), '{"MachineID":"h2","Version":1}')] });
+  await world.pass(100);
+  t.same(
+    currentHostStates(world.view.registry).hosts,
+    [],
+    "hosts enforce nothing under an earlier release's leader",
+  );
+});
+
 test("a member is cut off only while its database can do without it", async (t) => {
   const world = await healthWorld(t);
   const primary = world.receivers();
@@ -237,6 +271,11 @@ test("a new leader knows that a host is gone, but waits for its fence", async (t
   world.lead("h2");
   await world.run(1500);
   t.same(conditions(), ["gone", "suspect"]);
+  t.equal(
+    world.cluster().table.silences(["h3"], world.clock.now()).get("h3") < 2000,
+    true,
+    "a restore still waits for its report",
+  );
   world.silenced.clear();
   await world.run(10_000);
   t.same([conditions(), world.states().hosts], [["live", "live"], []]);

@@ -2,7 +2,7 @@
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { TaskLoop } from "../../base/task-loop.ts";
 import type { NetworkModule } from "../../network/shell/module.ts";
-import { hostStatesIn, hostStatesKey } from "../../units/core/host-record.ts";
+import { currentHostStates, type HostStates, hostStatesKey } from "../../units/core/host-record.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import { recordKeys } from "../services/core/records.ts";
 import { healthRoutes } from "./routes.ts";
@@ -25,20 +25,23 @@ export function openHealth(given: AppsContext): { hostFault(): string | null } {
   given.serve(serveRoutes(healthRoutes, { leader }));
 
   let fault: (() => string | null) | undefined;
+  let states: HostStates | undefined;
   let opening: TaskLoop | undefined;
   const step = async (): Promise<number> => {
     fault = await (await import("./shell/open.ts")).openChecks(context);
     return Number.POSITIVE_INFINITY;
   };
-  const follow = (keys: ReadonlySet<string> | ReadonlyMap<string, unknown>): void => {
-    if (keys.has(hostStatesKey)) security?.useHostStates?.(hostStatesIn(view.registry.records));
-    if (!opening && config.units !== "off" && [...keys.keys()].some(isNeededFor))
+  const follow = (keys: Iterable<string>): void => {
+    const current = currentHostStates(view.registry);
+    if (current !== states) security?.useHostStates?.(current);
+    states = current;
+    if (!opening && config.units !== "off" && [...keys].some(isNeededFor))
       opening = new TaskLoop(
         { action: "start this host's checks", step },
         { signal: scope.signal, clock, logger },
       );
   };
-  follow(view.registry.records);
+  follow(view.registry.records.keys());
   view.onChange(({ records }) => follow(records));
   return { hostFault: () => fault?.() ?? null };
 }

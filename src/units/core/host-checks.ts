@@ -14,8 +14,18 @@ export type LinkFault = (typeof linkFaults)[number];
 /** The failing links that a host follows at once. */
 export const linksMax = 6;
 
+/** A disk with the volumes of more services counts as the whole host's. */
+const servicesMax = 64;
+
+export interface DiskReport {
+  readonly fault: DiskFault;
+  readonly path: string;
+  /** Those with a volume on a faulty disk. Absent if the store or the images are on one, which all services need. */
+  readonly services?: readonly string[] | undefined;
+}
+
 export interface HostChecks {
-  readonly disk?: { readonly fault: DiskFault; readonly path: string } | undefined;
+  readonly disk?: DiskReport | undefined;
   /** Peers are named by their public IP. */
   readonly links: readonly { readonly fault: LinkFault; readonly peer: string }[];
   /** Those of its fixed peers that answered their last check. */
@@ -27,13 +37,20 @@ export function validChecks(given: HostChecks, line: (text: string) => string): 
   const first = <Item>(list: readonly Item[]): Item[] => (Array.isArray(list) ? list.slice(0, linksMax) : []);
   const { disk } = given;
   const hasDisk = disk && diskFaults.includes(disk.fault) && typeof disk.path === "string";
+  const isListed = Array.isArray(disk?.services) && disk.services.length <= servicesMax;
+  const texts = (list: readonly string[]): string[] =>
+    list.filter((each) => typeof each === "string").map(line);
   return {
-    ...(hasDisk && { disk: { fault: disk.fault, path: line(disk.path) } }),
+    ...(hasDisk && {
+      disk: {
+        fault: disk.fault,
+        path: line(disk.path),
+        ...(isListed && { services: texts(disk.services!) }),
+      },
+    }),
     links: first(given.links)
       .filter((link) => isObject(link) && linkFaults.includes(link.fault) && typeof link.peer === "string")
       .map(({ fault, peer }) => ({ fault, peer: line(peer) })),
-    reached: first(given.reached)
-      .filter((peer) => typeof peer === "string")
-      .map(line),
+    reached: texts(first(given.reached)),
   };
 }

@@ -1,7 +1,7 @@
 /** The part of the hosts' state that outlasts a leader. See docs/internals/format-services.md. Times are milliseconds since 1970. */
 import { isObject, jsonOrNull } from "../../base/json.ts";
 import type { DiskFault, LinkFault } from "./host-checks.ts";
-import type { StoredRecord } from "./registry.ts";
+import type { Registry, StoredRecord } from "./registry.ts";
 
 export const hostStatesKey = "host-states";
 
@@ -64,6 +64,11 @@ export function hostStatesIn(records: ReadonlyMap<string, StoredRecord> | undefi
     );
   }
   return parsed.get(stored)!;
+}
+
+/** The states that hosts act on. Under a leader of an earlier release there are none, because it would never end a cut-off. */
+export function currentHostStates({ engine, records }: Registry): HostStates {
+  return engine?.keepsHostStates ? hostStatesIn(records) : noStates;
 }
 
 function isHost(host: StoredHost): boolean {

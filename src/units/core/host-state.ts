@@ -1,5 +1,7 @@
 /** What the leader may conclude about a host. The machine table holds the evidence. See docs/internals/host-state.md. */
+
 import type { Instant } from "../../base/ids.ts";
+import { checksFeature } from "./host-checks.ts";
 import { hostTimings } from "./host-timings.ts";
 import type { MachineTable } from "./machine-table.ts";
 import { stretchFor } from "./pace.ts";
@@ -31,9 +33,14 @@ export function mayTakeReplicas(id: string, hosts: Hosts): boolean {
   return hosts.table.conditionOf(id, hosts.now) === "live" && !isEvicted(id, hosts);
 }
 
+/** False for a host of an earlier release, which neither runs the checks nor acts on the stored states. */
+export function runsChecks(id: string, { table }: Pick<Hosts, "table">): boolean {
+  return table.descriptionOf(id)?.offer?.features.includes(checksFeature) ?? false;
+}
+
 /** Whether an evicted leader may hand over to this host. */
 export function mayLead(id: string, { table, now }: Hosts): boolean {
-  return table.conditionOf(id, now) === "live" && !table.storedHost(id)?.fault;
+  return table.conditionOf(id, now) === "live" && !table.storedHost(id)?.fault && runsChecks(id, { table });
 }
 
 /** Whether any sound host is a better holder. A holder keeps the address for the projects that only it can serve. */

@@ -114,6 +114,11 @@ export class MachineTable {
     }
   }
 
+  /** For how long the machine had been silent when this engine began, if it is stored as gone. */
+  earlierSilenceMs(machine: string): number {
+    return this.#inherited.get(machine) ?? 0;
+  }
+
   storedHost(machine: string): StoredHost | undefined {
     return hostStatesIn(this.#registry?.records).hosts.find(({ id }) => id === machine);
   }
@@ -126,11 +131,12 @@ export class MachineTable {
     const { machine, incarnation, formerly, challenged } = report;
     const known = this.#machines.get(machine.id);
     if (known ? known.report.incarnation === incarnation : !challenged) return false;
+    if (!known) return now < this.#since + this.#ttlMs;
     const condition = this.conditionOf(machine.id, now);
     // It has booted again. A copy of its disk says the same, but then the original still reports, or has done so beside it.
     const refused = this.#refused.get(machine.id);
     const isCopy = refused?.incarnation === incarnation && refused.isOtherHost;
-    if (known && known.report.incarnation === formerly && !isCopy) return condition === "live";
+    if (known.report.incarnation === formerly && !isCopy) return condition === "live";
     return condition !== "gone";
   }
 
@@ -198,13 +204,16 @@ export class MachineTable {
     return !ids || [...ids].some((id) => !this.descriptionOf(id) && !this.#inherited.has(id));
   }
 
-  /** For how many milliseconds each machine that should report has not. `named`: the machines that the registry names. */
+  /**
+   * For how many milliseconds each machine that should report has not, as far as this engine has seen itself: a stored "gone" must not
+   * let a command give up the host's data. `named`: the machines that the registry names.
+   */
   silences(named: Iterable<string>, now: Instant): Map<string, number> {
     const silences = new Map<string, number>();
     for (const id of this.joined?.ids ?? [...named, ...this.#machines.keys(), ...this.#lost.keys()]) {
       const last = this.#machines.get(id) ?? this.#lost.get(id);
       if (!this.#left.has(id) && this.conditionOf(id, now) !== "live")
-        silences.set(id, now - (last?.receivedAt ?? this.#since - (this.#inherited.get(id) ?? 0)));
+        silences.set(id, now - (last?.receivedAt ?? this.#since));
     }
     return silences;
   }

@@ -97,7 +97,9 @@ export class OutageLimits {
 
   #assess(now: Instant): Outage | null {
     const { table, registry } = this.#modules;
-    const silent = [...table.silences(registry.machinesWithUnits, now)].filter(([, ms]) => ms < outageMsMax);
+    const silent = [...table.silences(registry.machinesWithUnits, now)]
+      .map(([id, ms]) => [id, ms + table.earlierSilenceMs(id)] as const)
+      .filter(([, ms]) => ms < outageMsMax);
     const live = [...table.machines.keys()].filter((id) => table.conditionOf(id, now) === "live");
     const machines = [...live, ...silent.map(([id]) => id)];
     // The shortest time within which too many machines have fallen silent.

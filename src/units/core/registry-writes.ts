@@ -65,7 +65,9 @@ export function claimEngine(machine: string, former?: number): Init<TxnRequest> 
   const compare = former === undefined ? [] : [claimed(former)];
   return {
     compare,
-    success: [put(registryKeys.engineLeader(), JSON.stringify({ MachineID: machine, Version: 1 }))],
+    success: [
+      put(registryKeys.engineLeader(), JSON.stringify({ MachineID: machine, Version: 1, HostStates: true })),
+    ],
   };
 }
 

@@ -137,7 +137,7 @@ export class Registry {
   #records = new Map<string, StoredRecord>();
   #defaultLost: LostMode = lostModeDefault;
   #resetRevision = 0;
-  #engine: { machine: string; revision: number } | null = null;
+  #engine: Registry["engine"] = null;
 
   /** The store's revision that this stands for. 0 before the first list. */
   get revision(): number {
@@ -182,8 +182,12 @@ export class Registry {
     return this.#records;
   }
 
-  /** Who claimed the engine last, and when. */
-  get engine(): { readonly machine: string; readonly revision: number } | null {
+  /** Who claimed the engine last, and when. An engine of an earlier release does not keep the hosts' states. */
+  get engine(): {
+    readonly machine: string;
+    readonly revision: number;
+    readonly keepsHostStates: boolean;
+  } | null {
     return this.#engine;
   }
 
@@ -371,7 +375,9 @@ export class Registry {
 
   #takeEngine(change: RegistryChange): void {
     const machine = change.value === null ? undefined : field(change.value, "MachineID");
-    this.#engine = typeof machine === "string" ? { machine, revision: change.revision } : null;
+    const keepsHostStates = field(change.value ?? "", "HostStates") === true;
+    this.#engine =
+      typeof machine === "string" ? { machine, revision: change.revision, keepsHostStates } : null;
   }
 
   #rebuild(name: string, touched: Touched): void {

@@ -439,7 +439,15 @@ export class Host {
           offer: {
             cpuMillis: 1000,
             memoryBytes: 2 ** 30,
-            features: ["overlay", "systemd", "podman", "volumes", "one-off", ...settingFeatures],
+            features: [
+              "overlay",
+              "systemd",
+              "podman",
+              "volumes",
+              "one-off",
+              "host-checks",
+              ...settingFeatures,
+            ],
           },
         }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.

@@ -6,6 +6,7 @@ export interface Mount {
   readonly device: string;
   /** Such as `/dev/sda2`. */
   readonly source: string;
+  readonly type: string;
 }
 
 /** The mount that a resolved path is on. See proc_pid_mountinfo(5). */
@@ -20,15 +21,22 @@ export function mountOf(path: string, mountInfo: string): Mount | undefined {
     .filter(([, , , , point]) => point === "/" || escaped.startsWith(`${point}/`))
     .sort((a, b) => a[4]!.length - b[4]!.length)
     .at(-1);
-  return fields && { device: fields[2]!, source: fields[fields.indexOf("-") + 2]! };
+  if (!fields) return undefined;
+  const [type, source] = fields.slice(fields.indexOf("-") + 1);
+  return { device: fields[2]!, source: source!, type: type! };
 }
 
-/** From /proc/diskstats. btrfs has a device number of its own, so the name counts too. Undefined without a block device. */
-export function completedWrites({ device, source }: Mount, diskStats: string): string | undefined {
-  return diskStats
+/** From /proc/diskstats. btrfs and ZFS have device numbers of their own, and unless their source names a disk, any disk may be theirs. */
+export function completedWrites({ device, source, type }: Mount, diskStats: string): number {
+  const all = diskStats
+    .trim()
     .split("\n")
-    .map((line) => line.trim().split(/ +/))
-    .find(([major, minor, name]) => `${major}:${minor}` === device || `/dev/${name}` === source)?.[7];
+    .map((line) => line.trim().split(/ +/));
+  const own = all.filter(
+    ([major, minor, name]) => `${major}:${minor}` === device || `/dev/${name}` === source,
+  );
+  const rows = own.length === 0 && (type === "btrfs" || type === "zfs") ? all : own;
+  return rows.reduce((sum, fields) => sum + Number(fields[7] ?? 0), 0);
 }
 
 /** A write that has not returned. It counts checks and not time, so an agent that was suspended suspects no disk. */
@@ -36,10 +44,10 @@ export class PendingWrite {
   checks = 0;
   /** The checks that have seen the same number of completed writes. */
   #idleChecks = 0;
-  #completed: string | undefined;
+  #completed: number | undefined;
 
   /** Counts one more check. */
-  isHungAfter(completed: string | undefined): boolean {
+  isHungAfter(completed: number): boolean {
     this.checks++;
     this.#idleChecks = completed === this.#completed ? this.#idleChecks + 1 : 1;
     this.#completed = completed;

@@ -8,14 +8,13 @@
  */
 import { backoffMs } from "../../../base/backoff.ts";
 import { problemText } from "../../../base/problem.ts";
-import { checksFeature } from "../../../units/core/host-checks.ts";
 import {
   type HostStates,
   hostStatesIn,
   type StoredFault,
   type StoredHost,
 } from "../../../units/core/host-record.ts";
-import { hasRecentReport } from "../../../units/core/host-state.ts";
+import { hasRecentReport, runsChecks } from "../../../units/core/host-state.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { diagnose, type Fault, type HostEvidence } from "./diagnosis.ts";
@@ -107,12 +106,18 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   const [found, known] = [diagnosis.get(id), stored?.fault];
   if (found) {
     if (!known && !hasLasted(`faulty ${id}`, hostTimings.verdict)) return undefined;
-    const isKnown = known?.kind === found.kind && known.peers.length >= (found.peers?.length ?? 0);
+    // Each new cause is a write, which a host could otherwise force every second.
+    const keepsCause =
+      known &&
+      (known.kind === found.kind
+        ? known.peers.length >= (found.peers?.length ?? 0)
+        : !hasLasted(`cause ${id}`, hostTimings.recovery.first));
     const start = known ?? { ...noActions, since: cluster.wallMs, revision: registry.revision };
-    return { ...start, ...(isKnown ? known : describe(found, step)), isRecovering: false };
+    return { ...start, ...(keepsCause ? known : describe(found, step)), isRecovering: false };
   }
   // Silence is no evidence of a repair.
   if (!known || !hasRecentReport(id, cluster)) return known;
+  if (runsChecks(id, cluster) && !cluster.table.descriptionOf(id)!.checks) return known;
   const isSound = hasLasted(`sound ${id}`, hostTimings.verdict);
   const isStable = hasLasted(
     `sound ${id}`,
@@ -142,7 +147,12 @@ function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: S
   const canSpare = (ids: readonly string[]): boolean =>
     new Set(ids).size <= usable.filter(({ id }) => !ids.includes(id)).length;
   const current = faulty.filter(({ fault }) => !fault!.isRecovering);
-  const chosen = [faulty, current].find((list) => canSpare(list.map(({ id }) => id))) ?? [];
+  // An unrelated fault elsewhere is no reason to use an evicted host again.
+  const unrelated = current.filter(
+    ({ id, fault }) =>
+      fault!.isEvicted && !current.some((other) => other.id !== id && other.fault!.kind === fault!.kind),
+  );
+  const chosen = [faulty, current, unrelated].find((list) => canSpare(list.map(({ id }) => id))) ?? [];
   // A fault that all hosts share shows on one of them first.
   return chosen.filter(({ fault }) => fault!.isEvicted || canSpare([...diagnosis.keys()]));
 }
@@ -151,15 +161,13 @@ function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: S
 function actionsOn(id: string, fault: StoredFault, evicted: ReadonlySet<string>, step: Step): Actions {
   const { cluster, hasLasted } = step;
   const keeps = fault.peers.length > 0 ? keptProjects(id, cluster) : [];
-  // Through a host of an earlier release, a primary could keep its lock while it is cut off from the rest.
-  const isEnforced = [...cluster.table.machines.values()].every(({ report }) =>
-    report.machine.offer?.features.includes(checksFeature),
-  );
+  const onFaultyDisk = cluster.table.descriptionOf(id)?.checks?.disk?.services;
   const cutOff: StoredFault["cutOff"][number][] = [];
   const reconnected = [...fault.reconnected];
-  for (const database of isEnforced ? databasesOn(id, evicted, cluster) : []) {
+  for (const database of databasesOn(id, evicted, cluster)) {
     const { service, project, addresses, hasMajority, hasHealthyMajority, hasPrimary } = database;
     const wasCutOff = fault.cutOff.some((each) => each.service === service);
+    if (!wasCutOff && onFaultyDisk && !onFaultyDisk.includes(service)) continue;
     const works = hasPrimary && hasHealthyMajority;
     // Without a cause, or while the store rejects the writes of an election, a cut-off continues only if it does no harm.
     const isWanted =

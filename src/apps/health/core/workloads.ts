@@ -1,6 +1,6 @@
 /** What the eviction of a host means for the services on it. */
 import type { CutOff } from "../../../units/core/host-record.ts";
-import { mayKeepPrimary } from "../../../units/core/host-state.ts";
+import { mayKeepPrimary, runsChecks } from "../../../units/core/host-state.ts";
 import { type Cluster, type Replica, replicasOf } from "../../services/core/observe.ts";
 import { mayGetSpare } from "../../services/core/spares.ts";
 import { trialUnit } from "../../services/core/template.ts";
@@ -67,6 +67,13 @@ export interface Database extends CutOff {
   readonly hasPrimary: boolean;
 }
 
+/** Through a server or a member's host of an earlier release, a primary could keep its role while it is cut off from the rest. */
+function canEnforce(members: readonly Replica[], cluster: Cluster): boolean {
+  return [...cluster.table.machines]
+    .filter(([id, { report }]) => report.machine.memberId || members.some(({ machine }) => machine === id))
+    .every(([id]) => runsChecks(id, cluster));
+}
+
 export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: Cluster): Database[] {
   const { catalog } = cluster;
   return servicesOn(id, cluster).flatMap((service) => {
@@ -76,7 +83,7 @@ export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: C
     const own = all.filter(
       ({ machine, version }) => machine === id && catalog.version(service, version)?.network !== "host",
     );
-    if (own.length === 0) return [];
+    if (own.length === 0 || !canEnforce(all, cluster)) return [];
     const others = all.filter(
       ({ machine }) => machine && !evicted.has(machine) && mayKeepPrimary(machine, cluster),
     );

@@ -29,10 +29,9 @@ export class DiskProbe {
     try {
       const { bavail, blocks, bsize, files, ffree } = await statfs(this.#path);
       const hasNoBlocks = bavail < Math.min(freeMin.bytes / bsize, blocks * freeMin.share);
-      if (hasNoBlocks || (files > 0 && ffree === 0)) return "full";
       this.#file ??= await open(this.#path, O_TMPFILE | constants.O_WRONLY | constants.O_DSYNC, 0o600);
       await this.#file.write(block, 0, block.length, 0);
-      return null;
+      return hasNoBlocks || (files > 0 && ffree === 0) ? "full" : null;
     } catch (error) {
       await this.close();
       return faults[errnoOf(error) ?? ""] ?? null;

@@ -10,8 +10,10 @@ import { DiskProbe } from "./disk-probe.ts";
 
 export interface Directory {
   readonly path: string;
-  /** `store` is never unmounted while the agent runs. A `host-path` may be read-only on purpose, and counts once a write has worked. */
+  /** `store` is never unmounted while the agent runs. A `host-path` may be read-only on purpose. */
   readonly kind: "store" | "managed" | "host-path";
+  /** Absent for the store and the images. */
+  readonly service?: string;
 }
 
 interface Disk extends Directory {
@@ -28,6 +30,8 @@ const rescanEvery = 20;
 
 export class DiskChecks {
   #disks: Disk[] = [];
+  /** By device, the directories on it. */
+  #users = new Map<string, Directory[]>();
   #scanned = "";
   #isScanning = false;
   #checks = 0;
@@ -46,10 +50,12 @@ export class DiskChecks {
         disk.fault = "hung";
     }
     // Writes to a hung disk can use up the thread pool, and the other disks then seem to hang too.
-    const [worst] = this.#disks
+    const faulty = this.#disks
       .filter(({ fault }) => fault)
       .sort((a, b) => (b.pending?.checks ?? 0) - (a.pending?.checks ?? 0));
-    return worst && { fault: worst.fault!, path: worst.path };
+    const users = faulty.flatMap(({ mount }) => this.#users.get(mount.device)!).map(({ service }) => service);
+    const services = users.every((each) => each !== undefined) ? [...new Set(users)] : undefined;
+    return faulty[0] && { fault: faulty[0].fault!, path: faulty[0].path, services };
   }
 
   close(): void {
@@ -63,19 +69,24 @@ export class DiskChecks {
     if (disk.kind !== "store" || !this.#disks.includes(disk)) await disk.probe.close();
     disk.pending = null;
     disk.hasWorked ||= fault === null;
-    disk.fault = disk.hasWorked || disk.kind !== "host-path" ? fault : null;
+    const isIntended = fault === "read-only" && disk.kind === "host-path" && !disk.hasWorked;
+    disk.fault = isIntended ? null : fault;
   }
 
   async #scan(directories: readonly Directory[]): Promise<void> {
     this.#isScanning = true;
     const mountInfo = readOrEmpty("/proc/self/mountinfo");
     const disks = new Map<string, Disk>();
-    for (const { path, kind } of directories) {
+    const users = new Map<string, Directory[]>();
+    for (const directory of directories) {
+      const { path, kind } = directory;
       const real = await realpath(`${path}/`).catch(() => null);
       // A volume is created when its replica starts.
       if (!real && kind === "managed") this.#scanned = "";
       const mount = real && mountOf(real, mountInfo);
-      if (!mount || disks.has(mount.device) || disks.size === disksMax) continue;
+      if (!mount) continue;
+      users.set(mount.device, [...(users.get(mount.device) ?? []), directory]);
+      if (disks.has(mount.device) || disks.size === disksMax) continue;
       const known = this.#disks.find((disk) => disk.path === path && disk.mount.device === mount.device);
       const probe = new DiskProbe(path);
       disks.set(
@@ -84,6 +95,7 @@ export class DiskChecks {
       );
     }
     this.#isScanning = false;
+    this.#users = users;
     if (!this.#isClosed) this.#replace([...disks.values()]);
   }
 

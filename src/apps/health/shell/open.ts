@@ -8,7 +8,7 @@ import { openLibc } from "../../../network/host/netlink/libc.ts";
 import { openProbes } from "../../../network/host/probe/probes.ts";
 import { hasTable } from "../../../network/host/service-routing.ts";
 import type { NetworkModule } from "../../../network/shell/module.ts";
-import { type HostStates, hostStatesIn, hostStatesKey } from "../../../units/core/host-record.ts";
+import { currentHostStates, type HostStates } from "../../../units/core/host-record.ts";
 import { activePath } from "../../replicas/core/volume-layout.ts";
 import type { AppsContext } from "../../runtime/open.ts";
 import type { Controller } from "../../services/shell/controller.ts";
@@ -44,12 +44,16 @@ export async function openChecks(context: HealthContext): Promise<() => string |
   const libc = await openLibc();
   const probes = await openProbes({ clock, random: { uint32: () => randomInt(2 ** 32) } });
   const task = { signal: scope.signal, clock, logger };
-  const states = (): HostStates => hostStatesIn(units.view.registry.records);
+  const states = (): HostStates => currentHostStates(units.view.registry);
   const addresses = (): string[] =>
     states().hosts.flatMap(({ fault }) => fault?.cutOff.flatMap((each) => each.addresses) ?? []);
   const isRoot = process.geteuid?.() === 0;
   const filter = enforceCutOff({ hasTable: isRoot && hasTable(libc, cutOffTable) }, { ...task, addresses });
-  units.view.onChange(({ records }) => records.has(hostStatesKey) && filter.wake());
+  let enforced = states();
+  units.view.onChange(() => {
+    if (states() !== enforced) filter.wake();
+    enforced = states();
+  });
   const [disks, directories] = [new DiskChecks(), directoriesOf(context)];
   scope.signal.addEventListener("abort", () => {
     disks.close();
@@ -62,9 +66,10 @@ export async function openChecks(context: HealthContext): Promise<() => string |
       const status = context.overlay()?.status();
       return status ? overlayOf(status, probes) : null;
     },
-    checkDisks: () =>
-      disks.check(directories()) ??
-      (server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : undefined),
+    checkDisks() {
+      const found = disks.check(directories());
+      return server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : found;
+    },
     unreachable: () => services.cluster?.table.unreachableAddresses ?? [],
     report: (checks) => units.describe({ checks }, false),
   });
@@ -102,8 +107,8 @@ function directoriesOf({ config, runtime }: HealthContext): () => Directory[] {
         .map(
           (mount): Directory =>
             isNamedVolume(mount)
-              ? { path: activePath(replicas.root, nameOfMount(service, mount)), kind: "managed" }
-              : { path: mount.source, kind: "host-path" },
+              ? { path: activePath(replicas.root, nameOfMount(service, mount)), kind: "managed", service }
+              : { path: mount.source, kind: "host-path", service },
         ),
     );
     return [...store, ...(images ?? []), ...volumes];

@@ -32,16 +32,11 @@ test("a disk that completes other writes is slow, not hung", async (t) => {
     return write.checks;
   };
   t.equal(
-    checksUntilHung(() => "7"),
+    checksUntilHung(() => 7),
     3,
   );
   t.equal(
-    checksUntilHung(() => undefined),
-    3,
-    "without a block device",
-  );
-  t.equal(
-    checksUntilHung((check) => `${check >> 1}`),
+    checksUntilHung((check) => check >> 1),
     40,
   );
 });
@@ -51,13 +46,14 @@ test("a path leads to the counters of its device", async (t) => {
 21 20 0:30 / /mnt/my\040disk rw - tmpfs tmpfs rw
 22 21 0:31 / /mnt/my\040disk rw - btrfs /dev/sdb rw
 23 20 0:32 / /mnt/nfs rw - nfs4 server:/ rw
+24 20 0:33 / /tank rw - zfs tank rw
 `;
   const stats = "   8       2 sda2 1 2 3 4 55 6\n   8      16 sdb 1 2 3 4 66 6\n";
   t.same(
-    ["/var/lib", "/mnt/my disk", "/mnt/my disk2", "/mnt/nfs/a"].map((path) =>
+    ["/var/lib", "/mnt/my disk", "/mnt/my disk2", "/mnt/nfs/a", "/tank"].map((path) =>
       completedWrites(mountOf(path, mountInfo), stats),
     ),
-    ["55", "66", "55", undefined],
+    [55, 66, 55, 0, 121],
   );
 });
 
