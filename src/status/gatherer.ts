@@ -97,6 +97,11 @@ export class StatusGatherer implements StatusSource {
     if (passProblem) problems.push(problemIn("units", passProblem));
     const hostFault = this.#modules.hostFault?.();
     if (hostFault) problems.push(problemOfText(hostFault));
+    else if (
+      this.#modules.server?.disk?.isLow &&
+      !problems.some(({ problem }) => problem.includes("NOSPACE"))
+    )
+      problems.push({ problem: "store: this server's disk is almost full", advice: "free some space" });
     const network = this.#modules.network();
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)

@@ -40,7 +40,8 @@ export function runsChecks(id: string, { table }: Pick<Hosts, "table">): boolean
 
 /** Whether an evicted leader may hand over to this host. */
 export function mayLead(id: string, { table, now }: Hosts): boolean {
-  return table.conditionOf(id, now) === "live" && !table.storedHost(id)?.fault && runsChecks(id, { table });
+  const fault = table.storedHost(id)?.fault ?? table.descriptionOf(id)?.checks?.disk;
+  return table.conditionOf(id, now) === "live" && !fault && runsChecks(id, { table });
 }
 
 /** Whether any sound host is a better holder. A holder keeps the address for the projects that only it can serve. */

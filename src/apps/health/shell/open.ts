@@ -75,8 +75,8 @@ export async function openChecks(context: HealthContext): Promise<() => string |
   });
   return () => {
     const fault = states().hosts.find(({ id }) => id === machineId)?.fault;
-    if (fault) return faultMessage(config.name, fault, states());
-    // The store of a server with a faulty disk may not have the leader's verdict.
+    // The store of a server with a faulty disk may have no verdict, or an old one.
+    if (fault && !server?.isBehind()) return faultMessage(config.name, fault, states());
     return checker.disk
       ? `host ${config.name}: ${problemText(diskProblem(checker.disk.fault, checker.disk.path))}`
       : null;
