@@ -297,6 +297,7 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await call(`DELETE ${v1}/registries/registry.example.com`, undefined, 404);
   await call(`POST ${v1}/secrets`, { name: "db", value: "YQ==" });
   await call(`PUT ${v1}/ingress`, { changes: { acmeEmail: "ops@example.com" } });
+  await call(`PUT ${v1}/eviction`, { enabled: true });
   await call(`POST ${v1}/alerts`, { name: "ops", url: `http://${address(1)}:2379/` });
   await call(`POST ${v1}/alerts/ops/test`);
   await call(`GET ${v1}/alerts`);
