@@ -94,6 +94,7 @@ test("these evict nothing", async (t) => {
   const cases = [
     ["light loss", "light-loss", 40_000],
     ["a firewall that drops only pings", "no-pings", 25_000],
+    ["a rate limit for pings", "few-pings", 25_000],
     ["a short interruption", "blocked", 4000],
     ["a partition that heals", "down", 11_000],
     ["a long one", "down", 25_000],
@@ -124,6 +125,23 @@ test("a fault of most hosts is only reported", async (t) => {
     await world.run(30_000);
     t.match(world.message(world.faulty().split(" ")[0]), "stays in use because too few hosts are healthy");
     t.same(world.events(undefined).slice(events), [], `${kind} on ${count} hosts`);
+  }
+});
+
+test("a split overlay leaves the database and its side in use", async (t) => {
+  for (const count of [6, 7]) {
+    const world = await healthWorld(t, { count });
+    const [side, primary] = [world.hostsOf("db").split(" "), world.receivers()];
+    for (const id of side)
+      for (const other of world.names)
+        if (!side.includes(other)) world.links.set(`${id} ${other}`, "blocked");
+    await world.run(90_000);
+    t.not(world.faulty(), "");
+    t.same([world.cutOff(), world.receivers()], ["", primary]);
+    t.ok(
+      side.every((id) => world.serving("web").includes(id)),
+      `${count} hosts, evicted: ${world.evicted()}`,
+    );
   }
 });
 

@@ -116,9 +116,13 @@ export const machine: Group = {
         ...outputOption,
       },
     },
-    forMachines("undrain", "Resume scheduling units on a drained machine", async () => {
-      return (await import("./drain.ts")).handleUndrain;
-    }),
+    forMachines(
+      "undrain",
+      "Resume scheduling units on a drained machine, or on a faulty one once its checks pass",
+      async () => {
+        return (await import("./drain.ts")).handleUndrain;
+      },
+    ),
     {
       name: "eviction",
       positionals: "[state]",

@@ -218,9 +218,9 @@ export class MachineTable {
     return silences;
   }
 
-  /** 0 for a stable machine, and infinite for one that is not live or is evicted. */
+  /** 0 for a stable machine, and infinite for one that is not live or is faulty. */
   stableInMs(machine: string, now: Instant): number {
-    if (this.conditionOf(machine, now) !== "live" || this.storedHost(machine)?.fault?.isEvicted)
+    if (this.conditionOf(machine, now) !== "live" || this.storedHost(machine)?.fault)
       return Number.POSITIVE_INFINITY;
     const { steadySince, returns } = this.#machines.get(machine)!;
     return Math.max(0, steadySince + backoffMs(hostTimings.stable, Math.max(1, returns)) - now);

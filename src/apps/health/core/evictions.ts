@@ -4,7 +4,7 @@
  *     healthy ── the diagnosis names it for some seconds ─► faulty ◄─► recovering ── it stays sound ─► healthy
  *
  * 1. Faulty hosts are evicted only while they do not outnumber the sound ones. Recovering hosts are the first to be used again.
- * 2. A database member on an evicted host is cut off if most members are healthy elsewhere, and reconnected if they cannot do without it.
+ * 2. A database member that the fault affects is cut off if most members are healthy elsewhere, and reconnected if they cannot do without it.
  */
 import { backoffMs } from "../../../base/backoff.ts";
 import { problemText } from "../../../base/problem.ts";
@@ -20,7 +20,7 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { diagnose, type Fault, type HostEvidence } from "./diagnosis.ts";
 import { evidenceIn } from "./evidence.ts";
 import { diskProblem, linkProblem } from "./messages.ts";
-import { databasesOn, evictionCost, keptProjects } from "./workloads.ts";
+import { type Database, databasesOn, evictionCost, holdDatabase, keptProjects } from "./workloads.ts";
 
 type Actions = Pick<StoredFault, "isEvicted" | "keeps" | "cutOff" | "reconnected">;
 
@@ -106,11 +106,11 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   const [found, known] = [diagnosis.get(id), stored?.fault];
   if (found) {
     if (!known && !hasLasted(`faulty ${id}`, hostTimings.verdict)) return undefined;
-    // Each new cause is a write, which a host could otherwise force every second.
+    // A new cause is a write, so it takes a second link, or another kind of fault that lasts.
     const keepsCause =
       known &&
       (known.kind === found.kind
-        ? known.peers.length >= (found.peers?.length ?? 0)
+        ? known.peers.length >= Math.min(2, found.peers?.length ?? 0)
         : !hasLasted(`cause ${id}`, hostTimings.recovery.first));
     const start = known ?? { ...noActions, since: cluster.wallMs, revision: registry.revision };
     return { ...start, ...(keepsCause ? known : describe(found, step)), isRecovering: false };
@@ -145,7 +145,12 @@ function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: S
     checks !== undefined && checks.links.length > 0 && checks.reached.length === 0;
   const usable = hosts.filter((host) => hasRecentReport(host.id, cluster) && !isIsolated(host));
   const canSpare = (ids: readonly string[]): boolean =>
-    new Set(ids).size <= usable.filter(({ id }) => !ids.includes(id)).length;
+    new Set(ids).size <= usable.filter(({ id }) => !ids.includes(id)).length &&
+    // After a split of the overlay, the side with the database is the one that works.
+    !holdDatabase(
+      ids.filter((id) => diagnosis.get(id)?.peers),
+      cluster,
+    );
   const current = faulty.filter(({ fault }) => !fault!.isRecovering);
   // An unrelated fault elsewhere is no reason to use an evicted host again.
   const unrelated = current.filter(
@@ -157,17 +162,24 @@ function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: S
   return chosen.filter(({ fault }) => fault!.isEvicted || canSpare([...diagnosis.keys()]));
 }
 
+/** False if the faulty disk is another service's, or if the host still reaches some peers and the other members. */
+function isAffected(id: string, { service, machines }: Database, { hosts, diagnosis }: Step): boolean {
+  const { checks } = hosts.find((host) => host.id === id)!;
+  if (checks?.disk) return checks.disk.services?.includes(service) ?? true;
+  const peers = diagnosis.get(id)?.peers ?? [];
+  return !checks?.reached.length || peers.some((peer) => machines.includes(peer.id));
+}
+
 /** Rule 2. */
 function actionsOn(id: string, fault: StoredFault, evicted: ReadonlySet<string>, step: Step): Actions {
   const { cluster, hasLasted } = step;
   const keeps = fault.peers.length > 0 ? keptProjects(id, cluster) : [];
-  const onFaultyDisk = cluster.table.descriptionOf(id)?.checks?.disk?.services;
   const cutOff: StoredFault["cutOff"][number][] = [];
   const reconnected = [...fault.reconnected];
   for (const database of databasesOn(id, evicted, cluster)) {
     const { service, project, addresses, hasMajority, hasHealthyMajority, hasPrimary } = database;
     const wasCutOff = fault.cutOff.some((each) => each.service === service);
-    if (!wasCutOff && onFaultyDisk && !onFaultyDisk.includes(service)) continue;
+    if (!wasCutOff && !isAffected(id, database, step)) continue;
     const works = hasPrimary && hasHealthyMajority;
     // Without a cause, or while the store rejects the writes of an election, a cut-off continues only if it does no harm.
     const isWanted =

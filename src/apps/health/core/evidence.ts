@@ -1,5 +1,7 @@
 /** Collects the input of the diagnosis from the hosts' reports. */
+
 import type { HostChecks } from "../../../units/core/host-checks.ts";
+import { hostStatesIn } from "../../../units/core/host-record.ts";
 import { hasRecentReport } from "../../../units/core/host-state.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
@@ -23,12 +25,13 @@ export function evidenceIn(cluster: Cluster, leader: string): HostEvidence[] {
   });
 }
 
-function checksOf(id: string, { table, now }: Cluster): HostChecks | undefined {
+function checksOf(id: string, { table, catalog, now }: Cluster): HostChecks | undefined {
   const { report, steadySince } = table.machines.get(id)!;
   const { checks } = report.machine;
+  const isKnown = hostStatesIn(catalog.registry.records).hosts.some(
+    (host) => host.fault && (host.id === id || host.fault.peers.includes(report.machine.primaryIp)),
+  );
+  if (!checks || isKnown || now - steadySince >= hostTimings.linkRecovery) return checks;
   // A host that has just come back from a partition has yet to notice that its links have too.
-  const isBack = now - steadySince < hostTimings.linkRecovery && !table.storedHost(id)?.fault;
-  return checks && isBack
-    ? { ...checks, links: checks.links.filter(({ fault }) => fault !== "down") }
-    : checks;
+  return { ...checks, links: checks.links.filter(({ fault }) => fault !== "down") };
 }

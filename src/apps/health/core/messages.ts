@@ -8,7 +8,7 @@ const namesMax = 3;
 export function diskProblem(fault: DiskFault, path: string): Problem {
   const [state, advice] = {
     hung: ["does not respond", "check the device and dmesg"],
-    full: ["is full", "free some space"],
+    full: ["is full", "free some space or inodes"],
     "read-only": ["is read-only", "check dmesg, and repair the file system"],
     failing: ["returns I/O errors", "check the device and dmesg"],
   }[fault] as [string, string];
@@ -30,7 +30,7 @@ export function linkProblem(fault: LinkFault, names: readonly string[], carrier:
 
 export function faultMessage(name: string, fault: StoredFault, { reportOnly }: HostStates): string {
   if (fault.isRecovering)
-    return `host ${name} passes its checks again, and counts as faulty until it is stable (${fault.message.split("; ")[0]})`;
+    return `host ${name} passes its checks again, and returns once it is stable; agent machine undrain ${name} ends the wait`;
   if (fault.isEvicted) return `host ${name} is faulty and evicted: ${fault.message}`;
   const reason = reportOnly ? "eviction is off" : "too few hosts are healthy";
   return `host ${name} is faulty, and stays in use because ${reason}: ${fault.message}`;

@@ -61,6 +61,8 @@ function canLeave(service: string, replica: Replica, cluster: Cluster): boolean 
 /** A service with Primary= that has members on a faulty host, and the state of its members on the sound ones. */
 export interface Database extends CutOff {
   readonly project: string;
+  /** The hosts of all its members. */
+  readonly machines: readonly (string | null)[];
   /** Most members are on sound hosts. */
   readonly hasMajority: boolean;
   readonly hasHealthyMajority: boolean;
@@ -72,6 +74,15 @@ function canEnforce(members: readonly Replica[], cluster: Cluster): boolean {
   return [...cluster.table.machines]
     .filter(([id, { report }]) => report.machine.memberId || members.some(({ machine }) => machine === id))
     .every(([id]) => runsChecks(id, cluster));
+}
+
+/** Whether several of these hosts have members of one database, and the other hosts have no majority of them. */
+export function holdDatabase(ids: readonly string[], cluster: Cluster): boolean {
+  return ids.some((id) =>
+    databasesOn(id, new Set(ids), cluster).some(
+      ({ machines, hasMajority }) => !hasMajority && ids.filter((each) => machines.includes(each)).length > 1,
+    ),
+  );
 }
 
 export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: Cluster): Database[] {
@@ -97,6 +108,7 @@ export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: C
       service,
       project: projectOf(service) ?? "",
       addresses: own.flatMap(addressesOf).filter(isRoutable),
+      machines: all.map(({ machine }) => machine),
       hasMajority: isMajority(others),
       hasHealthyMajority: isMajority(
         others.filter(({ health }) => health === "healthy" || health === "stable"),

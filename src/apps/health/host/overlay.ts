@@ -10,6 +10,7 @@ import type { LinkRound } from "../core/links.ts";
 import type { Overlay } from "../shell/checker.ts";
 
 const pings = { screening: 2, round: 10 } as const;
+const connections = 8;
 const smallBytes = 84;
 const clean: LinkRound = { fault: null, loss: 0 };
 
@@ -38,16 +39,18 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
     passes: async (peer) => (await lossTo(addressesOf(peer).inside, mtu, pings.screening)) === 0,
     async measure(peer) {
       const { inside, outside } = addressesOf(peer);
-      const [small, underlay, tcp, loss] = await Promise.all([
+      // Under a rate limit for pings, the first ones pass. If those were small, the MTU would seem to be at fault.
+      const [loss, small, underlay, ...tcp] = await Promise.all([
+        lossTo(inside, mtu, pings.round),
         lossTo(inside, smallBytes, 1),
         lossTo(outside, smallBytes, 1),
-        probes.connect(inside, clientPort, hostTimings.ping),
-        lossTo(inside, mtu, pings.round),
+        ...Array.from({ length: connections }, () => probes.connect(inside, clientPort, hostTimings.ping)),
       ]);
-      if (loss < 1) return loss === 0 ? clean : { fault: "loss", loss };
-      if (small === 0) return { fault: "mtu", loss };
-      // A firewall that drops only pings harms no replica.
-      if (tcp === "open" || tcp === "closed") return clean;
+      const answered = tcp.filter((outcome) => outcome === "open" || outcome === "closed").length;
+      if (loss === 1 && small === 0) return { fault: "mtu", loss };
+      // A firewall that drops or limits only pings harms no replica.
+      if (loss === 0 || answered === connections) return clean;
+      if (loss < 1 || answered > 0) return { fault: "loss", loss };
       return { fault: underlay === 0 ? "blocked" : "down", loss };
     },
   };

@@ -52,7 +52,10 @@ export class Checker {
   async #step(): Promise<number> {
     const { clock, checkDisks, states, report } = this.#modules;
     const [startedAt, overlay, links] = [clock.now(), this.#modules.overlay(), this.#links];
-    const dead = states().hosts.flatMap(({ address, gone, fault }) => (gone && !fault ? address : []));
+    const { hosts } = states();
+    // Either end of a broken link may be gone only because the leader cannot hear it.
+    const involved = hosts.flatMap(({ address, fault }) => (fault ? [address, ...fault.peers] : []));
+    const dead = hosts.flatMap(({ address, gone }) => (gone && !involved.includes(address) ? address : []));
     const peers = overlay?.peers.filter((peer) => !dead.includes(peer)) ?? [];
     links.keepOnly(peers);
     if (startedAt >= this.#checkAt) {

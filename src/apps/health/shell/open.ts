@@ -8,7 +8,7 @@ import { openLibc } from "../../../network/host/netlink/libc.ts";
 import { openProbes } from "../../../network/host/probe/probes.ts";
 import { hasTable } from "../../../network/host/service-routing.ts";
 import type { NetworkModule } from "../../../network/shell/module.ts";
-import { currentHostStates, type HostStates } from "../../../units/core/host-record.ts";
+import { currentHostStates, type HostStates, type StoredFault } from "../../../units/core/host-record.ts";
 import { activePath } from "../../replicas/core/volume-layout.ts";
 import type { AppsContext } from "../../runtime/open.ts";
 import type { Controller } from "../../services/shell/controller.ts";
@@ -45,6 +45,7 @@ export async function openChecks(context: HealthContext): Promise<() => string |
   const probes = await openProbes({ clock, random: { uint32: () => randomInt(2 ** 32) } });
   const task = { signal: scope.signal, clock, logger };
   const states = (): HostStates => currentHostStates(units.view.registry);
+  const ownFault = (): StoredFault | undefined => states().hosts.find(({ id }) => id === machineId)?.fault;
   const addresses = (): string[] =>
     states().hosts.flatMap(({ fault }) => fault?.cutOff.flatMap((each) => each.addresses) ?? []);
   const isRoot = process.geteuid?.() === 0;
@@ -67,14 +68,14 @@ export async function openChecks(context: HealthContext): Promise<() => string |
       return status ? overlayOf(status, probes) : null;
     },
     checkDisks() {
-      const found = disks.check(directories());
+      const found = disks.check(directories(), ownFault()?.message);
       return server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : found;
     },
     unreachable: () => services.cluster?.table.unreachableAddresses ?? [],
     report: (checks) => units.describe({ checks }, false),
   });
   return () => {
-    const fault = states().hosts.find(({ id }) => id === machineId)?.fault;
+    const fault = ownFault();
     // The store of a server with a faulty disk may have no verdict, or an old one.
     if (fault && !server?.isBehind()) return faultMessage(config.name, fault, states());
     return checker.disk

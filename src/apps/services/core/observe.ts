@@ -2,7 +2,7 @@
 
 import type { Instant } from "../../../base/ids.ts";
 import type { Engine } from "../../../units/core/engine.ts";
-import { isCutOff } from "../../../units/core/host-state.ts";
+import { isCutOff, isEvicted } from "../../../units/core/host-state.ts";
 import type { Condition, MachineTable } from "../../../units/core/machine-table.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { UnitReport } from "../../../units/core/report.ts";
@@ -182,7 +182,7 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const { name, machine, condition, report, pin } = replica;
   if (replica.isCompleted) return null;
   if (replica.isCutOff && condition !== "gone")
-    return `it is cut off, because its host ${hostName(machine!, cluster)} is faulty; see agent status`;
+    return `the member on ${hostName(machine!, cluster)} is cut off, because that host is faulty`;
   const lost = lostVolumeOf(replica, cluster);
   if (lost && cluster.table.isRemoved(lost.machine))
     return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
@@ -196,6 +196,8 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
       return `its host ${hostName(pin, cluster)} is down`;
     return verdicts ? obstaclesText(verdicts, cluster) : "waiting to be placed";
   }
+  if (condition === "live" && !report?.problem && isEvicted(machine, cluster))
+    return `host ${hostName(machine, cluster)} is faulty and evicted`;
   if (condition === "live") return report?.problem?.slice(0, 500) ?? null;
   return `host ${hostName(machine, cluster)} is ${condition === "gone" ? "down" : "not responding"}`;
 }
