@@ -8,8 +8,8 @@ const target = "/src/storage/wal/real-files.ts";
 const find = "fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {";
 const replace = `fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
         if (globalThis.diskIsDead) error = Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });`;
-const findSync = "if (this.#bounded) return";
-const replaceSync = "if (this.#bounded && !globalThis.diskIsDead) return";
+const findSync = "return this.#bounded?.write(";
+const replaceSync = "return (globalThis.diskIsDead ? null : this.#bounded)?.write(";
 
 registerHooks({
   load(url, context, nextLoad) {
