@@ -4,15 +4,8 @@ import { AgentError, errnoOf, isUsageError, messageOf } from "../base/errors.ts"
 import { certificateFiles, readValidity } from "../config/certificate-files.ts";
 import { clusterFacts } from "./cluster-facts.ts";
 import { type CheckResult, diagnose, withoutConfiguration } from "./core/checks.ts";
-import {
-  diskFacts,
-  firewallFacts,
-  firstDiskProblem,
-  fsyncFacts,
-  kernelFacts,
-  memoryFacts,
-  portFacts,
-} from "./host-facts.ts";
+import { diskFacts, writeFacts } from "./disk-facts.ts";
+import { firewallFacts, kernelFacts, memoryFacts, portFacts } from "./host-facts.ts";
 import { findAgent, type LocalAgent } from "./local-agent.ts";
 import type { DoctorOptions, DoctorPorts } from "./ports.ts";
 import { replicaFacts } from "./replica-facts.ts";
@@ -34,8 +27,7 @@ export async function runChecks(
   }
   const { config, isSecured, state, areFlagsAssumed = false } = local;
   // Measured first, because it blocks the event loop and would distort the probes.
-  const fsync = await fsyncFacts(config);
-  const diskProblem = await firstDiskProblem(config);
+  const { fsync, diskProblem } = await writeFacts(config);
   const [{ network, addressRange, memory, ...cluster }, disks, ports, certificates] = await Promise.all([
     clusterFacts(local, options, connect),
     diskFacts(config),

@@ -1,13 +1,7 @@
 /** Collects the facts about this host, none of which needs a running agent. */
 
-import { existsSync, fdatasyncSync, writeSync } from "node:fs";
-import { open, realpath, statfs, unlink } from "node:fs/promises";
+import { existsSync } from "node:fs";
 import { totalmem } from "node:os";
-import { dirname, join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import { diskProblem } from "../apps/health/core/messages.ts";
-import { DiskProbe } from "../apps/health/host/disk-probe.ts";
-import { volumesDirectory } from "../apps/spec/volumes.ts";
 import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
 import type { Problem } from "../base/problem.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -23,82 +17,12 @@ import { openLibc } from "../network/host/netlink/libc.ts";
 import { Rtnetlink } from "../network/host/netlink/rtnetlink.ts";
 import { extensionNames } from "../network/host/nft/extension-names.ts";
 import { Nft } from "../network/host/nft/nft.ts";
-import { hostTimings } from "../units/core/host-timings.ts";
 import type { OverlaySettings } from "./cluster-facts.ts";
-import {
-  type DiskFacts,
-  type Facts,
-  isUnknown,
-  type KernelFacts,
-  type MemoryFacts,
-  type PortFacts,
-} from "./core/facts.ts";
+import { type Facts, isUnknown, type KernelFacts, type MemoryFacts, type PortFacts } from "./core/facts.ts";
 import type { LocalAgent } from "./local-agent.ts";
 import { holderOf, holdsAny, listenersOn } from "./proc.ts";
 
-const fsyncLimits = { samples: 31, totalMs: 500, stalledMs: 3000 } as const;
 const needsRoot = { unknown: "only root can inspect the kernel's network features" };
-
-/** The data directory, then the directory of the write-ahead log if that is another; or their nearest existing parents. */
-function directoriesOf({ dataDir, store }: AgentConfig): string[] {
-  const existing = (path: string): string => (existsSync(path) ? path : existing(dirname(path)));
-  const walDir = store.type === "member" ? store.server.walDir : undefined;
-  return [...new Set([dataDir, walDir ?? dataDir].map(existing))];
-}
-
-export function diskFacts(config: AgentConfig): Promise<DiskFacts[]> {
-  return Promise.all(
-    directoriesOf(config).map((path) =>
-      statfs(path).then(
-        ({ bavail, blocks, bsize }) => ({ path, freeBytes: bavail * bsize, totalBytes: blocks * bsize }),
-        (error) => ({ unknown: `cannot read the free space of ${path} (${errnoOf(error)})` }),
-      ),
-    ),
-  );
-}
-
-/** The agent's own disk check, on the usual directories. A running agent also checks the disk of each volume. */
-export async function firstDiskProblem(config: AgentConfig): Promise<Problem | undefined> {
-  const paths = [config.dataDir, ...directoriesOf(config).slice(1), "/var/lib/containers", volumesDirectory];
-  // One at a time, because each hung write keeps a thread of the pool.
-  for (const path of paths) {
-    const probe = new DiskProbe(path);
-    const hung = delay(hostTimings.hungDisk, "hung" as const, { ref: false });
-    const fault = await Promise.race([probe.run().finally(() => probe.close()), hung]);
-    if (fault) return diskProblem(fault, path);
-  }
-  return undefined;
-}
-
-export async function fsyncFacts(config: AgentConfig): Promise<Facts["fsync"]> {
-  if (config.role === "worker") return { unknown: "not measured on a worker" };
-  const path = directoriesOf(config).at(-1)!;
-  const block = Buffer.alloc(4096, 1);
-  const openSynced = async () => {
-    const name = join(await realpath(path), `.doctor-${process.pid}`);
-    const file = await open(name, "wx", 0o600);
-    await unlink(name);
-    await file.write(block);
-    await file.datasync();
-    return file;
-  };
-  try {
-    // The first write runs in a thread, so that a stalled disk is reported.
-    await using file = await Promise.race([openSynced(), delay(fsyncLimits.stalledMs, null)]);
-    if (file === null) return { path, samplesMs: [fsyncLimits.stalledMs] };
-    const samplesMs: number[] = [];
-    const end = performance.now() + fsyncLimits.totalMs;
-    do {
-      const start = performance.now();
-      writeSync(file.fd, block, 0, block.length, 0);
-      fdatasyncSync(file.fd);
-      samplesMs.push(performance.now() - start);
-    } while (samplesMs.length < fsyncLimits.samples && performance.now() < end);
-    return { path, samplesMs };
-  } catch (error) {
-    return { unknown: `cannot write to ${path} (${errnoOf(error) ?? messageOf(error)})` };
-  }
-}
 
 export function memoryFacts({ config, pid }: LocalAgent, status: MemoryStatus | undefined): MemoryFacts {
   const cgroup = cgroupLimit((path) =>

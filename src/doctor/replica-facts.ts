@@ -1,4 +1,5 @@
 /** Tests DNS, virtual IPs and published ports from the network namespace of one of this host's replicas. */
+
 import { Resolver } from "node:dns/promises";
 import { existsSync } from "node:fs";
 import { open, readdir } from "node:fs/promises";
@@ -12,8 +13,11 @@ import { errnoOf, messageOf, unlessMissing } from "../base/errors.ts";
 import { errnoName } from "../host/errno.ts";
 import { primaryAddress } from "../host/primary-address.ts";
 import { readOrEmpty } from "../host/read-file.ts";
+import { cutOffTable } from "../network/core/firewall/service-table.ts";
+import { openLibc } from "../network/host/netlink/libc.ts";
 import { openNamespaceCalls } from "../network/host/netns/calls.ts";
 import { tcpConnect } from "../network/host/probe/tcp-connect.ts";
+import { hasTable } from "../network/host/service-routing.ts";
 import type { Facts, ReplicaFacts } from "./core/facts.ts";
 import { serviceTargets } from "./core/service-targets.ts";
 import { failure } from "./errors.ts";
@@ -32,6 +36,8 @@ export async function replicaFacts({ config, state }: LocalAgent): Promise<Facts
     );
     if (units.length === 0) return null;
     if (state !== "running") return { unknown: "the agent is not running" };
+    if (hasTable(await openLibc(), cutOffTable))
+      return { unknown: "a member of a database is cut off, because its host is faulty; see agent status" };
     const services = await savedServices(config.dataDir);
     if (services.length === 0) return { unknown: "this host's DNS server has not listed any service" };
     const healthy = new Set(services.flatMap(({ replicas }) => replicas.map(({ unit }) => unit)));
