@@ -11,6 +11,27 @@ tap.setTimeout(2_400_000);
 const skip = (await failoverSkipReason()) ?? (await imagesSkipReason("debian-13")) ?? false;
 const polling = { everyMs: 1000 };
 
+async function doctorOn(host) {
+  const { stdout } = await host.exec(["agent", "doctor", "-o", "json"]);
+  return Object.fromEntries(JSON.parse(stdout).checks.map((check) => [check.id, check]));
+}
+
+const commandsDuring = {
+  async "hung-disk"(t, { faulty: [host] }) {
+    const { disk, fsync } = await doctorOn(host);
+    t.match(disk.findings, [{ problem: /does not respond/ }], "agent doctor names the disk, and exits");
+    t.equal(fsync.status, "skipped");
+  },
+  async "blocked-overlay"(t, cluster) {
+    const [host] = cluster.faulty;
+    const { agent, replicas } = await doctorOn(host);
+    t.match(JSON.stringify(agent.findings), "allow UDP port 8472");
+    t.match(replicas.skipped, [/is cut off/]);
+    t.match(await cluster.shell("agent ingress status"), new RegExp(`^${host.name} +evicted `, "m"));
+    t.match(await cluster.shell(`agent machine undrain ${host.name}`), "counts as faulty");
+  },
+};
+
 test("partial failures", { skip }, async (t) => {
   await using lab = await Lab.up(4, labOptions);
   const cluster = new FailoverCluster(lab);
@@ -37,6 +58,7 @@ test("partial failures", { skip }, async (t) => {
           polling,
         );
         await cluster.writes();
+        await commandsDuring[fault.name]?.(t, cluster);
       } finally {
         await repair();
       }

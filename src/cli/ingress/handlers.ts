@@ -111,9 +111,9 @@ function addressText(view: AddressView): string {
 export function proxiesText(proxies: readonly ProxyView[]): string {
   return columns(proxies, {
     HOST: ({ host }) => host,
-    STATE: ({ state }) => state,
+    STATE: ({ state, evicted }) => (evicted ? "evicted" : state),
     PROGRAM: ({ program }) => program ?? "",
     VERSION: ({ version }) => version ?? "",
-    PROBLEM: ({ problem }) => problem ?? "",
+    PROBLEM: ({ problem, evicted }) => problem ?? (evicted ? "its host is faulty; see agent status" : ""),
   });
 }

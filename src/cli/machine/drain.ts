@@ -19,6 +19,7 @@ import { type Occupant, occupantsOf, replicasOn } from "./occupants.ts";
 import { knownVolumes, moveVolumesOff, type VolumeMove } from "./volumes.ts";
 
 const pollMs = 500;
+const problemsTimeoutMs = 2000;
 
 /** A machine's entry in the JSON output. */
 interface Result {
@@ -119,14 +120,28 @@ async function setDraining(
     : "accepts units again";
   const fleet = new FleetApi(client);
   const names = await fleet.names();
+  const faulty = draining ? [] : await faultyHosts(client);
   const results = given.list("machine").map((name): Result => ({ name }));
   const code = await eachResult(results, terminal, async (result) => {
     const id = await findMachine(result.name, client);
     await fleet.setMetadata(id, [[drainingKey, draining ? "true" : ""]]);
     Object.assign(result, { id, name: names.get(id) ?? "", draining });
+    if (faulty.includes(result.name))
+      return `Machine ${result.name} is undrained, and counts as faulty until it passes its checks; see agent status`;
     return `Machine ${result.name || id} ${effect}`;
   });
   return { code, results };
+}
+
+/** Empty if the server has no list of problems, or cannot get it. */
+async function faultyHosts(client: ApiClient): Promise<string[]> {
+  try {
+    const { problems } = await client.call("GET /argosy/v1/problems", { timeoutMs: problemsTimeoutMs });
+    return problems.filter(({ kind }) => kind === "host-faulty").map(({ subject }) => subject);
+  } catch (error) {
+    if (error instanceof CliError) return [];
+    throw error;
+  }
 }
 
 /** Like `each`, and records a failure in its result. */

@@ -34,7 +34,11 @@ export function screen(status: AgentStatus, found: readonly ClusterProblem[] = [
 }
 
 /** The agent's own list has the store's alarms too, and the first few failed backups. */
-export function problemLines({ problems }: AgentStatus, found: readonly ClusterProblem[]): string[] {
+export function problemLines(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
+  // A server that cannot store the leader's verdict reports its disk in other words.
+  const isRepeated = (line: string): boolean =>
+    found.some(({ kind, subject }) => kind === "host-faulty" && line.startsWith(`host ${subject}: `));
+  const problems = status.problems.filter((line) => !isRepeated(line));
   const isListed = ({ kind, message }: ClusterProblem): boolean =>
     problems.some((line) => (kind === "store-alarm" ? line.includes("alarm:") : line.startsWith(message)));
   const others = found.filter((problem) => !isListed(problem));

@@ -29,6 +29,7 @@ export interface ProxyView {
   readonly program: string | null;
   readonly version?: string;
   readonly refreshedAt?: number;
+  readonly evicted?: boolean;
   readonly problem: string | null;
 }
 
@@ -72,6 +73,7 @@ export interface HostStatus extends ImageStatus {
 
 export interface ProxyHost {
   readonly name: string;
+  readonly isEvicted?: boolean;
   /** A string says why there is none. */
   readonly status: HostStatus | string;
 }
@@ -126,7 +128,7 @@ export function routeListOf(
   certificateOf: (host: string) => CertificateView,
   health?: RouteHealth,
 ): RouteList {
-  const proxies = hosts.map(proxyViewOf);
+  const proxies = hosts.map((host) => ({ ...proxyViewOf(host), ...(host.isEvicted && { evicted: true }) }));
   const counts = new Map<string, RouteCounts>();
   const problems = new Map<string, [RouteView["state"], string]>();
   for (const { name, status } of hosts) {
