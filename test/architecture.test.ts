@@ -233,6 +233,15 @@ test("there is no import cycle", async (t) => {
   );
 });
 
+test("other subsystems get a host's state from host-state.ts", async (t) => {
+  const evidence = /\.(conditionOf|silences|hasFailedProbe|presumedUp|answering\.has)\b|table\.isUnreachable/;
+  t.same(
+    [...sources.keys()].filter((file) => folderOf(file) !== "units" && evidence.test(sources.get(file))),
+    [],
+  );
+  t.match('cluster.table.conditionOf(id, now) === "gone"', evidence);
+});
+
 test("test/unit mirrors src", async (t) => {
   const folders = new Set([...sources.keys()].map(posix.dirname));
   const strays: string[] = [];

@@ -127,7 +127,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     callLeader,
     checkIns: roster,
     useHostStates(states) {
-      roster.storedAsGone = new Set(states.hosts.flatMap(({ id, gone }) => (gone ? id : [])));
+      roster.contacts.storedAsGone = new Set(states.hosts.flatMap(({ id, gone }) => (gone ? id : [])));
       connections.cutOff(states);
     },
     link,

@@ -2,11 +2,9 @@
 import { hostTimings } from "../../units/core/host-timings.ts";
 import type { CredentialRecord, HostRole, TokenRecord } from "./records.ts";
 
-/** Every host checks in with the leader this often, and counts as down after `hostDownMs` without. */
-export const checkInMs = 1500;
+export const checkInMs: number = hostTimings.checkIn;
 export const hostDownMs: number = hostTimings.down;
-/** For this long after a server's check-in, the leader counts its raft responses as contact. */
-export const serverCheckInMs = 15_000;
+export const serverCheckInMs: number = hostTimings.serverCheckIn;
 /** A worker whose reports count as contact checks in this often. */
 export const workerCheckInMs = 60_000;
 

@@ -1,5 +1,5 @@
 /**
- * The leader's view of the hosts. Every host checks in regularly; the times are kept in memory only. The leader also finishes joins,
+ * Receives the hosts' regular check-ins on the leader, and passes them to the host state. The leader also finishes joins,
  * tells hosts that are out of contact where the servers are, and does the housekeeping.
  */
 
@@ -10,11 +10,10 @@ import { SerialQueue } from "../../base/serial-queue.ts";
 import { sleep } from "../../base/sleep.ts";
 import type { Server } from "../../server/server-types.ts";
 import { KvError } from "../../store/kv.ts";
-import { listedState } from "../../units/core/host-state.ts";
-import { stretchFor } from "../../units/core/pace.ts";
+import { HostContacts, type JoinedHost } from "../../units/core/host-contacts.ts";
 import { TrustError } from "../core/errors.ts";
 import { type Chore, choresOf } from "../core/housekeeping.ts";
-import { type CheckedIn, type CheckIn, checkInMs, type HostView, serverCheckInMs } from "../core/messages.ts";
+import { type CheckedIn, type CheckIn, type HostView, serverCheckInMs } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { type HostRecord, hostsMax, revokedServersMax, votersMax } from "../core/records.ts";
 import { trustedCertificates, trustedPins } from "../host/ca.ts";
@@ -35,34 +34,26 @@ export interface RosterModules {
   readonly logger: Logger;
 }
 
-/** A new leader waits this long for check-ins before it reports a host as down. */
-const warmUpMs = 2 * checkInMs;
 /** Per round of `tend`; the others follow in later rounds. Each costs a TLS handshake, and overload makes many hosts look lost. */
 const announcementsMax = 10;
 
 export class Roster {
-  /** Machine IDs. A new leader does not wait for these hosts. */
-  storedAsGone: ReadonlySet<string> = new Set();
+  readonly contacts: HostContacts;
   readonly #modules: RosterModules;
-  /** By host ID. */
-  readonly #seenAt = new Map<string, number>();
   /** Host IDs by machine ID, of the workers that have a tag. */
   readonly #workers = new Map<string, string>();
   #recordChanges = 0;
   readonly #unreachableSince = new Map<string, number>();
   /** Each update is a write, which a host could otherwise cause at will. */
   readonly #updates = new RateLimit({ windowMs: 60_000, perKey: 10, keysMax: hostsMax });
-  #leadingSince: number;
   readonly #promotions = new SerialQueue();
   #nextAnnouncement = 0;
-  /** See `stretchFor`. */
-  #stretch = 1;
 
   constructor(modules: RosterModules) {
     this.#modules = modules;
-    this.#leadingSince = modules.clock.now();
+    this.contacts = new HostContacts(modules.clock.now());
     modules.server.shell.onLeaderChange(() => {
-      this.#leadingSince = modules.clock.now();
+      this.contacts.leaderChanged(modules.clock.now());
       this.#unreachableSince.clear();
     });
   }
@@ -78,7 +69,7 @@ export class Roster {
     const tag = this.#tag;
     const host = await hosts.find(name, "linearizable");
     if (host.role === "worker") this.#workers.set(host.machineId, host.id);
-    this.#seenAt.set(host.id, clock.now());
+    this.contacts.checkIn(host.id, clock.now());
     const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
     const reported = { version, issuer, encryptionKey: host.role === "server" ? encryptionKey : undefined };
     const hasChanged =
@@ -104,7 +95,7 @@ export class Roster {
   renew(machineId: string, tag: string): boolean {
     const id = this.#workers.get(machineId);
     if (id === undefined || !this.isLeader || tag !== this.#tag) return false;
-    this.#seenAt.set(id, this.#modules.clock.now());
+    this.contacts.checkIn(id, this.#modules.clock.now());
     return true;
   }
 
@@ -123,10 +114,10 @@ export class Roster {
   async list(): Promise<HostView[]> {
     const { records, clock } = this.#modules;
     const { hosts } = await records.state("local");
-    this.#stretch = stretchFor(hosts.length);
+    this.contacts.setHosts(hosts);
     const isAwaited = (host: HostRecord): boolean =>
-      this.#stateOf(host) === "down" && !this.storedAsGone.has(host.machineId);
-    while (clock.now() < this.#leadingSince + warmUpMs && hosts.some(isAwaited)) await sleep(clock, 100);
+      !host.joining && this.contacts.awaitsCheckIn(this.#withRaftContact(host), clock.now());
+    while (this.isLeader && hosts.some(isAwaited)) await sleep(clock, 100);
     return hosts.map((host) => {
       const { name, role, address, machineId, version } = host;
       const seenAt = this.isLeader ? this.#reportedContact(host) : undefined;
@@ -140,9 +131,7 @@ export class Roster {
     if (!this.isLeader) return false;
     const { records, authority, announce, clock } = this.#modules;
     const state = await records.state("local");
-    this.#stretch = stretchFor(state.hosts.length);
-    const ids = new Set(state.hosts.map(({ id }) => id));
-    for (const id of this.#seenAt.keys()) if (!ids.has(id)) this.#seenAt.delete(id);
+    this.contacts.setHosts(state.hosts);
     const facts = {
       now: clock.wallMs(),
       pins: trustedPins(state.authority),
@@ -151,10 +140,8 @@ export class Roster {
     const chores = choresOf(state, facts);
     for (const chore of chores) await this.#do(chore).catch(this.#failed(chore.type));
 
-    const isWarm = clock.now() >= this.#leadingSince + warmUpMs * this.#stretch;
-    const lost = state.hosts.filter(
-      (host) => isWarm && host.role === "worker" && this.#stateOf(host) === "down",
-    );
+    const workers = state.hosts.filter(({ role, joining }) => role === "worker" && !joining);
+    const lost = workers.filter((host) => this.contacts.isOutOfContact(host, clock.now()));
     const first = this.#nextAnnouncement < lost.length ? this.#nextAnnouncement : 0;
     this.#nextAnnouncement = first + announcementsMax;
     await Promise.all(
@@ -166,36 +153,30 @@ export class Roster {
   #stateOf(host: HostRecord): HostView["state"] {
     if (host.joining) return "joining";
     if (!this.isLeader) return "unknown";
-    const contact = {
-      seenAt: this.#contactAt(host),
-      isStoredAsGone: this.storedAsGone.has(host.machineId),
-      leadingSince: this.#leadingSince,
-      stretch: this.#stretch,
-    };
-    return listedState(contact, this.#modules.clock.now());
+    return this.contacts.listedState(this.#withRaftContact(host), this.#modules.clock.now());
   }
 
-  /** A server that has checked in with this leader stays in contact through raft, until its next check-in is overdue. */
-  #contactAt(host: HostRecord): number | undefined {
+  #withRaftContact(host: HostRecord): JoinedHost {
     const { server, hosts, clock } = this.#modules;
-    const seenAt = this.#seenAt.get(host.id);
     const member = hosts.memberOf(host);
-    if (seenAt === undefined || seenAt < this.#leadingSince || !member) return seenAt;
+    if (!member) return host;
     const { progress, stalledMs } = server.raft;
     const heardAt =
       member.ID === server.identity.memberId
         ? clock.now()
         : (progress.get(MemberId(member.ID))?.heardAt ?? Number.NEGATIVE_INFINITY) + stalledMs;
-    return Math.max(seenAt, Math.min(heardAt, clock.now(), seenAt + serverCheckInMs));
+    return { ...host, raftContactAt: Math.min(heardAt, clock.now()) };
   }
 
   /** An upgrade takes contact since a restart as proof that check-ins work, so raft does not count on a newer connection. */
   #reportedContact(host: HostRecord): number | undefined {
     const { server, hosts } = this.#modules;
-    const seenAt = this.#seenAt.get(host.id);
+    const seenAt = this.contacts.checkedInAt(host.id);
     const member = hosts.memberOf(host);
     const link = member && server.transport.active().get(MemberId(member.ID));
-    return link && seenAt !== undefined && link.connectedSince > seenAt ? seenAt : this.#contactAt(host);
+    return link && seenAt !== undefined && link.connectedSince > seenAt
+      ? seenAt
+      : this.contacts.contactAt(this.#withRaftContact(host));
   }
 
   /** True once the server votes, or stands by because enough others do. One at a time, so that the count holds. */

@@ -15,6 +15,8 @@ export interface StoredFault {
   readonly kind: DiskFault | LinkFault;
   /** The cause and the remedy. */
   readonly message: string;
+  /** A directory on the faulty disk. */
+  readonly path?: string | undefined;
   /** The public IPs at the other ends of its failing links. */
   readonly peers: readonly string[];
   readonly since: number;

@@ -3,12 +3,35 @@
 import type { Instant } from "../../base/ids.ts";
 import { checksFeature } from "./host-checks.ts";
 import { hostTimings } from "./host-timings.ts";
-import type { MachineTable } from "./machine-table.ts";
+import type { Condition, MachineTable } from "./machine-table.ts";
 import { stretchFor } from "./pace.ts";
 
 export interface Hosts {
   readonly table: MachineTable;
   readonly now: Instant;
+}
+
+export function conditionOf(id: string, { table, now }: Hosts): Condition {
+  return table.conditionOf(id, now);
+}
+
+/** Whether its last report is current. */
+export function isReporting(id: string, hosts: Hosts): boolean {
+  return conditionOf(id, hosts) === "live";
+}
+
+export function isGone(id: string, hosts: Hosts): boolean {
+  return conditionOf(id, hosts) === "gone";
+}
+
+/** Whether it is silent and has failed a probe. */
+export function isUnreachable(id: string, { table }: Pick<Hosts, "table">): boolean {
+  return table.isUnreachable(id);
+}
+
+/** Whether only its agent is silent, so that its replicas may still serve. */
+export function answersProbes(id: string, { table }: Pick<Hosts, "table">): boolean {
+  return table.answering.has(id);
 }
 
 /** A faulty host that the cluster can do without. With `project`, false if only that host can serve the project. */
@@ -88,20 +111,13 @@ export function hasRecentReport(id: string, hosts: Hosts): boolean {
   return known !== undefined && hosts.now - known.receivedAt < lateMsMax(hosts);
 }
 
-/** The leader's last contact with a joined host. Check-ins count too, because an agent with `--units off` sends no reports. */
-export interface Contact {
-  readonly seenAt: number | undefined;
-  readonly isStoredAsGone: boolean;
-  readonly leadingSince: number;
-  /** See `stretchFor`. */
-  readonly stretch: number;
+/** Whether a command should wait, because a host has only just fallen silent. `named`: see `MachineTable.silences`. */
+export function awaitsReport(named: Iterable<string>, { table, now }: Hosts): boolean {
+  return [...table.silences(named, now).values()].some((ms) => ms < hostTimings.late);
 }
 
-/** The state in `agent status`. */
-export function listedState(contact: Contact, now: number): "up" | "down" | "unknown" {
-  const { seenAt = Number.NEGATIVE_INFINITY, leadingSince, stretch } = contact;
-  // The workers of a large cluster need time to find a new leader.
-  const mayBeSearching = !contact.isStoredAsGone && now < leadingSince + hostTimings.down * (stretch - 1);
-  if (seenAt < leadingSince && mayBeSearching) return "unknown";
-  return now - seenAt < hostTimings.down * stretch ? "up" : "down";
+/** For how much longer a host of a large cluster may only be late, after a command has waited for it. Otherwise 0. */
+export function mayBeLateForMs(id: string, hosts: Hosts): number {
+  const silentMs = hosts.table.silences([id], hosts.now).get(id) ?? 0;
+  return silentMs < hostTimings.late ? 0 : Math.max(0, lateMsMax(hosts) - silentMs);
 }

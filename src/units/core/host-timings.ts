@@ -8,6 +8,12 @@ export const hostTimings = {
   introduction: 1500,
   /** The same for a host that is stored as gone. It may have returned just before the election. */
   storedGone: 1000,
+  /** Between two check-ins of a host that has no other contact with the leader. */
+  checkIn: 1500,
+  /** For this long after a server's check-in, its raft messages count as contact. */
+  serverCheckIn: 15_000,
+  /** A new leader waits this long for check-ins before it lists a host as down. */
+  firstCheckIn: 3000,
   /** Without contact for this long, times `stretchFor`, a host is listed as down. */
   down: 5000,
   /** A worker may need this long, times `stretchFor`, to notice that its server is lost and to find the next leader. */

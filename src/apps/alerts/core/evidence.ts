@@ -1,4 +1,5 @@
 /** An announced problem ends when its subject is seen to work, or has been removed. That it is no longer found is not enough. */
+import { isReporting } from "../../../units/core/host-state.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { type Cluster, replicasOf } from "../../services/core/observe.ts";
 import { goalOf } from "../../services/core/records.ts";
@@ -50,7 +51,5 @@ function isUnreported(name: string, { catalog, table, now }: Cluster): boolean {
   const unit = catalog.registry.units.get(name);
   if (unit?.desired !== "launched") return false;
   const machines = unit.target === null ? [...table.machines.keys()] : [unit.target];
-  return !machines.some(
-    (id) => table.conditionOf(id, now) === "live" && table.machines.get(id)?.units.has(name),
-  );
+  return !machines.some((id) => isReporting(id, { table, now }) && table.machines.get(id)?.units.has(name));
 }

@@ -1,4 +1,5 @@
 /** The problems of routes, from the reports of the proxies. A string in place of a finding is the ID of an undecided problem. */
+import { conditionOf, isGone } from "../../../units/core/host-state.ts";
 import type { RouteTraffic } from "../../../units/core/report.ts";
 import { addressViewOf } from "../../ingress/address/core/observe.ts";
 import type { ProxyRoute } from "../../ingress/core/state.ts";
@@ -24,9 +25,9 @@ export function* routeFindings(
   cluster: Cluster,
 ): Generator<Finding | string> {
   if (routes.length === 0) return;
-  const { table, catalog, now, wallMs } = cluster;
+  const { table, catalog, wallMs } = cluster;
   const machines = Array.from(table.machines.values(), ({ report }) => report.machine).filter(
-    ({ id }) => table.conditionOf(id, now) !== "gone",
+    ({ id }) => !isGone(id, cluster),
   );
   const settings = ingressSettingsIn(catalog.registry.records);
   if (settings?.hosts && !machines.some((each) => runsProxy(settings, catalog.registry.metadataOf(each))))
@@ -83,12 +84,12 @@ export function isRejection({ command }: Pick<Finding, "command">): boolean {
 
 /** The IDs of the routes that are not seen to work. Repeats count here, because one success does not end the outage of a single client. */
 export function unprovenRoutes(routes: readonly ProxyRoute[], cluster: Cluster): Set<string> {
-  const { table, now } = cluster;
+  const { table } = cluster;
   const traffic = trafficByRoute(cluster);
   // The successes of the other hosts may be older than the failures of one that has just fallen silent.
   const unreported = new Set(
     [...table.machines]
-      .filter(([machine]) => table.conditionOf(machine, now) === "suspect")
+      .filter(([machine]) => conditionOf(machine, cluster) === "suspect")
       .flatMap(([, { report }]) => report.machine.ingress?.traffic?.routes.map(({ id }) => id) ?? []),
   );
   const works = (id: string): boolean => {

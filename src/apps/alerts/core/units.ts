@@ -1,5 +1,7 @@
 /** The problems of units that belong to no service. */
+
 import type { Steps } from "../../../base/steps.ts";
+import { isGone } from "../../../units/core/host-state.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import type { Finding } from "./findings.ts";
@@ -41,7 +43,7 @@ function faultOf(
       : null;
   for (const id of target === null ? table.machines.keys() : [target]) {
     const report = table.machines.get(id)?.units.get(name);
-    if (!report || table.conditionOf(id, now) === "gone") continue;
+    if (!report || isGone(id, { table, now })) continue;
     const isLooping =
       report.sub === "auto-restart" && report.exitStatus !== 0 && (report.restarts ?? 0) >= crashLoopRestarts;
     if (report.active === "failed" || isLooping)

@@ -14,7 +14,7 @@ import {
   type StoredFault,
   type StoredHost,
 } from "../../../units/core/host-record.ts";
-import { hasRecentReport, runsChecks } from "../../../units/core/host-state.ts";
+import { answersProbes, hasRecentReport, isGone, runsChecks } from "../../../units/core/host-state.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { diagnose, type Fault, type HostEvidence } from "./diagnosis.ts";
@@ -93,11 +93,11 @@ function nextState({ id, address }: HostEvidence, step: Step): StoredHost {
 }
 
 function nextGone(id: string, stored: StoredHost | undefined, cluster: Cluster): StoredHost["gone"] {
-  const { table, catalog, now, wallMs } = cluster;
-  if (table.conditionOf(id, now) !== "gone") return table.machines.has(id) ? undefined : stored?.gone;
+  const { table, catalog, wallMs } = cluster;
+  if (!isGone(id, cluster)) return table.machines.has(id) ? undefined : stored?.gone;
   // A host with `--units off` never reports.
   const hasReported = table.descriptionOf(id) !== undefined || catalog.registry.assignedTo(id).size > 0;
-  return stored?.gone ?? (hasReported ? { since: wallMs, answered: table.answering.has(id) } : undefined);
+  return stored?.gone ?? (hasReported ? { since: wallMs, answered: answersProbes(id, cluster) } : undefined);
 }
 
 function nextFault(id: string, stored: StoredHost | undefined, step: Step): StoredFault | undefined {
@@ -127,7 +127,7 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   return isSound ? { ...known, isRecovering: true } : known;
 }
 
-function describe(fault: Fault, { leader }: Step): Pick<StoredFault, "kind" | "message" | "peers"> {
+function describe(fault: Fault, { leader }: Step): Pick<StoredFault, "kind" | "message" | "peers" | "path"> {
   const { kind, peers = [] } = fault;
   const problem = fault.peers
     ? linkProblem(
@@ -136,7 +136,8 @@ function describe(fault: Fault, { leader }: Step): Pick<StoredFault, "kind" | "m
         leader.carrier(),
       )
     : diskProblem(fault.kind, fault.path);
-  return { kind, message: problemText(problem), peers: peers.map(({ address }) => address) };
+  const path = fault.peers ? undefined : fault.path;
+  return { kind, message: problemText(problem), path, peers: peers.map(({ address }) => address) };
 }
 
 /** Rule 1. */

@@ -7,7 +7,6 @@ import { realpath } from "node:fs/promises";
 import { readOrEmpty } from "../../../host/read-file.ts";
 import type { DiskFault, HostChecks } from "../../../units/core/host-checks.ts";
 import { completedWrites, type Mount, mountOf, PendingWrite } from "../core/disks.ts";
-import { diskProblem } from "../core/messages.ts";
 import { DiskProbe } from "./disk-probe.ts";
 
 export interface Directory {
@@ -39,15 +38,15 @@ export class DiskChecks {
   #checks = 0;
   #isClosed = false;
 
-  /** Call it every `hostTimings.check`. Of the directories on one disk, the first is used. `known` is the stored fault's message. */
-  check(directories: readonly Directory[], known?: string): HostChecks["disk"] {
+  /** Call it every `hostTimings.check`. Of the directories on one disk, the first is used. `faultyPath` is that of the stored fault. */
+  check(directories: readonly Directory[], faultyPath?: string): HostChecks["disk"] {
     const wanted = JSON.stringify([Math.floor(this.#checks++ / rescanEvery), directories]);
     if (wanted !== this.#scanned && !this.#isScanning) {
       this.#scanned = wanted;
       void this.#scan(directories);
     }
     for (const disk of this.#disks) {
-      if (!disk.pending) void this.#probe(disk, known);
+      if (!disk.pending) void this.#probe(disk, faultyPath);
       else if (disk.pending.isHungAfter(completedWrites(disk.mount, readOrEmpty("/proc/diskstats"))))
         disk.fault = "hung";
     }
@@ -65,13 +64,13 @@ export class DiskChecks {
     this.#replace([]);
   }
 
-  async #probe(disk: Disk, known: string | undefined): Promise<void> {
+  async #probe(disk: Disk, faultyPath: string | undefined): Promise<void> {
     disk.pending = new PendingWrite();
     const fault = await disk.probe.run();
     if (disk.kind !== "store" || !this.#disks.includes(disk)) await disk.probe.close();
     disk.pending = null;
     disk.hasWorked ||= fault === null;
-    const wasReported = known?.startsWith(diskProblem("read-only", disk.path).problem);
+    const wasReported = disk.path === faultyPath;
     const isIntended = fault === "read-only" && disk.kind === "host-path" && !disk.hasWorked && !wasReported;
     disk.fault = isIntended ? null : fault;
   }

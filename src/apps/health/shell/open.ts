@@ -68,7 +68,7 @@ export async function openChecks(context: HealthContext): Promise<() => string |
       return status ? overlayOf(status, probes) : null;
     },
     checkDisks() {
-      const found = disks.check(directories(), ownFault()?.message);
+      const found = disks.check(directories(), ownFault()?.path);
       return server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : found;
     },
     unreachable: () => services.cluster?.table.unreachableAddresses ?? [],

@@ -1,6 +1,8 @@
 /** The commands about routes as the leader performs them. */
+
 import { AgentError } from "../../../base/errors.ts";
 import { assertKnownFormat, recordIn } from "../../../records/core/record.ts";
+import { isEvicted, isGone, isReporting, isUnreachable } from "../../../units/core/host-state.ts";
 import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { goalOf } from "../../services/core/records.ts";
@@ -38,13 +40,14 @@ export class IngressOperations {
 
   /** Without `services`, all routes. */
   async list(services?: readonly string[] | null): Promise<RouteList> {
-    const { catalog, table: machines, now, wallMs } = this.#controller.cluster;
+    const { cluster } = this.#controller;
+    const { catalog, wallMs } = cluster;
     const table = new RouteTable();
     for (const name of services ?? catalog.names) {
       const endpoints = catalog.endpoints(name);
       // A replica on a lost host may keep its traffic, but is not known to be healthy.
       const replicas = endpoints?.replicas.filter(
-        ({ machine }) => machines.conditionOf(machine, now) !== "gone" && !machines.isUnreachable(machine),
+        ({ machine }) => !isGone(machine, cluster) && !isUnreachable(machine, cluster),
       );
       table.set(name, endpoints && { ...endpoints, replicas: replicas! });
     }
@@ -136,7 +139,7 @@ export class IngressOperations {
       .filter((machine) => runsProxy(settings, catalog.registry.metadataOf(machine)))
       .sort((a, b) => a.name.localeCompare(b.name));
     const statusOf = async ({ id, offer }: (typeof machines)[number]): Promise<ProxyHost["status"]> => {
-      if (table.conditionOf(id, now) !== "live") return "the host is down or not responding";
+      if (!isReporting(id, { table, now })) return "the host is down or not responding";
       if (!offer?.features.includes(routesFeature)) return "its agent cannot serve routes; upgrade it";
       return this.#modules.statusOf(id).then(readHostStatus, (error: unknown) => {
         if (!(error instanceof AgentError)) throw error;
@@ -144,7 +147,11 @@ export class IngressOperations {
       });
     };
     return Promise.all(
-      machines.map(async (machine) => ({ name: machine.name, status: await statusOf(machine) })),
+      machines.map(async (machine) => ({
+        name: machine.name,
+        isEvicted: isEvicted(machine.id, { table }),
+        status: await statusOf(machine),
+      })),
     );
   }
 }

@@ -5,6 +5,7 @@
  * 2. Hosts may take as long to act on new endpoints, and each chooses its own moment.
  * 3. Replicas are created in batches, because their hosts all call the servers while they set them up.
  */
+import { answersProbes } from "../../../units/core/host-state.ts";
 import { batchMsFor } from "../../../units/core/pace.ts";
 import type { Endpoints, SlotEndpoint } from "../../spec/endpoints.ts";
 import type { Replica } from "./observe.ts";
@@ -68,7 +69,7 @@ function isImportant({ state, cluster }: Plan, before: Endpoints | undefined, af
     slot?.addresses.some((address) => !after.slots?.[index]?.addresses.includes(address)) ?? false;
   if (before?.slots?.some(isOutdated)) return true;
   if (!before?.replicas.length) return state.stable !== null;
-  const slow = after.silent?.filter(({ machine }) => cluster.table.answering.has(machine)) ?? [];
+  const slow = after.silent?.filter(({ machine }) => answersProbes(machine, cluster)) ?? [];
   const working = new Set([...after.replicas, ...slow].map((each) => JSON.stringify(each)));
   const fronts = ({ routes, published, bound }: Endpoints): string =>
     JSON.stringify({ routes, published, bound });

@@ -5,6 +5,7 @@
  * The bound: a replica that may be serving is removed only if enough others are `stable` on live hosts. That is the wanted
  * number when new replicas start first, and `Parallelism` fewer when old ones stop first.
  */
+import { answersProbes } from "../../../units/core/host-state.ts";
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { creationLimit } from "./batching.ts";
 import { isSilentMember, mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
@@ -125,7 +126,7 @@ function classify(step: Step, replica: Replica): void {
 /** With Replicas=all, a replica has no replacement. Like a global unit, it keeps running on a draining host, and on one without an agent. */
 function outlastsEligibility(replica: Replica, plan: Plan): boolean {
   if (replica.condition !== "gone") return replica.draining;
-  return mayStillRun(replica, plan) && plan.cluster.table.answering.has(replica.machine!);
+  return mayStillRun(replica, plan) && answersProbes(replica.machine!, plan.cluster);
 }
 
 function isAwayFromData({ slots, hasData }: Step, { slot, pin, machine, isCompleted }: Replica): boolean {

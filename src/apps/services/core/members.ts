@@ -1,4 +1,5 @@
 /** Keeps a service's membership record (spec/membership.ts) in step with its replicas. */
+import { isGone } from "../../../units/core/host-state.ts";
 import { hasMembership, type Member, type Membership, slotAliasesOf } from "../../spec/membership.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Replica } from "./observe.ts";
@@ -35,7 +36,7 @@ export function updateMembership(plan: Plan): void {
     aliases: [...(spec.aliases ?? []), ...slotAliasesOf(spec.container)],
     dnsServers: spec.container?.dnsServers ?? [],
     replicas: replicas
-      .filter(({ unit, machine }) => kept.has(unit) || table.conditionOf(machine, now) !== "gone")
+      .filter(({ unit, machine }) => kept.has(unit) || !isGone(machine, { table, now }))
       .sort((a, b) => (a.unit < b.unit ? -1 : 1)),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.membership = after;

@@ -2,7 +2,7 @@
 
 import type { Instant } from "../../../base/ids.ts";
 import type { Engine } from "../../../units/core/engine.ts";
-import { isCutOff, isEvicted } from "../../../units/core/host-state.ts";
+import { answersProbes, conditionOf, isCutOff, isEvicted, isGone } from "../../../units/core/host-state.ts";
 import type { Condition, MachineTable } from "../../../units/core/machine-table.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { UnitReport } from "../../../units/core/report.ts";
@@ -68,7 +68,7 @@ export function observe(
 ): Replica {
   const { name, target: machine, requirements } = unit;
   const known = machine === null ? undefined : table.machines.get(machine);
-  const condition = machine === null ? null : table.conditionOf(machine, now);
+  const condition = machine === null ? null : conditionOf(machine, { table, now });
   const isCompleted = completed.includes(name);
   const report = isCompleted ? { ...completedReport, name } : known?.units.get(name);
   const isWithdrawn = withdrawn.includes(name);
@@ -139,7 +139,7 @@ export function eligibleHosts(version: Version, { catalog, table, now }: Cluster
   const occupied = new Set(own.flatMap(({ requirements }) => requirements.machineId ?? []));
   const isEligible = (id: string): boolean => {
     const machine = table.machines.get(id)?.report.machine;
-    if (table.conditionOf(id, now) === "gone" || machine?.draining) return false;
+    if (isGone(id, { table, now }) || machine?.draining) return false;
     if (!machine) return true;
     const fits = machineFits(constraints, { id, metadata: catalog.registry.metadataOf(machine) });
     return fits && (occupied.has(id) || !offerObstacle(needs, machine.offer));
@@ -186,14 +186,13 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const lost = lostVolumeOf(replica, cluster);
   if (lost && cluster.table.isRemoved(lost.machine))
     return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
-  if (lost && cluster.table.answering.has(lost.machine))
+  if (lost && answersProbes(lost.machine, cluster))
     return `its host ${lost.host} is down, but answered on the network after its agent fell silent, so the replica may still be serving; run systemctl restart argosy on ${lost.host}, or see agent volume list if the host is lost`;
   if (lost)
     return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
   if (machine === null) {
     const verdicts = cluster.engine.explain(name)?.machines;
-    if (pin?.length === 32 && cluster.table.conditionOf(pin, cluster.now) === "gone")
-      return `its host ${hostName(pin, cluster)} is down`;
+    if (pin?.length === 32 && isGone(pin, cluster)) return `its host ${hostName(pin, cluster)} is down`;
     return verdicts ? obstaclesText(verdicts, cluster) : "waiting to be placed";
   }
   if (condition === "live" && !report?.problem && isEvicted(machine, cluster))
@@ -222,7 +221,7 @@ function lostVolumeOf(
   { catalog, table, now }: Cluster,
 ): Volume | undefined {
   const host = machine ?? pin;
-  if (host === null || (table.conditionOf(host, now) !== "gone" && !table.isRemoved(host))) return undefined;
+  if (host === null || (!isGone(host, { table, now }) && !table.isRemoved(host))) return undefined;
   const spec = catalog.version(unit.requirements.replica!.service, version)?.spec;
   return spec?.volumes
     .map((mount) => nameOfMount(spec.name, mount))

@@ -7,8 +7,10 @@
  * 3. The move is cancelled if a deploy needs the service or the room, or if the replacement does not become healthy.
  * 4. After a failure, the next move waits with a backoff, and prefers another host.
  */
+
 import { backoffMs } from "../../../base/backoff.ts";
 import { shortDurationText } from "../../../base/duration.ts";
+import { isReporting } from "../../../units/core/host-state.ts";
 import { writtenVolumesOf } from "../../spec/mounts.ts";
 import { type Cluster, hostName, problemOf, type Replica, replicasOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -114,7 +116,7 @@ export function startAutoMove(plan: Plan, version: Version): void {
   const { state, replicas, cluster } = plan;
   if (!mayMove(plan, version)) return;
   const { table, now } = cluster;
-  const live = [...table.machines.keys()].filter((id) => table.conditionOf(id, now) === "live");
+  const live = [...table.machines.keys()].filter((id) => isReporting(id, cluster));
   const byHost = Map.groupBy(replicas, ({ machine }) => machine);
   const counts = live.map((id) => byHost.get(id)?.length ?? 0);
   const mayBeUneven = version.spec.spread !== null || Math.max(...counts) - Math.min(...counts) >= 2;

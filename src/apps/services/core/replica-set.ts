@@ -5,6 +5,7 @@
  * 1. A member that may be serving stops only while all others are stable.
  * 2. A forced rollout records the members that are down, and does not wait for those. The others still stop in turn.
  */
+import { isGone } from "../../../units/core/host-state.ts";
 import { conflict } from "../../spec/errors.ts";
 import { dataMountsOf, keepsData, sharesVolume, writtenVolumesOf } from "../../spec/mounts.ts";
 import { fullName, localName, projectOf } from "../../spec/names.ts";
@@ -91,8 +92,7 @@ function memberOf(
   if (replica?.health === "stable") return member("stable", "is healthy");
   if (replica?.health === "healthy") return member("healthy", "has only just become healthy");
   if (replica?.health === "unhealthy") return member("down", "is unhealthy");
-  if (machine && cluster.table.conditionOf(machine, cluster.now) === "gone")
-    return member("absent", "is down with its host");
+  if (machine && isGone(machine, cluster)) return member("absent", "is down with its host");
   return member("unknown", replica?.health === "unknown" ? "is not responding" : "is not healthy yet");
 }
 

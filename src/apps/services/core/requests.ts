@@ -1,5 +1,7 @@
 /** The recent requests that the hosts' proxies have reported. */
+
 import type { Instant } from "../../../base/ids.ts";
+import { isReporting } from "../../../units/core/host-state.ts";
 import type { MachineTable } from "../../../units/core/machine-table.ts";
 import type { ReplicaCounts, TrafficReport } from "../../../units/core/report.ts";
 import { type Route, routeId } from "../../spec/route.ts";
@@ -13,7 +15,7 @@ interface Reports {
 export function* trafficReports({ table, now }: Reports): Generator<TrafficReport> {
   for (const [id, { report }] of table.machines) {
     const traffic = report.machine.ingress?.traffic;
-    if (traffic && table.conditionOf(id, now) === "live") yield traffic;
+    if (traffic && isReporting(id, { table, now })) yield traffic;
   }
 }
 

@@ -9,7 +9,7 @@
 import ipaddr from "ipaddr.js";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import { mayGetTraffic } from "../../../units/core/host-state.ts";
+import { isGone, isUnreachable, mayGetTraffic } from "../../../units/core/host-state.ts";
 import {
   type Endpoint,
   type Endpoints,
@@ -83,7 +83,7 @@ function routedDrainMs(replica: Replica, version: Version, isConfirmed: boolean,
   const { table, now } = plan.cluster;
   const [address] = endpointOf(replica, plan)?.addresses ?? [];
   const reports = [...table.machines]
-    .filter(([id]) => table.conditionOf(id, now) !== "gone")
+    .filter(([id]) => !isGone(id, { table, now }))
     .map(([, { report }]) => report.machine.ingress);
   if (reports.some((report) => report?.requests.includes(address!)))
     return version.spec.rollout.drainForMs ?? requestDrainMs;
@@ -96,14 +96,16 @@ function routedDrainMs(replica: Replica, version: Version, isConfirmed: boolean,
 
 /** A silent host counts: its kernel still routes by the old endpoints while its agent restarts. */
 function allConfirm(revision: number, isRouted: boolean, { table, catalog, now }: Cluster): boolean {
-  const isGone = (id: string): boolean => table.conditionOf(id, now) === "gone";
   for (const [id, { report }] of table.machines) {
     const { balancer, ingress, offer } = report.machine;
     const proxyLags =
       isRouted && offer?.features.includes(routesFeature) && (ingress?.revision ?? 0) < revision;
-    if ((proxyLags || (balancer?.revision ?? revision) < revision) && !isGone(id)) return false;
+    if ((proxyLags || (balancer?.revision ?? revision) < revision) && !isGone(id, { table, now }))
+      return false;
   }
-  return [...catalog.registry.machinesWithUnits].every((id) => table.machines.has(id) || isGone(id));
+  return [...catalog.registry.machinesWithUnits].every(
+    (id) => table.machines.has(id) || isGone(id, { table, now }),
+  );
 }
 
 /** Call it last: it takes account of what the plan removes. */
@@ -177,7 +179,7 @@ function receiversOf(
 ): [Replica, Endpoint][] {
   if (serving.length === 0) {
     // These replicas may still work, and there is nothing better to send traffic to.
-    const reachable = silent.filter(([{ machine }]) => !cluster.table.isUnreachable(machine!));
+    const reachable = silent.filter(([{ machine }]) => !isUnreachable(machine!, cluster));
     return reachable.length > 0 ? reachable : silent;
   }
   // The few hosts that a new or overloaded leader hears from must not get the traffic of all.

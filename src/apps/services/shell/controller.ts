@@ -12,7 +12,7 @@ import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
 import { hostStatesKey } from "../../../units/core/host-record.ts";
-import { lateMsMax } from "../../../units/core/host-state.ts";
+import { awaitsReport, mayBeLateForMs } from "../../../units/core/host-state.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
@@ -112,25 +112,21 @@ export class Controller implements EngineCompanion {
     const { clock } = this.#modules;
     const withVolumes = this.#catalog.allVolumes().map(({ machine }) => machine);
     const end = clock.now() + hostTimings.late;
-    while (clock.now() < end && !this.isClosed) {
-      const silences = [...this.#context.table.silences(withVolumes, clock.now()).values()];
-      if (silences.every((ms) => ms >= hostTimings.late)) return;
+    while (clock.now() < end && !this.isClosed && awaitsReport(withVolumes, this.cluster))
       await sleep(clock, latePollMs);
-    }
   }
 
   /** Call it before giving up on a host's data. In a large cluster, a host may be late for longer than a command can wait. */
   async assertNoLateHost(): Promise<void> {
     await this.awaitLateHosts();
     const { cluster } = this;
-    const { table, catalog, now } = cluster;
-    const limitMs = lateMsMax(cluster);
-    const withVolumes = new Set(catalog.allVolumes().map(({ machine }) => machine));
-    for (const [id, silentMs] of table.silences(withVolumes, now))
-      if (withVolumes.has(id) && silentMs >= hostTimings.late && silentMs < limitMs)
+    for (const id of new Set(cluster.catalog.allVolumes().map(({ machine }) => machine))) {
+      const waitMs = mayBeLateForMs(id, cluster);
+      if (waitMs > 0)
         throw conflict(
-          `${hostName(id, cluster)} has volumes and may only be late with its report; try again in ${Math.ceil((limitMs - silentMs) / 1000)} s`,
+          `${hostName(id, cluster)} has volumes and may only be late with its report; try again in ${Math.ceil(waitMs / 1000)} s`,
         );
+    }
   }
 
   registryChanged(delta: RegistryDelta): void {

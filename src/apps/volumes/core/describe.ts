@@ -1,4 +1,5 @@
 /** The answers to `agent volume list` and `status`. */
+import { isGone } from "../../../units/core/host-state.ts";
 import { type Cluster, hasPrimaryElsewhere, hostName } from "../../services/core/observe.ts";
 import {
   isHostPath,
@@ -16,7 +17,7 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
   const host = cluster.table.nameOf(machine) || volume.host;
   const services = activeUsersOf(volume, cluster.catalog).map((state) => state.name);
   const isUp = isLive(machine, cluster);
-  const condition = cluster.table.conditionOf(machine, cluster.now) === "gone" ? "down" : "not responding";
+  const condition = isGone(machine, cluster) ? "down" : "not responding";
   return {
     ...{
       id: volumeId(volume),

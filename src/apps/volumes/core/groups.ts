@@ -1,6 +1,6 @@
 /** Finds volumes, the services that mount them, and a host that can take them. */
 
-import { isLate } from "../../../units/core/host-state.ts";
+import { isLate, isReporting } from "../../../units/core/host-state.ts";
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { type Cluster, hostName, obstacleText, replicasOf } from "../../services/core/observe.ts";
@@ -154,7 +154,7 @@ export function siblingWarnings(volumes: readonly Volume[], to: string, cluster:
 
 /** A removed host is out of reach at once, although its last report is still fresh. */
 export function isLive(machine: string, { table, now }: Cluster): boolean {
-  return table.conditionOf(machine, now) === "live" && !table.isRemoved(machine);
+  return isReporting(machine, { table, now }) && !table.isRemoved(machine);
 }
 
 /** A rejection that a host's next report may end: the host is late, is starting, or has not yet reported to a new leader. */

@@ -1,5 +1,5 @@
 /** The ingress address as the leader sees it in the hosts' reports. */
-import { mayHoldAddress, yieldsAddress } from "../../../../units/core/host-state.ts";
+import { isReporting, mayHoldAddress, yieldsAddress } from "../../../../units/core/host-state.ts";
 import type { AddressReport } from "../../../../units/core/report.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import { type AddressHolder, type AddressRecord, addressRecordIn } from "../../../spec/ingress.ts";
@@ -38,9 +38,7 @@ function reportOf(
   { settings }: AddressRecord,
 ): AddressReport | undefined {
   const report = table.descriptionOf(id)?.ingressAddress;
-  return table.conditionOf(id, now) === "live" && report?.address === (settings.address ?? "")
-    ? report
-    : undefined;
+  return isReporting(id, { table, now }) && report?.address === (settings.address ?? "") ? report : undefined;
 }
 
 /** Undefined unless an address or a command is set. */

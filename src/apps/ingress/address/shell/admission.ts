@@ -1,6 +1,8 @@
 /** The leader's checks of new address settings. */
+
 import { AgentError } from "../../../../base/errors.ts";
 import { printable } from "../../../../base/printable.ts";
+import { isReporting } from "../../../../units/core/host-state.ts";
 import type { MachineDescription } from "../../../../units/core/report.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import { conflict } from "../../../spec/errors.ts";
@@ -44,8 +46,7 @@ export async function admitAddress(
     machines
       .filter(
         (each) =>
-          table.conditionOf(each.id, now) === "live" &&
-          runsProxy(settings, catalog.registry.metadataOf(each)),
+          isReporting(each.id, { table, now }) && runsProxy(settings, catalog.registry.metadataOf(each)),
       )
       .map((each) => checkOn(each, address, modules)),
   );

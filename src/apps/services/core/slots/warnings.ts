@@ -1,4 +1,5 @@
 /** The results of compare.ts with which a replica may not find the data that the user expects. */
+import { isGone, isReporting } from "../../../../units/core/host-state.ts";
 import { dataMountsOf, failsOver, isData, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
 import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
@@ -135,7 +136,7 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
   const { cluster, records } = placement;
   const { directory } = entry;
   if (!directory) return;
-  if (cluster.table.conditionOf(directory.machine, cluster.now) === "gone")
+  if (isGone(directory.machine, cluster))
     yield `it waits for ${directory.host}, which is down and has ${entry.id}; if that host will not return, turn it off and ${waysOut(directory)}`;
   const others = records
     .instances(entry)
@@ -243,7 +244,7 @@ function* aboutPaths(
 function uncheckedHosts(spec: ServiceSpec, { unchecked }: PathSearch, cluster: Cluster): string[] {
   const { table, catalog, now } = cluster;
   const known = [...table.machines.keys()].filter((id) => fits(spec, id, cluster));
-  if (!known.some((id) => table.conditionOf(id, now) === "live")) return [];
+  if (!known.some((id) => isReporting(id, cluster))) return [];
   const lost = new Map(table.lost(now).map(({ machine }) => [machine.id, machine]));
   const isPinned =
     constraintsOf(spec).machineId !== null || spec.constraints?.some((each) => each.startsWith("host="));
