@@ -43,11 +43,13 @@ async function measure(count) {
     const [leaderMs, ...others] = hosts.map(({ cpuMs }, at) => cpuMs - before[at]);
     return { ms: performance.now() - start, leaderMs, workerMs: median(others) };
   };
-  const idle = async (what) => {
+  const idle = async (what, samples = 1) => {
     await delay(idleMs);
-    const { ms, leaderMs, workerMs } = await cost(() => delay(idleMs));
-    const [first, second] = [leaderMs, workerMs].map((used) => ((100 * used) / ms).toFixed(1));
-    say(`idle ${what}, % of a core: leader, worker`, `${first}, ${second}`);
+    for (let sample = 0; sample < samples; sample++) {
+      const { ms, leaderMs, workerMs } = await cost(() => delay(idleMs));
+      const [first, second] = [leaderMs, workerMs].map((used) => ((100 * used) / ms).toFixed(2));
+      say(`idle ${what}, % of a core: leader, worker`, `${first}, ${second}`);
+    }
   };
   let lastTerm = 0;
   const outcome = async (what) => {
@@ -87,7 +89,7 @@ async function measure(count) {
     `${(ms / 1000).toFixed(1)}, ${(workerMs / 1000).toFixed(2)}`,
   );
   await outcome("deployed");
-  await idle("with the service");
+  await idle("with the service", 5);
   if (count < Math.max(...counts)) return;
 
   await (await leader()).powerOff();
