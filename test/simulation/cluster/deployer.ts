@@ -3,7 +3,7 @@
  *
  * - A proven replica is removed only while enough others are proven too.
  * - A replica gets traffic only once it is healthy, and stops only when every host has stopped sending it any for DrainFor=.
- * - A deploy with a bad version is never recorded as deployed, in any of its services.
+ * - A deploy with a bad version is never recorded as deployed, in any of its services, unless a later deploy took over the good ones.
  * - No tick of a job starts twice, and a service with Lost=stop never has more than its replicas running.
  * - Every isolated replica that gets traffic is a member of its networks, and in the end only the running ones are.
  * - Once the faults are over, every rollout ends, and exactly the deployed versions run.
@@ -68,6 +68,9 @@ export class Deployer {
   /** The tick and attempt of each job unit. */
   readonly #problemEvents = new Set<string>();
   readonly #ticks = new Map<string, string>();
+  /** By its command, the deploy that a version began in. */
+  readonly #firstDeploys = new Map<string, unknown>();
+  readonly #takenOver = new Set<string>();
   readonly volumes: VolumeChecker;
   readonly images: ImageChecker;
   readonly certificates: CertificateChecker | null;
@@ -231,7 +234,13 @@ export class Deployer {
       );
     if (outsider) return [`${outsider.unit} gets traffic, and is not a member of its network`];
     const command = catalog.version(name, stable?.version)?.spec.unit[0]?.value;
-    if (command?.includes("doomed")) return [`${name} is deployed with ${command}`];
+    const wanted = catalog.version(name, state.target.version)?.spec.unit[0]?.value;
+    if (wanted?.startsWith("/good")) {
+      if (!this.#firstDeploys.has(wanted)) this.#firstDeploys.set(wanted, catalog.state(name)!.rollout.id);
+      if (this.#firstDeploys.get(wanted) !== rollout.id) this.#takenOver.add(wanted);
+    }
+    if (command?.includes("doomed") && !this.#takenOver.has(command))
+      return [`${name} is deployed with ${command}`];
     const deleted = request.success!.map((op) =>
       utf8.decode(op.request_delete_range?.key ?? new Uint8Array()),
     );
