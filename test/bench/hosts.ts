@@ -1,5 +1,5 @@
 /** `npm run bench -- hosts [COUNT...]`: three servers and many workers, all real agents, and a service with one replica per host. */
-import { cpus } from "node:os";
+import { cpus, loadavg } from "node:os";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { executable } from "../lab/cluster.ts";
@@ -61,7 +61,10 @@ async function measure(count) {
         .map(({ length }) => length),
     );
     const current = await term();
+    const { problems } = await call(server(), "/argosy/v1/problems");
+    const faulty = problems.filter(({ kind }) => kind === "host-faulty").length;
     say(`${what}: healthy, most on a host, new terms`, `${healthy}, ${most}, ${current - lastTerm}`);
+    say(`${what}: faulty hosts, load`, `${faulty}, ${loadavg()[0].toFixed(0)}`);
     lastTerm = current;
   };
 

@@ -60,9 +60,13 @@ export class LinkWatch {
     else this.#rounds.set(peer, recent);
   }
 
+  lastRound(peer: string): LinkRound | undefined {
+    return this.#rounds.get(peer)?.at(-1);
+  }
+
   /** False while the last check of a watched peer has lost too many packets. */
   answers(peer: string): boolean {
-    return (this.#rounds.get(peer)?.at(-1)?.loss ?? 0) < lossMin;
+    return (this.lastRound(peer)?.loss ?? 0) < lossMin;
   }
 
   get failing(): HostChecks["links"] {

@@ -9,8 +9,15 @@ import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { LinkRound } from "../core/links.ts";
 import type { Overlay } from "../shell/checker.ts";
 
-const pings = { screening: 2, round: 10 } as const;
-const connections = 8;
+interface RoundSize {
+  readonly pings: number;
+  readonly connections: number;
+}
+
+const screeningPings = 2;
+const fullRound: RoundSize = { pings: 10, connections: 8 };
+/** Enough to see that a link still loses everything. In a partition, every host follows several such links. */
+const shortRound: RoundSize = { pings: 1, connections: 1 };
 const smallBytes = 84;
 const clean: LinkRound = { fault: null, loss: 0 };
 
@@ -33,25 +40,27 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
       throw error;
     }
   };
+  const connects = async (address: string): Promise<boolean> =>
+    ["open", "closed"].includes(await probes.connect(address, clientPort, hostTimings.ping));
+  const measure = async (peer: string, count: RoundSize): Promise<LinkRound> => {
+    const { inside, outside } = addressesOf(peer);
+    // Under a rate limit for pings, the first ones pass. If those were small, the MTU would seem to be at fault.
+    const [loss, small, underlay, ...tcp] = await Promise.all([
+      lossTo(inside, mtu, count.pings),
+      lossTo(inside, smallBytes, 1),
+      lossTo(outside, smallBytes, 1),
+      ...Array.from({ length: count.connections }, () => connects(inside)),
+    ]);
+    if (loss === 1 && small === 0) return { fault: "mtu", loss };
+    // A firewall that drops or limits only pings harms no replica.
+    if (loss === 0 || !tcp.includes(false)) return clean;
+    if (loss < 1 || tcp.includes(true)) return { fault: "loss", loss };
+    return { fault: underlay === 0 ? "blocked" : "down", loss };
+  };
   return {
     self,
     peers: peers.map(({ publicIp }) => publicIp),
-    passes: async (peer) => (await lossTo(addressesOf(peer).inside, mtu, pings.screening)) === 0,
-    async measure(peer) {
-      const { inside, outside } = addressesOf(peer);
-      // Under a rate limit for pings, the first ones pass. If those were small, the MTU would seem to be at fault.
-      const [loss, small, underlay, ...tcp] = await Promise.all([
-        lossTo(inside, mtu, pings.round),
-        lossTo(inside, smallBytes, 1),
-        lossTo(outside, smallBytes, 1),
-        ...Array.from({ length: connections }, () => probes.connect(inside, clientPort, hostTimings.ping)),
-      ]);
-      const answered = tcp.filter((outcome) => outcome === "open" || outcome === "closed").length;
-      if (loss === 1 && small === 0) return { fault: "mtu", loss };
-      // A firewall that drops or limits only pings harms no replica.
-      if (loss === 0 || answered === connections) return clean;
-      if (loss < 1 || answered > 0) return { fault: "loss", loss };
-      return { fault: underlay === 0 ? "blocked" : "down", loss };
-    },
+    passes: async (peer) => (await lossTo(addressesOf(peer).inside, mtu, screeningPings)) === 0,
+    measure: (peer, previous) => measure(peer, previous?.loss === 1 ? shortRound : fullRound),
   };
 }

@@ -12,7 +12,7 @@ export interface Overlay {
   readonly peers: readonly string[];
   /** Whether a few full-size packets all get a response. */
   passes(peer: string): Promise<boolean>;
-  measure(peer: string): Promise<LinkRound>;
+  measure(peer: string, previous: LinkRound | undefined): Promise<LinkRound>;
 }
 
 export interface CheckerModules {
@@ -63,7 +63,11 @@ export class Checker {
       this.#disk = checkDisks();
       this.#neighbours = overlay ? await this.#screen(overlay, peers) : [];
     }
-    await Promise.all(links.watched.map(async (peer) => links.record(peer, await overlay!.measure(peer))));
+    await Promise.all(
+      links.watched.map(async (peer) =>
+        links.record(peer, await overlay!.measure(peer, links.lastRound(peer))),
+      ),
+    );
     const reached = this.#neighbours.filter((peer) => links.answers(peer));
     const checks = { disk: this.#disk, links: links.failing, reached };
     if (JSON.stringify(checks) !== this.#reported) report(checks);
