@@ -4,12 +4,14 @@ import { once } from "node:events";
 import { existsSync, fdatasyncSync, writeSync } from "node:fs";
 import { open, realpath, statfs, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { diskProblem } from "../apps/health/core/messages.ts";
+import { setTimeout as delay } from "node:timers/promises";
+import { completedWrites, mountOf, PendingWrite } from "../apps/health/core/disks.ts";
 import { DiskProbe } from "../apps/health/host/disk-probe.ts";
 import { volumesDirectory } from "../apps/spec/volumes.ts";
 import { errnoOf, messageOf } from "../base/errors.ts";
-import type { Problem } from "../base/problem.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { readOrEmpty } from "../host/read-file.ts";
+import type { DiskReport } from "../units/core/host-checks.ts";
 import { hostTimings } from "../units/core/host-timings.ts";
 import type { DiskFacts, Facts } from "./core/facts.ts";
 
@@ -35,15 +37,15 @@ export function diskFacts(config: AgentConfig): Promise<DiskFacts[]> {
 }
 
 /** Runs the agent's own check on the usual directories. A running agent also checks the disk of each volume. */
-export async function writeFacts(config: AgentConfig): Promise<Pick<Facts, "fsync" | "diskProblem">> {
+export async function writeFacts(config: AgentConfig): Promise<Pick<Facts, "fsync" | "diskFault">> {
   const store = directoriesOf(config);
   const others = ["/var/lib/containers", volumesDirectory].filter((path) => existsSync(path));
   for (const path of [...store, ...others])
     if (await isHung(path))
-      return { fsync: { unknown: "a disk does not respond" }, diskProblem: diskProblem("hung", path) };
+      return { fsync: { unknown: "a disk does not respond" }, diskFault: { fault: "hung", path } };
   return {
     fsync: await fsyncFacts(config),
-    diskProblem: await firstProblem([config.dataDir, ...store.slice(1), ...others]),
+    diskFault: await firstFault([config.dataDir, ...store.slice(1), ...others]),
   };
 }
 
@@ -51,18 +53,19 @@ export async function writeFacts(config: AgentConfig): Promise<Pick<Facts, "fsyn
 async function isHung(path: string): Promise<boolean> {
   const script = 'set -C; exec >"$0"; rm -- "$0"; exec dd if=/dev/zero bs=4096 count=1 conv=fsync';
   const child = spawn("/bin/sh", ["-c", script, join(path, testFile)], { stdio: "ignore", detached: true });
-  const signal = AbortSignal.timeout(hostTimings.hungDisk);
-  return once(child, "exit", { signal }).then(
-    () => false,
-    () => signal.aborted,
-  );
+  const exited = once(child, "exit").catch(() => []);
+  const mount = mountOf(await realpath(path), readOrEmpty("/proc/self/mountinfo"));
+  const write = new PendingWrite();
+  while (!(await Promise.race([exited, delay(hostTimings.check, null, { ref: false })])))
+    if (write.isHungAfter(mount ? completedWrites(mount, readOrEmpty("/proc/diskstats")) : 0)) return true;
+  return false;
 }
 
-async function firstProblem(paths: readonly string[]): Promise<Problem | undefined> {
+async function firstFault(paths: readonly string[]): Promise<DiskReport | undefined> {
   for (const path of paths) {
     const probe = new DiskProbe(path);
     const fault = await probe.run().finally(() => probe.close());
-    if (fault) return diskProblem(fault, path);
+    if (fault) return { fault, path };
   }
   return undefined;
 }

@@ -27,7 +27,7 @@ export async function runChecks(
   }
   const { config, isSecured, state, areFlagsAssumed = false } = local;
   // Measured first, because it blocks the event loop and would distort the probes.
-  const { fsync, diskProblem } = await writeFacts(config);
+  const { fsync, diskFault } = await writeFacts(config);
   const [{ network, addressRange, memory, ...cluster }, disks, ports, certificates] = await Promise.all([
     clusterFacts(local, options, connect),
     diskFacts(config),
@@ -55,7 +55,7 @@ export async function runChecks(
   const replica = await replicaFacts(local);
   return diagnose({
     ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
-    diskProblem,
+    diskFault,
     ...{ ...cluster, fsync, disks, ports, certificates, kernel, firewall, programs, replica },
   });
 }

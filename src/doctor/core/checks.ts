@@ -1,5 +1,6 @@
 /** Decides the results of `agent doctor`. docs/reference/monitoring.md lists the checks and their thresholds. */
 
+import { diskProblem } from "../../apps/health/core/messages.ts";
 import { programProblem } from "../../apps/runtime/core/programs.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";
 import { capacityText } from "../../base/size-text.ts";
@@ -121,7 +122,7 @@ const fsync: Check = ({ fsync, role }, report) => {
   return summary;
 };
 
-const disk: Check = ({ disks, diskProblem }, report) => {
+const disk: Check = ({ disks, diskFault }, report) => {
   const summaries: string[] = [];
   for (const space of disks) {
     if (!report.has(space)) continue;
@@ -135,7 +136,10 @@ const disk: Check = ({ disks, diskProblem }, report) => {
         `grow the file system or delete other files until ${capacityText(wanted)} is free; do not delete anything in the data directory`,
       );
   }
-  if (diskProblem && report.findings.length === 0) report.fail(diskProblem.problem, diskProblem.advice);
+  if (diskFault && (diskFault.fault !== "full" || report.findings.length === 0)) {
+    const { problem, advice } = diskProblem(diskFault.fault, diskFault.path);
+    report.fail(problem, advice);
+  }
   return summaries.join(", ");
 };
 

@@ -4,6 +4,7 @@ import type { RouteList } from "../../apps/ingress/core/views.ts";
 import type { HostProgram } from "../../apps/runtime/core/programs.ts";
 import type { Problem } from "../../base/problem.ts";
 import type { ExposureFacts } from "../../network/core/exposure.ts";
+import type { DiskReport } from "../../units/core/host-checks.ts";
 
 /** A fact that could not be collected, with the reason. */
 export interface Unknown {
@@ -30,7 +31,7 @@ export interface Facts {
   /** Null if no replica on this host has an overlay address. */
   readonly replica: Maybe<ReplicaFacts | null>;
   readonly disks: readonly DiskFacts[];
-  readonly diskProblem?: Problem | undefined;
+  readonly diskFault?: DiskReport | undefined;
   /** Durations of synchronous writes where the write-ahead log is. */
   readonly fsync: Maybe<{ readonly path: string; readonly samplesMs: readonly number[] }>;
   readonly memory: MemoryFacts;

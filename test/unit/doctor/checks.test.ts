@@ -180,6 +180,7 @@ const cases = [
   [disk(gib, 1000 * gib), {}],
   [disk(gib - 1, 1000 * gib), { disk: /^failed only 1023 MiB/ }],
   [disk(60 * mib, 100 * mib), { disk: /^failed.*until 64 MiB is free/ }],
+  [{ ...disk(mib, gib), diskFault: { fault: "hung", path: "/v" } }, { disk: /of \/v does not respond/ }],
   [{ disks: [unknown] }, { disk: /^skipped/ }],
   [memory(300 * mib, gib), { memory: /^failed.*too low for a server/ }],
   [{ ...memory(300 * mib, gib), role: "worker" }, {}],
