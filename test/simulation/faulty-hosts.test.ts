@@ -89,6 +89,32 @@ test("a host whose reports are lost with its large packets is named by two peers
   t.equal(world.cutOff(), "h3", "also once it is gone");
 });
 
+test("the loss of most packets is blamed on the right host", async (t) => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const world = await healthWorld(t, { seed });
+    world.links.set("h2", "heavy-loss");
+    await world.run(namedMs);
+    t.equal(world.faulty(), "h2");
+    t.match(world.message("h2"), "many packets");
+  }
+});
+
+test("the full disk of another service does not hide a blocked overlay", async (t) => {
+  for (const isSameHost of [true, false]) {
+    const world = await healthWorld(t);
+    const primary = world.receivers();
+    const full = world.names.find((id) => (id === primary) === isSameHost);
+    world.diskUsers = ["other"];
+    world.badDisks.set(full, "full");
+    await world.run(namedMs);
+    t.equal(world.cutOff(), "");
+    world.links.set(primary, "blocked");
+    await world.run(namedMs);
+    if (isSameHost) t.equal(world.cutOff(), primary);
+    else t.match(world.message(primary), "allow UDP port 8472");
+  }
+});
+
 test("these evict nothing", async (t) => {
   const world = await healthWorld(t);
   const cases = [

@@ -29,6 +29,8 @@ export async function healthWorld(t, { count = 3, seed = 1, services = [] } = {}
     /** By host, or by `h1 h2` for one link. */
     links: new Map(),
     badDisks: new Map(),
+    /** The services with a volume on those disks. By default, all depend on them. */
+    diskUsers: undefined,
     /** Whether the database replaces a primary that is cut off. */
     elects: true,
     /** Hosts whose reports are lost for another reason than their links. */
@@ -107,7 +109,10 @@ export async function healthWorld(t, { count = 3, seed = 1, services = [] } = {}
     });
     new Checker({
       overlay: () => overlay,
-      checkDisks: () => (self.badDisks.has(id) ? { fault: self.badDisks.get(id), path: "/data" } : undefined),
+      checkDisks: () =>
+        self.badDisks.has(id)
+          ? { fault: self.badDisks.get(id), path: "/data", services: self.diskUsers }
+          : undefined,
       states,
       unreachable: () => [],
       report: (checks) => world.describe(id, { checks }),

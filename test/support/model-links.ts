@@ -4,13 +4,14 @@ import { sleep } from "../../src/base/sleep.ts";
 
 export const linkKinds = ["down", "blocked", "mtu", "loss"];
 
-/** `faultOf(peer)` is one of `linkKinds`, `light-loss`, `no-pings`, `few-pings`, or undefined. */
+/** `faultOf(peer)` is one of `linkKinds`, `light-loss`, `heavy-loss`, `no-pings`, `few-pings`, or undefined. */
 export function modelOverlay({ self, count, faultOf, clock, random }) {
   const passes = (address, bytes, isPing) => {
     const [, network, subnet, host] = address.split(".").map(Number);
     const isOverlay = network === 5;
     const fault = faultOf(isOverlay ? subnet : host);
     if (fault === "loss") return random.chance(0.7 ** 2);
+    if (fault === "heavy-loss") return random.chance(0.35 ** 2);
     if (fault === "light-loss") return random.chance(0.97);
     if (fault === "few-pings") return !isPing || random.chance(0.5);
     return !{ down: true, blocked: isOverlay, mtu: bytes > 1000, "no-pings": isPing }[fault];

@@ -42,7 +42,9 @@ export function diagnose(hosts: readonly HostEvidence[], costOf: (id: string) =>
     const suspects = new Set(
       open.filter((each) => confirmed.has(each)).flatMap((each) => endsOf(each, hosts)),
     );
-    const ranked = [...suspects].map((host) => ({ host, fault: linkFaultOf(host, open, confirmed) }));
+    // A host with a faulty disk still measures its links correctly.
+    const counted = all.filter(({ from, to }) => !faults.get(from.id)?.peers && !faults.get(to.id)?.peers);
+    const ranked = [...suspects].map((host) => ({ host, fault: linkFaultOf(host, counted, confirmed) }));
     const [worst] = ranked.sort(
       (a, b) =>
         b.fault.peers.length - a.fault.peers.length ||

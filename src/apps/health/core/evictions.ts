@@ -140,10 +140,12 @@ function describe(fault: Fault, { leader }: Step): Pick<StoredFault, "kind" | "m
   return { kind, message: problemText(problem), path, peers: peers.map(({ address }) => address) };
 }
 
+function isIsolated({ checks }: Pick<HostEvidence, "checks">): boolean {
+  return checks !== undefined && checks.links.length > 0 && checks.reached.length === 0;
+}
+
 /** Rule 1. */
 function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: Step): readonly StoredHost[] {
-  const isIsolated = ({ checks }: HostEvidence): boolean =>
-    checks !== undefined && checks.links.length > 0 && checks.reached.length === 0;
   const usable = hosts.filter((host) => hasRecentReport(host.id, cluster) && !isIsolated(host));
   const canSpare = (ids: readonly string[]): boolean =>
     new Set(ids).size <= usable.filter(({ id }) => !ids.includes(id)).length &&
@@ -166,7 +168,7 @@ function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: S
 /** False if the faulty disk is another service's, or if the host still reaches some peers and the other members. */
 function isAffected(id: string, { service, machines }: Database, { hosts, diagnosis }: Step): boolean {
   const { checks } = hosts.find((host) => host.id === id)!;
-  if (checks?.disk) return checks.disk.services?.includes(service) ?? true;
+  if (checks?.disk) return (checks.disk.services?.includes(service) ?? true) || isIsolated({ checks });
   const peers = diagnosis.get(id)?.peers ?? [];
   return !checks?.reached.length || peers.some((peer) => machines.includes(peer.id));
 }

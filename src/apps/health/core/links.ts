@@ -15,7 +15,7 @@ export interface LinkRound {
   readonly loss: number;
 }
 
-const rounds = { kept: 7, failing: 6, clean: 2 } as const;
+const rounds = { kept: 7, failing: 6, clean: 2, lost: 3 } as const;
 /** TCP copes with less, and an eviction would cost more than it gains. */
 const lossMin = 0.15;
 
@@ -60,13 +60,15 @@ export class LinkWatch {
     else this.#rounds.set(peer, recent);
   }
 
-  lastRound(peer: string): LinkRound | undefined {
-    return this.#rounds.get(peer)?.at(-1);
+  /** Under heavy random loss, a single round may lose all of its pings too. */
+  losesAll(peer: string): boolean {
+    const recent = this.#rounds.get(peer)?.slice(-rounds.lost) ?? [];
+    return recent.filter(({ fault, loss }) => loss === 1 && fault !== "loss").length === rounds.lost;
   }
 
   /** False while the last check of a watched peer has lost too many packets. */
   answers(peer: string): boolean {
-    return (this.lastRound(peer)?.loss ?? 0) < lossMin;
+    return (this.#rounds.get(peer)?.at(-1)?.loss ?? 0) < lossMin;
   }
 
   get failing(): HostChecks["links"] {

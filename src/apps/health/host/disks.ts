@@ -6,6 +6,7 @@
 import { realpath } from "node:fs/promises";
 import { readOrEmpty } from "../../../host/read-file.ts";
 import type { DiskFault, HostChecks } from "../../../units/core/host-checks.ts";
+import type { StoredFault } from "../../../units/core/host-record.ts";
 import { completedWrites, type Mount, mountOf, PendingWrite } from "../core/disks.ts";
 import { DiskProbe } from "./disk-probe.ts";
 
@@ -38,15 +39,15 @@ export class DiskChecks {
   #checks = 0;
   #isClosed = false;
 
-  /** Call it every `hostTimings.check`. Of the directories on one disk, the first is used. `faultyPath` is that of the stored fault. */
-  check(directories: readonly Directory[], faultyPath?: string): HostChecks["disk"] {
+  /** Call it every `hostTimings.check`. Of the directories on one disk, the first is used. `known` is the host's stored fault. */
+  check(directories: readonly Directory[], known?: StoredFault): HostChecks["disk"] {
     const wanted = JSON.stringify([Math.floor(this.#checks++ / rescanEvery), directories]);
     if (wanted !== this.#scanned && !this.#isScanning) {
       this.#scanned = wanted;
       void this.#scan(directories);
     }
     for (const disk of this.#disks) {
-      if (!disk.pending) void this.#probe(disk, faultyPath);
+      if (!disk.pending) void this.#probe(disk, known);
       else if (disk.pending.isHungAfter(completedWrites(disk.mount, readOrEmpty("/proc/diskstats"))))
         disk.fault = "hung";
     }
@@ -64,13 +65,13 @@ export class DiskChecks {
     this.#replace([]);
   }
 
-  async #probe(disk: Disk, faultyPath: string | undefined): Promise<void> {
+  async #probe(disk: Disk, known: StoredFault | undefined): Promise<void> {
     disk.pending = new PendingWrite();
     const fault = await disk.probe.run();
     if (disk.kind !== "store" || !this.#disks.includes(disk)) await disk.probe.close();
     disk.pending = null;
     disk.hasWorked ||= fault === null;
-    const wasReported = disk.path === faultyPath;
+    const wasReported = known?.kind === "read-only" && known.path === disk.path;
     const isIntended = fault === "read-only" && disk.kind === "host-path" && !disk.hasWorked && !wasReported;
     disk.fault = isIntended ? null : fault;
   }

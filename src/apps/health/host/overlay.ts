@@ -61,6 +61,9 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
     self,
     peers: peers.map(({ publicIp }) => publicIp),
     passes: async (peer) => (await lossTo(addressesOf(peer).inside, mtu, screeningPings)) === 0,
-    measure: (peer, previous) => measure(peer, previous?.loss === 1 ? shortRound : fullRound),
+    async measure(peer, losesAll) {
+      const round = losesAll ? await measure(peer, shortRound) : undefined;
+      return round?.loss === 1 ? round : measure(peer, fullRound);
+    },
   };
 }

@@ -12,7 +12,7 @@ export interface Overlay {
   readonly peers: readonly string[];
   /** Whether a few full-size packets all get a response. */
   passes(peer: string): Promise<boolean>;
-  measure(peer: string, previous: LinkRound | undefined): Promise<LinkRound>;
+  measure(peer: string, losesAll: boolean): Promise<LinkRound>;
 }
 
 export interface CheckerModules {
@@ -65,7 +65,7 @@ export class Checker {
     }
     await Promise.all(
       links.watched.map(async (peer) =>
-        links.record(peer, await overlay!.measure(peer, links.lastRound(peer))),
+        links.record(peer, await overlay!.measure(peer, links.losesAll(peer))),
       ),
     );
     const reached = this.#neighbours.filter((peer) => links.answers(peer));

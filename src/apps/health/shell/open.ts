@@ -68,7 +68,7 @@ export async function openChecks(context: HealthContext): Promise<() => string |
       return status ? overlayOf(status, probes) : null;
     },
     checkDisks() {
-      const found = disks.check(directories(), ownFault()?.path);
+      const found = disks.check(directories(), ownFault());
       return server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : found;
     },
     unreachable: () => services.cluster?.table.unreachableAddresses ?? [],
