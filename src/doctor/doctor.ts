@@ -52,7 +52,7 @@ export async function runChecks(
     hostPrograms(),
   ]);
   // Must run alone, because it changes the network namespace.
-  const replica = await replicaFacts(local);
+  const replica = await replicaFacts(local, diskFault !== undefined);
   return diagnose({
     ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
     diskFault,

@@ -28,7 +28,10 @@ const timeoutMs = 2000;
 const networkKind = 0x40000000;
 
 /** Moves this thread to another network namespace while it runs, so the caller must not open sockets meanwhile. */
-export async function replicaFacts({ config, state }: LocalAgent): Promise<Facts["replica"]> {
+export async function replicaFacts(
+  { config, state }: LocalAgent,
+  hasFaultyDisk: boolean,
+): Promise<Facts["replica"]> {
   const { runDirectory } = replicaOptions(config.dataDir, "systemd");
   try {
     const units = ((await unlessMissing(readdir(runDirectory))) ?? []).filter((unit) =>
@@ -36,6 +39,8 @@ export async function replicaFacts({ config, state }: LocalAgent): Promise<Facts
     );
     if (units.length === 0) return null;
     if (state !== "running") return { unknown: "the agent is not running" };
+    // Such a host may have an outdated list of services, and may not know that its members are cut off.
+    if (hasFaultyDisk) return { unknown: "a disk of this host is faulty" };
     if (hasTable(await openLibc(), cutOffTable))
       return { unknown: "a member of a database is cut off, because its host is faulty; see agent status" };
     const services = await savedServices(config.dataDir);

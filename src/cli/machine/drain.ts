@@ -127,7 +127,7 @@ async function setDraining(
     await fleet.setMetadata(id, [[drainingKey, draining ? "true" : ""]]);
     Object.assign(result, { id, name: names.get(id) ?? "", draining });
     if (faulty.includes(result.name))
-      return `Machine ${result.name} is undrained, and counts as faulty until it passes its checks; see agent status`;
+      return `Machine ${result.name} is listed as faulty, and returns as soon as its checks pass; see agent status`;
     return `Machine ${result.name || id} ${effect}`;
   });
   return { code, results };
