@@ -18,9 +18,9 @@ async function doctorOn(host) {
 
 const commandsDuring = {
   async "hung-disk"(t, { faulty: [host] }) {
-    const { disk, fsync } = await doctorOn(host);
+    const { disk, fsync, replicas } = await doctorOn(host);
     t.match(disk.findings, [{ problem: /does not respond/ }], "agent doctor names the disk, and exits");
-    t.equal(fsync.status, "skipped");
+    t.same([fsync.status, replicas.status], ["skipped", "skipped"]);
   },
   async "blocked-overlay"(t, cluster) {
     const [host] = cluster.faulty;
@@ -28,7 +28,8 @@ const commandsDuring = {
     t.match(JSON.stringify(agent.findings), "allow UDP port 8472");
     t.match(replicas.skipped, [/is cut off/]);
     t.match(await cluster.shell("agent ingress status"), new RegExp(`^${host.name} +evicted `, "m"));
-    t.match(await cluster.shell(`agent machine undrain ${host.name}`), "counts as faulty");
+    t.match(await cluster.shell(`agent machine undrain ${host.name}`), "is listed as faulty");
+    t.match(await cluster.shell("agent service scale web.shop 2"), "2 of 2 replicas healthy");
   },
 };
 

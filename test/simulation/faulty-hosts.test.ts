@@ -2,6 +2,7 @@
 
 import { test } from "tap";
 import { candidatesIn } from "../../src/apps/ingress/address/core/observe.ts";
+import { verdictOf } from "../../src/cli/service/verdict.ts";
 import { diskFaults } from "../../src/units/core/host-checks.ts";
 import { currentHostStates } from "../../src/units/core/host-record.ts";
 import { registryKeys } from "../../src/units/core/registry.ts";
@@ -113,6 +114,20 @@ test("the full disk of another service does not hide a blocked overlay", async (
     if (isSameHost) t.equal(world.cutOff(), primary);
     else t.match(world.message(primary), "allow UDP port 8472");
   }
+});
+
+test("a scale and an unchanged deploy end while a replica has a spare", async (t) => {
+  const world = await healthWorld(t);
+  world.links.set("h3", "blocked");
+  await world.run(namedMs + 10_000);
+  const status = await world.call("status", "web");
+  t.match(status, { wanted: 3, healthy: 3, updated: 3, replicas: { length: 4 } });
+  t.equal(verdictOf({ action: "none", version: 1 }, status).type, "succeeded");
+  const scale = { action: "scale", version: 1 };
+  await world.call("scale", "web", 4);
+  t.equal(verdictOf(scale, await world.call("status", "web")).type, "converging");
+  await world.run(namedMs);
+  t.equal(verdictOf(scale, await world.call("status", "web")).type, "succeeded");
 });
 
 test("these evict nothing", async (t) => {

@@ -34,8 +34,11 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
   const { healthy, wanted, replicas } = status;
   const hasPrimary = replicas.some((each) => each.primary && isHealthy(each));
   const expected = wanted - (hasPrimary ? (status.absentMembers ?? 0) : 0);
+  const originals = replicas.filter(({ spareFor }) => !spareFor);
   const isSettled =
-    healthy >= expected && replicas.length <= wanted && !replicas.some(({ health }) => health === "draining");
+    healthy >= expected &&
+    originals.length <= wanted &&
+    !replicas.some(({ health }) => health === "draining");
   // An application can be deployed while a standby of its database is down.
   const isServing = change.action === "none" && hasPrimary;
   return { type: replaces || isServing || status.mode === "job" || isSettled ? "succeeded" : "converging" };

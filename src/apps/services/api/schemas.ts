@@ -89,6 +89,7 @@ const replica: PropertiesOf<views.ReplicaView> = {
   exitStatus,
   problem,
   primary: optional(flag(true, "Absent unless the service has a primary check")),
+  spareFor: optional(text("web@1.service", "The replica on a lost or faulty host that it stands in for")),
   drainWaitsFor: optional(text("slot 2 of db on h2 is unhealthy", "Why a drain cannot stop the replica yet")),
   tiedBy: nullable(text("volume data", "Why the replica cannot move to another host")),
 };

@@ -54,7 +54,10 @@ export function summaryOf(
       ? eligibleHosts(version, cluster).length
       : Number(goal?.replicas) || 0;
   const wanted = spec?.mode === "job" ? replicas.length : count;
-  const healthy = replicas.filter(({ health }) => health === "healthy" || health === "stable").length;
+  // A replica on an evicted host keeps running beside its spare, and the two count as one.
+  const countOf = (isCounted: (replica: Replica) => boolean): number =>
+    new Set(replicas.filter(isCounted).map((each) => originalOf(each, replicas) ?? each)).size;
+  const healthy = countOf(({ health }) => health === "healthy" || health === "stable");
   const hasCompleted = healthy > 0 && replicas.every(({ report }) => report?.health === "succeeded");
   const exited = replicas.findLast(({ report }) => report?.exitStatus !== undefined);
   return {
@@ -75,7 +78,7 @@ export function summaryOf(
     ...(state.stoppedFrom && goal?.replicas === 0 && { stoppedWithProject: true }),
     wanted,
     healthy,
-    updated: replicas.filter((each) => each.version === goal?.version && each.health === "stable").length,
+    updated: countOf((each) => each.version === goal?.version && each.health === "stable"),
     restarts: replicas.reduce((sum, { report }) => sum + (report?.restarts ?? 0), 0),
     exitStatus:
       exited?.report?.exitStatus ?? runs.find(({ state }) => state !== "running")?.exitStatus ?? null,
@@ -120,7 +123,10 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
     ...(spec?.primary && {
       absentMembers: replicaSetOf(state, cluster).filter((each) => each.state === "absent").length,
     }),
-    replicas: replicas.map((replica) => viewOf(replica, state, cluster)),
+    replicas: replicas.map((replica) => {
+      const original = originalOf(replica, replicas);
+      return { ...viewOf(replica, state, cluster), ...(original && { spareFor: original.name }) };
+    }),
     address: endpoints?.address ?? null,
     ports: (spec?.publish ?? []).map(
       ({ hostPort, port, protocol, localOnly, address }) =>

@@ -74,6 +74,7 @@ export interface ReplicaView {
   readonly primary?: boolean;
   /** Why a drain cannot stop it yet. */
   readonly drainWaitsFor?: string;
+  readonly spareFor?: string;
   /** Why it would stay on a draining host; null if it can move. */
   readonly tiedBy: string | null;
 }
