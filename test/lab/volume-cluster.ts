@@ -71,12 +71,10 @@ export class VolumeCluster {
   async prepare(): Promise<void> {
     const { hosts } = this.#lab;
     const { images = [] } = this.#layout;
-    // An unplanned election would cancel an import or an export.
-    const elections = "AGENT_ELECTION_TIMEOUT=5000\nAGENT_HEARTBEAT_INTERVAL=500\n";
     const h1 = this.#lab.host(1);
     await installImages(hosts, ["postgres", ...images]);
     for (const host of hosts) {
-      host.write("/etc/default/argosy", `AGENT_TTL=10s\n${elections}`);
+      host.write("/etc/default/argosy", "AGENT_TTL=10s\n");
       await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
       await shareMounts(host);
     }
