@@ -140,7 +140,11 @@ export const machine: Group = {
       positionals: "<name>",
       summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",
       options: {
-        force: { type: "boolean", describe: "Remove it even if it has the only copy of a pushed image" },
+        force: {
+          type: "boolean",
+          describe:
+            "Remove it even if it has the only copy of a pushed image, and do not ask about its volumes",
+        },
         reset: { type: "boolean", noVariable: true, describe: "Also run agent reset on it over ssh" },
         host: {
           ...ofNewHost,

@@ -329,4 +329,6 @@ test("the machine commands name the volumes of the host", async (t) => {
     );
     t.notMatch(out, "other/data");
   }
+  t.match((await agent("machine remove h1")).out, /^Volume db\/data stays.*\nRemoved h1[^\n]*\n$/s);
+  t.match((await agent("machine remove h1 -o json")).err, "Volume db/data stays on h1");
 });
