@@ -2,18 +2,20 @@
 import type { Cluster } from "../../services/core/observe.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
-import { localName } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {
+  assertNotTied,
   findVolume,
   groupOf,
   isLive,
   matchingVolume,
   mounts,
   placeFor,
-  withoutDefaultProject,
+  tiedByReaders,
+  writtenWith,
 } from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
+import { type FoundBackup, listedId, underPresentIds } from "./renames.ts";
 import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
 import { policyOf } from "./status.ts";
 import type { RestoreRequest } from "./views.ts";
@@ -27,16 +29,21 @@ export interface RestorePlan {
   readonly others: readonly Volume[];
 }
 
+interface PlanRequest extends RestoreRequest {
+  /** The user has asked for every lost volume, and so also for those that a reader ties to this one. */
+  readonly takesTied?: boolean;
+}
+
 /** Throws ServiceError. */
 export function planRestore(
   text: string,
-  { at, to: host, only }: RestoreRequest,
+  { at, to: host, only, takesTied }: PlanRequest,
   listed: readonly Backup[],
   cluster: Cluster,
 ): RestorePlan {
-  const all = listed.filter(({ isExtra }) => !isExtra);
-  if (!matchingVolume(text, cluster.catalog)) assertNotRemoved(text, all, cluster);
-  const volume = findVolume(text, cluster.catalog);
+  const { catalog } = cluster;
+  const all = underPresentIds(listed, catalog.allVolumes()).filter(({ isExtra }) => !isExtra);
+  const volume = volumeToRestore(text, all, cluster);
   const id = volumeId(volume);
   if (isHostPath(volume)) throw conflict(`${id} is a host path, which is not backed up; ${waysOut(volume)}`);
   const newest = backupOf(id, all, at ?? null);
@@ -54,13 +61,23 @@ export function planRestore(
   const hasFiles = (each: Volume): boolean =>
     (chooseBackups(all, [volumeId(each)], at ?? null) ?? chooseBackups(all, [volumeId(each)], null))?.[0]
       ?.kind === "files";
-  const wanted = group.filter((each) => each === volume || (!only && hasFiles(each)));
-  const backups = chooseBackups(files, wanted.map(volumeId), at ?? null);
-  if (backups === null)
-    throw conflict(`no backup has all of ${idsOf(wanted)}; restore them one at a time with --only`);
+  const own = writtenWith(volume, catalog);
+  const wanted = own.filter((each) => each === volume || (!only && hasFiles(each)));
+  const choose = (volumes: readonly Volume[], limit: number | undefined): Backup[] => {
+    const chosen = chooseBackups(files, volumes.map(volumeId), limit ?? null);
+    if (chosen) return chosen;
+    throw conflict(`no backup has all of ${idsOf(volumes)}; restore them one at a time with --only`);
+  };
+  const backups = choose(wanted, at);
+  const isLeftOut = (each: Volume): boolean => !backups.some((backup) => backup.volume === volumeId(each));
   const to = placeFor(group, host, cluster);
-  const others = group.filter((each) => !wanted.includes(each));
-  if (to === volume.machine) return { volumes: wanted, to, backups, others };
+  if (to === volume.machine) return { volumes: wanted, to, backups, others: own.filter(isLeftOut) };
+  const tied = tiedByReaders(volume, catalog).filter((each) => !isHostPath(each));
+  assertNotTied(volume, takesTied ? tied.filter((each) => !hasFiles(each)) : tied, cluster, !takesTied);
+  for (const each of isLive(volume.machine, cluster) ? [] : group)
+    if (!own.includes(each) && isLeftOut(each) && hasFiles(each))
+      backups.push(...choose(writtenWith(each, catalog).filter(hasFiles), takesTied ? at : undefined));
+  const others = group.filter(isLeftOut);
   if (others.length > 0 && isLive(volume.machine, cluster))
     throw conflict(
       `${id} must stay with ${idsOf(others)}; restore it in place, then use agent volume move ${id}`,
@@ -74,12 +91,19 @@ export function planRestore(
   return { volumes: group, to, backups, others };
 }
 
+/** `text` may be an ID that the volume had before it was removed and created again. Throws ServiceError. */
+export function volumeToRestore(text: string, backups: readonly FoundBackup[], cluster: Cluster): Volume {
+  const known = matchingVolume(text, cluster.catalog);
+  if (known) return known;
+  const id = listedId(text, backups);
+  const successor = cluster.catalog.allVolumes().find((volume) => volumeId(volume) === id);
+  if (successor) return successor;
+  assertNotRemoved(id, cluster);
+  return findVolume(text, cluster.catalog);
+}
+
 /** A backup can only replace an existing volume, so the error says how to create this one again. */
-function assertNotRemoved(text: string, backups: readonly Backup[], { catalog }: Cluster): void {
-  const ids = backups.map(({ volume }) => volume);
-  const id =
-    ids.find((each) => each === withoutDefaultProject(text)) ??
-    ids.find((each) => each.replace(/^[^/]+/, localName) === text);
+function assertNotRemoved(id: string | undefined, { catalog }: Cluster): void {
   const [, owner, name, instance = "1"] = /^([^/]+)\/([^@]+)(?:@(\d+))?$/.exec(id ?? "") ?? [];
   if (!owner || !name) return;
   const spec = latestSpec(owner, catalog);

@@ -32,6 +32,10 @@ export interface Backup {
   readonly bytes: number;
   /** Changes whenever the volume gets another directory. */
   readonly generation: string;
+  /** When the volume was created. */
+  readonly createdAt: number;
+  /** The services that wrote to the volume. Earlier releases recorded none. */
+  readonly writers: readonly string[];
 }
 
 type Timed = Pick<Backup, "volume" | "time">;
@@ -50,6 +54,10 @@ export function kindTag(kind: Backup["kind"]): string {
 
 export function volumeTags(volume: Volume): string[] {
   return [`volume=${volumeId(volume)}`, `generation=${volume.createdAt}.${volume.generation}`];
+}
+
+export function writerTag(service: string): string {
+  return `writer=${service}`;
 }
 
 /** A backup of images has this image, and a backup of the store needs it. */
@@ -86,6 +94,8 @@ export function backupsOf(snapshots: readonly Snapshot[]): Backup[] {
       host: hostname,
       cluster,
       generation,
+      createdAt: Number.parseInt(generation, 10) || 0,
+      writers: values("writer"),
       images: values("image"),
       bytes: Number(values("bytes")[0]) || 0,
     }));

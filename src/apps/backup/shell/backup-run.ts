@@ -4,7 +4,7 @@ import { sleep } from "../../../base/sleep.ts";
 import { runningPushedImages } from "../../images/core/records.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import { assertReachable, groupOf, isLive } from "../../volumes/core/groups.ts";
+import { assertReachable, groupOf, isLive, writersOf, writtenWith } from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
 import { type Captured, checkedCapture } from "../core/captured.ts";
 import { stateIn } from "../core/records.ts";
@@ -22,6 +22,7 @@ import {
   snapshotsToForget,
   storeId,
   volumeTags,
+  writerTag,
 } from "../core/snapshots.ts";
 import { type DumpPolicy, lossesOf, policyOf, primarySource, type Source, statusOf } from "../core/status.ts";
 import { isVerificationDue } from "../core/verification.ts";
@@ -138,7 +139,10 @@ export class BackupRun {
     const { volumes: leader } = this.#leader;
     const { catalog } = leader.cluster;
     if (policyOf(volume, catalog) === "off") return [volume];
-    const group = groupOf(volume, catalog).filter((each) => policyOf(each, catalog) !== "off");
+    // Volumes without a writer need no pause, and a service that returns may need them from one backup.
+    const isIdle = (each: Volume): boolean => writersOf(each, catalog).length === 0;
+    const together = isIdle(volume) ? groupOf(volume, catalog).filter(isIdle) : writtenWith(volume, catalog);
+    const group = together.filter((each) => policyOf(each, catalog) !== "off");
     const save = (volumes: readonly Volume[], dump: DumpPolicy | null): Promise<string | null> =>
       dump?.onPrimary
         ? this.#dumpPrimary(dump)
@@ -184,14 +188,23 @@ export class BackupRun {
           ...dump,
           unit,
           volume: first,
-          tags: [kindTag("dump"), ...(dump.isExtra ? [extraTag] : []), ...covered.flatMap(volumeTags)],
+          tags: [
+            kindTag("dump"),
+            ...(dump.isExtra ? [extraTag] : []),
+            ...covered.flatMap(volumeTags),
+            writerTag(dump.service),
+          ],
         }
       : {
           type: "files",
           freezeLimitMs: repository.settings.freezeLimitMs,
           volumes: volumes.map((each) => ({
             ...{ owner: each.owner, name: each.name, generation: each.generation },
-            tags: [kindTag("files"), ...volumeTags(each)],
+            tags: [
+              kindTag("files"),
+              ...volumeTags(each),
+              ...writersOf(each, leader.cluster.catalog).map(writerTag),
+            ],
             parent:
               parents.find(({ volume, kind }) => volume === volumeId(each) && kind === "files")?.snapshot ??
               null,

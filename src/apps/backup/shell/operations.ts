@@ -5,6 +5,7 @@ import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import { findVolume, matchingVolume } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { backupKeys, settingsIn, stateIn } from "../core/records.ts";
+import { listedId, projectAndName, underPresentIds } from "../core/renames.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
@@ -66,11 +67,12 @@ export class BackupOperations {
   async list(text: string | null): Promise<JobView> {
     const leader = this.#leader;
     const known = text === null ? undefined : matchingVolume(text, leader.volumes.cluster.catalog);
-    const id = known ? volumeId(known) : text;
     return this.#start(async (job) => {
       job.begin("listing the backups");
       const snapshots = await (await leader.open()).restic(leader.volumes.signal).snapshots();
-      job.add(backupsOf(snapshots).filter(({ volume }) => id === null || volume === id));
+      const found = underPresentIds(backupsOf(snapshots), leader.volumes.cluster.catalog.allVolumes());
+      const id = known ? volumeId(known) : text && (listedId(text, found) ?? text);
+      job.add(found.filter(({ volume }) => id === null || volume === id));
     });
   }
 
@@ -103,7 +105,12 @@ export class BackupOperations {
   }
 
   async restore(text: string, request: RestoreRequest): Promise<JobView> {
-    const id = volumeId(findVolume(text, this.#leader.volumes.cluster.catalog));
+    const { catalog } = this.#leader.volumes.cluster;
+    // Only the repository knows the earlier IDs of a volume.
+    const mayBeEarlierId = catalog
+      .allVolumes()
+      .some((each) => projectAndName(volumeId(each)) === projectAndName(text));
+    const id = mayBeEarlierId ? text : volumeId(findVolume(text, catalog));
     return this.#start((job) => this.#restores.one(id, request, job));
   }
 

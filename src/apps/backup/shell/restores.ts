@@ -5,8 +5,9 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import { groupOf, isLive } from "../../volumes/core/groups.ts";
+import { isLive, writtenWith } from "../../volumes/core/groups.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
+import { underPresentIds } from "../core/renames.ts";
 import { damageIn } from "../core/repository.ts";
 import { planRestore, type RestorePlan } from "../core/restore.ts";
 import { type Backup, backupsOf, isoTime } from "../core/snapshots.ts";
@@ -36,7 +37,8 @@ export class Restores {
     const { volumes: leader, jobs } = this.#leader;
     const { catalog } = leader.cluster;
     return this.#withBackups(job, async (start, backups) => {
-      const hasBackup = (volume: Volume): boolean => backups.some((each) => each.volume === volumeId(volume));
+      const found = underPresentIds(backups, catalog.allVolumes());
+      const hasBackup = (volume: Volume): boolean => found.some((each) => each.volume === volumeId(volume));
       const { lost, down } = await this.#lostVolumes((volume) => volume.hasData || hasBackup(volume));
       const tried = new Set<string>();
       // Those with a backup come first, because their tasks take the rest of their group along.
@@ -54,13 +56,13 @@ export class Restores {
         const isLost = (each: Volume): boolean =>
           !each.hasData || lost.some((other) => volumeId(other) === volumeId(each));
         const wasLive = !down.has(volume.machine);
-        const only = wasLive && !groupOf(volume, catalog).every(isLost);
+        const only = wasLive && !writtenWith(volume, catalog).every(isLost);
         const plan = (cluster: Cluster): RestorePlan => {
           if (isLive(volume.machine, cluster) !== wasLive)
             throw conflict(
               `${id} was not restored, because ${volume.host} ${wasLive ? "stopped responding" : "responds again"}; see agent volume status ${id}`,
             );
-          return planRestore(id, { at, only }, backups, cluster);
+          return planRestore(id, { at, only, takesTied: true }, backups, cluster);
         };
         const problem = await jobs.attempt(() => start(plan));
         if (problem !== null) job.problems.push(problem.includes(id) ? problem : `${id}: ${problem}`);

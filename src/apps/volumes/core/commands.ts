@@ -10,6 +10,7 @@ import { readSpec } from "../../spec/spec.ts";
 import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {
   activeUsersOf,
+  assertNotTied,
   assertReachable,
   findVolume,
   groupOf,
@@ -17,9 +18,11 @@ import {
   matchingVolume,
   placeFor,
   targetFor,
+  tiedByReaders,
   usersOf,
   usersOfAll,
   withoutDefaultProject,
+  writtenWith,
 } from "./groups.ts";
 import type { Change } from "./tasks.ts";
 import type { MoveRequest } from "./views.ts";
@@ -92,6 +95,7 @@ export function chooseReset(id: string, host: string | undefined, { cluster }: C
   const named = group.find((each) => !isHostPath(each) && each.hasData);
   if (to !== volume.machine && isHostPath(volume) && named)
     throw conflict(`${volumeId(volume)} must stay with ${volumeId(named)}; first ${waysOut(named)}`);
+  if (to !== volume.machine) assertNotTied(volume, tiedByReaders(volume, cluster.catalog), cluster);
   assertMemberNotNeeded(volume, cluster);
   return { volumes: to === volume.machine ? [volume] : group, to };
 }
@@ -125,7 +129,13 @@ export function chooseRevert(
   assertReachable(copy.machine, copy.host, cluster);
   const group = groupOf(volume, cluster.catalog);
   const to = placeFor(group, host ?? (isLive(volume.machine, cluster) ? undefined : copy.machine), cluster);
-  if (to === volume.machine) return { volumes: group.filter((each) => copyLike(copy, each)), to, copy };
+  if (to === volume.machine)
+    return { volumes: writtenWith(volume, cluster.catalog).filter((each) => copyLike(copy, each)), to, copy };
+  assertNotTied(
+    volume,
+    tiedByReaders(volume, cluster.catalog).filter((each) => !isHostPath(each)),
+    cluster,
+  );
   const lacking = group.find((each) => each.hasData && !isHostPath(each) && !copyLike(copy, each));
   if (lacking)
     throw conflict(

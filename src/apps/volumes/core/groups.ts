@@ -9,7 +9,7 @@ import { siblingHosts, siblingsOf } from "../../services/core/replica-set.ts";
 import { followsRecords, latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { sharesVolume, sharingOf } from "../../spec/mounts.ts";
+import { podMountPoint, sharesVolume, sharingOf } from "../../spec/mounts.ts";
 import { localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import {
@@ -125,6 +125,77 @@ export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
         group.push(other);
   }
   return group;
+}
+
+/** The services of a pod count as writers of its empty volume, which makes them one replica. */
+export function writersOf(volume: Volume, catalog: Catalog): string[] {
+  const writes = ({ name, volumes }: ServiceSpec): boolean =>
+    volumes.some(
+      (mount) =>
+        (!mount.readOnly || mount.target === podMountPoint) && isSameName(nameOfMount(name, mount), volume),
+    );
+  return usersOf(volume, catalog).flatMap((state) =>
+    catalog.specsInUse(state).some(writes) ? state.name : [],
+  );
+}
+
+/**
+ * The part of the volume's group that is restored with it: a chain of writers mounts them. A record does not say which of its removed
+ * services only read, so volumes without a writer belong together only if they had the same services.
+ */
+export function writtenWith(volume: Volume, catalog: Catalog): Volume[] {
+  const areLinked = (one: Volume, other: Volume): boolean => {
+    const [ours, theirs] = [writersOf(one, catalog), writersOf(other, catalog)];
+    if (ours.length > 0 && theirs.length > 0)
+      return overlaps(one, other) || ours.some((name) => theirs.includes(name));
+    return (
+      ours.length === theirs.length &&
+      one.services.some((name) => !catalog.state(name)) &&
+      one.services.length === other.services.length &&
+      one.services.every((name) => other.services.includes(name))
+    );
+  };
+  const group = groupOf(volume, catalog);
+  const linked = new Set([volume]);
+  for (const member of linked) for (const other of group) if (areLinked(member, other)) linked.add(other);
+  return [...linked];
+}
+
+/** The data of other writers that a reader keeps on the volume's host. */
+export function tiedByReaders(volume: Volume, catalog: Catalog): Volume[] {
+  const own = writtenWith(volume, catalog).map(volumeId);
+  return groupOf(volume, catalog).filter(
+    (each) => each.hasData && !own.includes(volumeId(each)) && writersOf(each, catalog).length > 0,
+  );
+}
+
+/** Replacing a volume on another host would replace the `tied` ones too, which the user has not asked for. */
+export function assertNotTied(
+  volume: Volume,
+  tied: readonly Volume[],
+  cluster: Cluster,
+  suggestsAll = true,
+): void {
+  if (tied.length === 0) return;
+  const { catalog } = cluster;
+  const id = volumeId(volume);
+  const group = groupOf(volume, catalog);
+  const readers = usersOfAll(group, catalog).flatMap((state) => {
+    const mounted = group.filter((each) => usersOf(each, catalog).includes(state));
+    const reads = mounted.some((each) => !writersOf(each, catalog).includes(state.name));
+    return reads && mounted.length > 1 ? state.name : [];
+  });
+  const separately = `run agent service remove ${readers.join(" ")}, restore each volume with the same --to, and deploy again`;
+  const hasBackups = suggestsAll && [volume, ...tied].every(({ lastBackupAt }) => lastBackupAt !== null);
+  const afterLoss = hasBackups
+    ? `restore them all with agent volume restore --all, or ${separately}`
+    : separately;
+  const advice = isLive(volume.machine, cluster)
+    ? `restore it in place, then use agent volume move ${id}`
+    : afterLoss;
+  throw conflict(
+    `${id} must stay with ${tied.map(volumeId).join(", ")}, whose data would be replaced too, because of the read-only mounts of ${readers.join(", ")}; ${advice}`,
+  );
 }
 
 export function usersOfAll(volumes: readonly Volume[], catalog: Catalog): ServiceState[] {

@@ -275,7 +275,7 @@ test("a dump stands only for a service's single volume", options, async (t) => {
 test("the restore of a removed volume says how to create it again", async (t) => {
   const world = await servicesWorld(t, { h1: { offer }, h2: { offer } });
   await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
-  const backups = ["db/a@2", "db/b", "old.shop/a"].map((volume) => ({ volume }));
+  const backups = ["db/a@2", "db/b", "old.shop/a"].map((volume) => ({ volume, writers: [] }));
   for (const [text, message] of [
     ["db/a@2", /run agent service scale db 2, .* agent volume restore db\/a@2$/],
     ["db/b", /deploy a file in which db mounts b/],
