@@ -2,7 +2,7 @@
 
 import { test } from "tap";
 import { candidatesIn } from "../../src/apps/ingress/address/core/observe.ts";
-import { verdictOf } from "../../src/cli/service/verdict.ts";
+import { verdictOf } from "../../src/apps/services/core/verdict.ts";
 import { diskFaults } from "../../src/units/core/host-checks.ts";
 import { currentHostStates } from "../../src/units/core/host-record.ts";
 import { registryKeys } from "../../src/units/core/registry.ts";

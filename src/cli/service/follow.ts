@@ -1,6 +1,7 @@
 /** Follows rollouts to their end. The controller does the work, so interrupting this command changes nothing. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { dataLines } from "../../apps/services/core/data-text.ts";
+import { aftermath, verdictOf } from "../../apps/services/core/verdict.ts";
 import type { ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
 import { defaultDrainForMs, defaultRollout } from "../../apps/spec/spec.ts";
 import { shortDurationText } from "../../base/duration.ts";
@@ -14,7 +15,6 @@ import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { Board } from "./board.ts";
 import { ofService } from "./names.ts";
-import { aftermath, verdictOf } from "./verdict.ts";
 
 const pollMs = { first: 100, max: 500, perService: 30 } as const;
 /** A new replica is not placed or healthy at first, which is worth a line only after this time. */

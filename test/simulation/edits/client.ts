@@ -2,11 +2,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { ServiceFileError } from "../../../src/apps/formats/problems.ts";
 import { readServiceFiles } from "../../../src/apps/formats/read.ts";
+import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
 import type { DeployResponse, ServiceChange } from "../../../src/apps/services/core/views.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
 import type { TaskStart } from "../../../src/apps/volumes/core/views.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { verdictOf } from "../../../src/cli/service/verdict.ts";
 import { writeMetadata } from "../../../src/units/core/registry-writes.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { Result } from "./model.ts";

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { verdictOf } from "../../../src/cli/service/verdict.ts";
+import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
 import { type Reply, scripted } from "./scripted.ts";
 
 const change = (action: string, version = 2) => ({ name: "web", action, version, diff: [], placement: [] });

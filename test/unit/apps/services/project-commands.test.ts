@@ -1,8 +1,8 @@
 /** Deploys of a part of a file, and the commands for a whole project, under the real controller. */
 import { test } from "tap";
 import { Catalog } from "../../../../src/apps/services/core/catalog.ts";
+import { verdictOf } from "../../../../src/apps/services/core/verdict.ts";
 import { activeUsersOf } from "../../../../src/apps/volumes/core/groups.ts";
-import { verdictOf } from "../../../../src/cli/service/verdict.ts";
 import { databaseWorld, db } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";
 

@@ -1,5 +1,5 @@
 /** Decides from a service's status whether a change that the cluster accepted has succeeded. */
-import type { ReplicaView, ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
+import type { ReplicaView, ServiceChange, ServiceStatus } from "./views.ts";
 
 export type Verdict =
   /** The controller will end the rollout, so the client needs no deadline. */
