@@ -36,6 +36,7 @@ const levels = [
   ],
   ["apps/runtime"],
   ["apps/services", "apps/replicas", "apps/formats"],
+  ["apps/operations"],
   ["context", "status"],
   ["trust"],
   ["records"],

@@ -17,6 +17,7 @@ import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
+import { operationRoutes } from "../apps/services/api/operation-routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
 import { storeAccessRoutes } from "../apps/store-access/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";
@@ -33,6 +34,7 @@ import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
 
 export const routeGroups = [
   serviceRoutes,
+  operationRoutes,
   volumeRoutes,
   hostVolumeRoutes,
   uploadRoutes,

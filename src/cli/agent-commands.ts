@@ -9,6 +9,7 @@ const loaders: Readonly<Record<string, Loaders>> = {
     deploy: async () => (await import("./deploy/index.ts")).deploy,
     project: async () => (await import("./project/index.ts")).project,
     service: async () => (await import("./service/index.ts")).service,
+    operation: async () => (await import("./operation/index.ts")).operation,
     logs: async () => (await import("./logs/index.ts")).logs,
     exec: async () => (await import("./exec/index.ts")).exec,
     cp: async () => (await import("./exec/index.ts")).copy,

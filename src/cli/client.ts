@@ -30,7 +30,8 @@ import { type Answer, errorOf, notAnAgent } from "./response-errors.ts";
 /** How long an answer may take. The API answers at once or gives up itself well before. */
 const answerMs = 10_000;
 /** For these routes, the agent may first wait for an election, and then for the leader. */
-const leaderRoutes = /\/v1\/(services|volumes|backup|routes|ingress|certificates|alerts|secrets)/;
+const leaderRoutes =
+  /\/v1\/(services|projects|operations|rollouts|machines\/:id\/drain|volumes|backup|routes|ingress|certificates|alerts|secrets)/;
 const leaderAnswerMs = 30_000;
 /** Transfers have no time limit, so TCP must detect a dead agent. */
 const keepAliveMs = 15_000;

@@ -53,7 +53,8 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
 ];
 
 /** Their errors about a request are printed without the endpoint. */
-const serviceRoutes = /\/v1\/(services|projects|deploys|rebalance|upgrade|events|volume|images|registries)/;
+const serviceRoutes =
+  /\/v1\/(services|projects|operations|deploys|rebalance|upgrade|events|volume|images|registries)/;
 
 export function errorOf(
   { status, text }: Answer,

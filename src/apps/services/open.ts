@@ -1,4 +1,5 @@
 /** Connects the service controller to the rest of the agent. */
+
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
@@ -7,6 +8,8 @@ import { networkConfigKey } from "../../network/api/network-config.ts";
 import { callerOf } from "../../trust/api/respond.ts";
 import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
+import { operationsFeature } from "../spec/replica-unit.ts";
+import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
 import type { OperationPorts } from "./shell/deploys.ts";
@@ -41,6 +44,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     ...(config.store.type === "member" ? config.store.server.listenPeer : []),
   ];
   const key = utf8.encode(networkConfigKey(config.network.places[0].prefix));
+  const serverNames = (): string[] => server?.store.members.list().map(({ name }) => name) ?? [];
   const services = new LeaderAccess({
     kv,
     leader,
@@ -49,7 +53,15 @@ export function openServices(context: Context): DeployExtensions & { services: L
     http,
     logger: context.logger.child({ module: "services" }),
     agentPorts: listeners.map(({ port }) => port),
-    serverNames: () => server?.store.members.list().map(({ name }) => name) ?? [],
+    serverNames,
+    storeId: server?.identity.clusterId.toString(16),
+    hasOlderServer: ({ table }) =>
+      [...table.machines.values()].some(
+        ({ report: { machine } }) =>
+          machine.offer?.features.includes(operationsFeature) === false &&
+          // With an external store, any agent may lead.
+          (!server || serverNames().includes(machine.name)),
+      ),
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
     lacksClusterKey: security === null,
@@ -64,7 +76,15 @@ export function openServices(context: Context): DeployExtensions & { services: L
   workloadMetrics(context.metrics, { cluster: () => services.cluster, checks: runtime.checks, clock });
   const events = new EventFeed(units.view, clock);
   context.beforeDrain(() => events.release());
+  const operations = services.addTask({
+    name: "operations",
+    async open(controller) {
+      const { OperationCommands } = await import("../operations/shell/commands.ts");
+      return new OperationCommands(controller.operations);
+    },
+  });
   context.serve(
+    serveRoutes(operationRoutes, { leader: operations }),
     serveRoutes(serviceRoutes, {
       leader: services,
       events,

@@ -134,3 +134,6 @@ function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSettings 
     },
   };
 }
+
+/** As the leader, the host finishes stored operations. */
+export const operationsFeature = "operations";

@@ -10,18 +10,13 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { CliError, failure, usageError } from "../errors.ts";
+import { type CommandContext, progressOf } from "../operation/follow.ts";
 import { forSteps, show, timeText, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import { streamOutput } from "../stream-output.ts";
 import { columns } from "../table.ts";
 import { ofVolume } from "../volume/names.ts";
-import {
-  completeTask,
-  progressOf,
-  reportProblems,
-  type TaskContext,
-  type TaskResult,
-} from "../volume/task.ts";
+import { completeTask, reportProblems, type TaskResult } from "../volume/task.ts";
 import { atOf, credentialsOf } from "./flags.ts";
 
 const pollMs = 200;
@@ -178,7 +173,7 @@ export const handleRestore: Handler = async (given, terminal) => {
 /** Polls a job until it is done, and prints its progress and notes. */
 async function follow(
   first: JobView,
-  { client, given, terminal }: TaskContext,
+  { client, given, terminal }: CommandContext,
   isQuiet = false,
 ): Promise<JobView> {
   const steps = forSteps(given, terminal);
@@ -196,7 +191,7 @@ async function follow(
   }
 }
 
-async function listBackups(context: TaskContext): Promise<JobView["backups"]> {
+async function listBackups(context: CommandContext): Promise<JobView["backups"]> {
   const body = { volume: context.given.maybe("volume") };
   const { problems, backups } = await follow(
     await context.client.call("POST /argosy/v1/backup/list", { body }),
@@ -207,7 +202,7 @@ async function listBackups(context: TaskContext): Promise<JobView["backups"]> {
   return backups;
 }
 
-async function reportBackups(job: JobView, context: TaskContext): Promise<number> {
+async function reportBackups(job: JobView, context: CommandContext): Promise<number> {
   const { backups, problems } = await follow(job, context);
   const lines = backups.map(
     ({ volume, time, kind, snapshot }) =>

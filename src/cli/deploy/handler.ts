@@ -94,7 +94,7 @@ export async function deployFiles(
   if (orphans.length > 0 && (body.dryRun || !application.prune))
     terminal.complain(`agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`);
   if (!body.dryRun) {
-    const code = await followChanges(changes, client, given, terminal, orphans);
+    const code = await followChanges(changes, client, given, terminal, response);
     if (code !== 0) return { code, changes };
     const steps = forSteps(given, terminal);
     const removed = application.prune

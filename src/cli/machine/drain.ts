@@ -1,6 +1,7 @@
 /** `agent machine drain` and `undrain`. Draining is dynamic metadata, so that it shows in the list of machines (fleet.md 1.6). */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { VolumeMove } from "../../apps/volumes/core/views.ts";
 import { messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import { drainingKey } from "../../units/core/report.ts";
@@ -16,7 +17,7 @@ import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
 import { findMachine } from "./find.ts";
 import { type Occupant, occupantsOf, replicasOn } from "./occupants.ts";
-import { knownVolumes, moveVolumesOff, type VolumeMove } from "./volumes.ts";
+import { knownVolumes, moveVolumesOff } from "./volumes.ts";
 
 const pollMs = 500;
 const problemsTimeoutMs = 2000;
@@ -44,9 +45,8 @@ export const handleDrain: Handler = async (given, terminal) => {
   for (const { id } of given.flag("force") ? accepted : [])
     await client.call("POST /argosy/v1/machines/:id/stop-members", { params: { id: id! } });
   const movesVolumes = given.flag("move-volumes");
-  if (movesVolumes)
-    for (const result of accepted)
-      result.volumes = await moveVolumesOff(result.id!, { client, given, terminal });
+  const moves = movesVolumes ? await moveVolumesOff(accepted, { client, given, terminal }) : [];
+  for (const [index, volumes] of moves.entries()) accepted[index]!.volumes = volumes;
   const volumes = movesVolumes ? [] : await knownVolumes(client);
   const later = await eachResult(accepted, steps, async (result) => {
     const id = result.id!;

@@ -1,13 +1,15 @@
 /** The volumes of a machine that is drained or taken out of the cluster. */
 import { globSync } from "node:fs";
 import { volumesDirectory } from "../../apps/spec/volumes.ts";
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import type { DrainResult, VolumeMove, VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
+import { unlessTooOld } from "../earlier-servers/detect.ts";
+import { moveEach } from "../earlier-servers/volumes.ts";
 import { CliError } from "../errors.ts";
-import { throughOutage } from "../response-errors.ts";
-import { ofVolume, waysOutOf } from "../volume/names.ts";
-import { completeMove, reportProblems, type TaskContext } from "../volume/task.ts";
+import { type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
+import { waysOutOf } from "../volume/names.ts";
+import { completeMove } from "../volume/task.ts";
 
 /** For advice only: none if they cannot be listed, as on a worker or with an earlier release. */
 export async function knownVolumes(client: ApiClient): Promise<readonly VolumeView[]> {
@@ -42,34 +44,37 @@ export async function ownVolumes(client: ApiClient): Promise<{ ids: readonly str
   return { ids, text: ids.length > 0 ? text : "" };
 }
 
-export interface VolumeMove {
-  readonly volume: string;
-  /** Null if it has not moved. */
-  readonly host: string | null;
-  readonly error?: string;
-}
-
-/** One replica at a time, so that only one is down, and the scheduler sees each result before it chooses the next host. */
-export async function moveVolumesOff(machine: string, context: TaskContext): Promise<VolumeMove[]> {
+/** Returns the moves of each machine. All drains are requested first, so that an interrupt leaves none out. */
+export async function moveVolumesOff(
+  machines: readonly { readonly id?: string; readonly name: string }[],
+  context: CommandContext,
+): Promise<(readonly VolumeMove[])[]> {
   const { client, given, terminal } = context;
   const body = given.flag("force") ? { force: true } : {};
-  const { volumes } = await throughOutage(() => client.call("GET /argosy/v1/volumes"));
-  const moves = new Map<string, VolumeMove>();
-  for (const { id, host } of volumes.filter(({ machineId }) => machineId === machine)) {
-    if (moves.has(id)) continue;
-    let group = [id];
-    try {
-      const start = await client.call("POST /argosy/v1/volumes/:id/move", { ...ofVolume(id), body });
-      group = [...start.volumes];
-      const { problems } = await completeMove(start, body, context);
-      reportProblems(problems, terminal);
-      const error = problems.length > 0 ? { error: problems.join("; ") } : {};
-      for (const volume of group) moves.set(volume, { volume, host: start.host, ...error });
-    } catch (error) {
-      if (!(error instanceof CliError)) throw error;
-      terminal.complain(`agent: cannot move ${group.join(", ")} off ${host}: ${error.message}`);
-      for (const volume of group) moves.set(volume, { volume, host: null, error: error.message });
-    }
+  const drains = [];
+  for (const { id = "", name } of machines) {
+    const accepted = await unlessTooOld(
+      client.call("POST /argosy/v1/machines/:id/drain", { params: { id }, body }),
+    );
+    drains.push({ id, name, accepted });
   }
-  return [...moves.values()];
+  const results = [];
+  for (const { id, name, accepted } of drains) {
+    const moves = accepted
+      ? await followDrain(accepted.operation, context)
+      : await moveEach(id, context, async (start) => (await completeMove(start, body, context)).problems);
+    for (const [error, group] of Map.groupBy(moves, (move) => move.error)) {
+      const ids = group.map(({ volume }) => volume).join(", ");
+      if (error)
+        terminal.complain(`agent: ${group[0]!.host ? "" : `cannot move ${ids} off ${name || id}: `}${error}`);
+    }
+    results.push(moves);
+  }
+  return results;
+}
+
+async function followDrain(operation: number, context: CommandContext): Promise<readonly VolumeMove[]> {
+  const view = await followOperation<DrainResult>(operation, context);
+  const hasFailedMoves = view.state === "failed" && view.result.volumes.some(({ error }) => error);
+  return (hasFailedMoves ? view.result : resultOf(view)).volumes;
 }

@@ -1,8 +1,8 @@
 /** Follows rollouts to their end. The controller does the work, so interrupting this command changes nothing. */
-import { setTimeout as sleep } from "node:timers/promises";
+
 import { dataLines } from "../../apps/services/core/data-text.ts";
-import { aftermath, verdictOf } from "../../apps/services/core/verdict.ts";
-import type { ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
+import { aftermath, healthText, verdictOf } from "../../apps/services/core/verdict.ts";
+import type { DeployResponse, ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
 import { defaultDrainForMs, defaultRollout } from "../../apps/spec/spec.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
@@ -10,13 +10,14 @@ import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { CliError } from "../errors.ts";
 import { lastLogLines } from "../logs/last-lines.ts";
+import { type CommandContext, continuesText, explainingInterrupt } from "../operation/follow.ts";
 import { show, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { Board } from "./board.ts";
 import { ofService } from "./names.ts";
+import { StatusFeed } from "./status-feed.ts";
 
-const pollMs = { first: 100, max: 500, perService: 30 } as const;
 /** A new replica is not placed or healthy at first, which is worth a line only after this time. */
 const quietMs = 3000;
 const pullLineMs = 3000;
@@ -73,10 +74,24 @@ export async function followChanges(
   client: ApiClient,
   given: Arguments,
   terminal: Terminal,
-  orphans: readonly string[] = [],
+  { orphans = [], operation }: Pick<DeployResponse, "orphans" | "operation"> = {},
+): Promise<number> {
+  if (given.flag("detach"))
+    return show(given, terminal, { changes, operation }, () =>
+      changes.map((change) => changeText(change, orphans)).join(""),
+    );
+  const text = operation
+    ? continuesText(operation)
+    : "the cluster continues with the change; see agent service list";
+  return explainingInterrupt(text, terminal, () => followAll(changes, orphans, { client, given, terminal }));
+}
+
+async function followAll(
+  changes: readonly ServiceChange[],
+  orphans: readonly string[],
+  { client, given, terminal }: CommandContext,
 ): Promise<number> {
   const textOf = (change: ServiceChange): string => changeText(change, orphans);
-  if (given.flag("detach")) return show(given, terminal, { changes }, () => changes.map(textOf).join(""));
   const print = wantsJson(given) ? () => {} : (text: string) => terminal.out(text);
   // The service that gets an orphan's data waits for it to stop, and reports any failure.
   const followed = changes.filter(({ name }) => !orphans.includes(name));
@@ -99,10 +114,14 @@ export async function followChanges(
       terminal.progress?.([...health.values()].join("; "));
     },
   };
+  const feed = new StatusFeed(
+    changes.map(({ name }) => name),
+    client,
+  );
   const anyFailure = new AbortController();
   const results = await Promise.all(
     followed.map(async (change) => {
-      const result = await follow(change, client, reporter, changes.length, anyFailure.signal);
+      const result = await follow(change, client, reporter, feed, anyFailure.signal);
       if (result.failure) anyFailure.abort();
       board?.set(change.name, result.failure ? "failed" : outcomeText(change, result.status!), true);
       return result;
@@ -111,7 +130,7 @@ export async function followChanges(
   // The next deploy is refused until the stopped services are back.
   if (results.some(({ failure }) => failure))
     for (const change of changes.filter((each) => !followed.includes(each)))
-      results.push(await follow(change, client, { ...reporter, status: () => {} }, changes.length));
+      results.push(await follow(change, client, { ...reporter, status: () => {} }, feed));
   show(given, terminal, { changes, results }, () => board?.close() ?? "");
   for (const { name, failure } of results) {
     if (!failure) continue;
@@ -126,7 +145,7 @@ async function follow(
   change: ServiceChange,
   client: ApiClient,
   reporter: Reporter,
-  followed: number,
+  feed: StatusFeed,
   anyFailure?: AbortSignal,
 ): Promise<Result> {
   const { name } = change;
@@ -146,7 +165,9 @@ async function follow(
   };
   try {
     for (let shown = new Set<string>(); ; ) {
-      status = await throughOutage(() => client.call("GET /argosy/v1/services/:name", ofService(name)));
+      const next = await feed.next(name);
+      if (next === null) return await failed("cannot follow the rollout: the service was removed", null);
+      status = next;
       const lines = progressLines(status, isOverdue);
       reporter.status(status, lines);
       for (const warning of status.warnings) {
@@ -184,9 +205,6 @@ async function follow(
             unhealthy?.unit ?? null,
           );
       }
-      await sleep(
-        Math.max(pollMs.first, followed * pollMs.perService, Math.min(pollMs.max, elapsedMs / 100)),
-      );
     }
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
@@ -213,12 +231,6 @@ function outcomeText(change: ServiceChange, status: ServiceStatus): string {
       ? aftermath(status)
       : `version ${change.version} is deployed, ${healthText(status)}`;
   return outcome + drainingText(status);
-}
-
-function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {
-  return mode === "job" || status === "completed"
-    ? status
-    : `${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
 }
 
 function drainingText({ replicas }: ServiceStatus): string {

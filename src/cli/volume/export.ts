@@ -14,13 +14,14 @@ import { syncPath } from "../../host/sync-directory.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
+import { progressOf } from "../operation/follow.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
 import { streamOutput } from "../stream-output.ts";
 import type { Terminal } from "../terminal.ts";
 import { copyOf, ofVolume } from "./names.ts";
 import { openPrivate, pathOf, replaceRoot, saveRoot } from "./private-root.ts";
 import { isCompressed, unpack } from "./tar.ts";
-import { awaitServices, progressOf, reportProblems } from "./task.ts";
+import { awaitServices, reportProblems } from "./task.ts";
 
 type Archive = AsyncIterable<Uint8Array>;
 

@@ -10,11 +10,12 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
+import { type CommandContext, explainingInterrupt } from "../operation/follow.ts";
 import type { Terminal } from "../terminal.ts";
 import { ofVolume } from "./names.ts";
 import { locksOutOwners, replaceRoot, savedRoot } from "./private-root.ts";
 import { isCompressed, pack } from "./tar.ts";
-import { awaitTask, followTask, type TaskContext } from "./task.ts";
+import { followTask, watchTask } from "./task.ts";
 
 /** A broken upload says little. The task has the cause, such as a full disk, within this time. */
 const causeMs = 5000;
@@ -25,7 +26,8 @@ export const handleImport: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const context = { client, given, terminal };
   const start = await client.call("POST /argosy/v1/volumes/:id/import", input);
-  await upload(start, archive, context);
+  const text = "the import fails without the whole archive, and the volume then keeps its data";
+  await explainingInterrupt(text, terminal, () => upload(start, archive, context));
   return followTask(start, `imported on ${start.host}`, context);
 };
 
@@ -67,11 +69,11 @@ async function* readArchive(path: string): AsyncGenerator<Uint8Array> {
 async function upload(
   start: TaskStart,
   archive: AsyncIterable<Uint8Array>,
-  context: TaskContext,
+  context: CommandContext,
 ): Promise<void> {
   const ended = new AbortController();
   const { signal } = ended;
-  const task = awaitTask(start, context, { signal });
+  const task = watchTask(start, context, { signal });
   const params = { task: String(start.task) };
   const sent = context.client.upload("PUT /argosy/v1/volume-uploads/:task", { params }, archive, signal);
   try {

@@ -1,35 +1,34 @@
 /** Follows a task on volumes to its end. The leader does the work, so interrupting this command does not stop it. */
-import { setTimeout as sleep } from "node:timers/promises";
+import { healthText, isBackUp } from "../../apps/services/core/verdict.ts";
 import {
-  leaderChangedProblem,
+  keptCopyLines,
   type MoveRequest,
+  type TaskProgress,
   type TaskStart,
-  type TaskView,
   type VolumeView,
 } from "../../apps/volumes/core/views.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
-import { binarySizeText } from "../../base/size-text.ts";
 import type { ApiClient } from "../client.ts";
-import type { Arguments } from "../command.ts";
-import { CliError, failure } from "../errors.ts";
+import { pollTask, type TaskOptions } from "../earlier-servers/volumes.ts";
+import { CliError } from "../errors.ts";
+import {
+  type CommandContext,
+  continuesText,
+  explainingInterrupt,
+  progressOf,
+  resultOf,
+  watchOperation,
+} from "../operation/follow.ts";
 import { forSteps, show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import { deadlineOf } from "../service/follow.ts";
-import { ofService } from "../service/names.ts";
+import { StatusFeed } from "../service/status-feed.ts";
 import type { Terminal } from "../terminal.ts";
-import { ofVolume, removeCommand } from "./names.ts";
+import { ofVolume } from "./names.ts";
 
-const pollMs = 200;
-/** Each attempt may stop the replica. */
-const moveAttemptsMax = 3;
-const lineEveryMs = 10_000;
-
-export interface TaskContext {
-  readonly client: ApiClient;
-  readonly given: Arguments;
-  readonly terminal: Terminal;
-}
+/** A replica that has just been created has problems that pass by themselves within this time. */
+const quietMs = 10_000;
 
 /** The JSON output of a command that runs a task. */
 export interface TaskResult extends TaskStart {
@@ -40,11 +39,15 @@ export interface TaskResult extends TaskStart {
 }
 
 /** Prints `completeTask`'s result, and returns the exit code. */
-export async function followTask(start: TaskStart, outcome: string, context: TaskContext): Promise<number> {
+export async function followTask(
+  start: TaskStart,
+  outcome: string,
+  context: CommandContext,
+): Promise<number> {
   return showResult(await completeTask(start, outcome, context), context);
 }
 
-export function showResult(result: TaskResult, context: TaskContext): number {
+export function showResult(result: TaskResult, context: CommandContext): number {
   show(context.given, context.terminal, result, () => "");
   return reportProblems(result.problems, context.terminal);
 }
@@ -56,97 +59,79 @@ export function showResult(result: TaskResult, context: TaskContext): number {
 export async function completeTask(
   start: TaskStart,
   outcome: string,
-  context: TaskContext,
+  context: CommandContext,
+  options: TaskOptions = {},
 ): Promise<TaskResult> {
   const { client, given } = context;
   const steps = forSteps(given, context.terminal);
   for (const warning of start.warnings ?? []) context.terminal.complain(`agent: warning: ${warning}`);
   if (given.flag("detach")) {
-    steps.out(
-      escaping`${start.volumes.join(", ")}: started; follow it with agent volume status ${start.volumes[0]!}\n`,
-    );
+    const command = start.operation
+      ? `operation follow ${start.operation}`
+      : `volume status ${start.volumes[0]}`;
+    steps.out(escaping`${start.volumes.join(", ")}: started; follow it with agent ${command}\n`);
     return { ...start, results: [], problems: [] };
   }
-  await awaitTask(start, context);
+  const done = await awaitTask(start, context, options);
   const results: VolumeView[] = [];
-  for (const id of start.volumes) {
+  for (const id of done.volumes) {
     steps.out(escaping`${id}: ${outcome}\n`);
     const volume = await readVolume(id, client);
     if (volume === null) continue;
     results.push(volume);
-    for (const copy of volume.copies.filter(({ keptAt }) => keptAt >= (volume.task?.startedAt ?? Infinity)))
-      steps.out(
-        escaping`${id}: the previous data is kept on ${copy.host}; delete it with ${removeCommand(id, copy.id)}\n`,
-      );
+    for (const line of keptCopyLines(volume)) steps.out(escaping`${line}\n`);
   }
-  return { ...start, results, problems: await awaitServices(start.services, context, start.host) };
+  return { ...start, ...done, results, problems: await awaitServices(done.services, context, done.host) };
 }
 
-/** `completeTask` for a move. One that a new leader has recorded as cancelled can no longer take effect, so it is started again. */
-export async function completeMove(
-  first: TaskStart,
-  body: MoveRequest,
-  context: TaskContext,
-): Promise<TaskResult> {
-  const { client, terminal } = context;
-  const id = first.volumes[0]!;
-  for (let start = first, attempt = 1; ; attempt++) {
-    try {
-      return await completeTask(start, `moved to ${start.host}`, context);
-    } catch (error) {
-      const isCancelled = error instanceof CliError && error.cause === leaderChangedProblem;
-      if (!isCancelled || attempt === moveAttemptsMax) throw error;
-    }
-    terminal.complain(`agent: warning: the leader changed; starting the move of ${id} again`);
-    start = await client.call("POST /argosy/v1/volumes/:id/move", {
-      ...ofVolume(id),
-      body: { ...body, to: body.to ?? first.host },
-    });
-  }
-}
-
-/** Resolves when the task is done, or with `signal`. Throws CliError if it fails. */
-export async function awaitTask(
+export function completeMove(
   start: TaskStart,
-  { client, given, terminal }: TaskContext,
-  { signal, isRemoval = false }: { signal?: AbortSignal; isRemoval?: boolean } = {},
-): Promise<void> {
-  const id = start.volumes[0]!;
-  const progress = progressOf(forSteps(given, terminal));
-  for (; !signal?.aborted; await sleep(pollMs)) {
-    const volume = await readVolume(id, client);
-    if (volume === null && isRemoval) return;
-    if (volume === null) throw failure(`the operation on ${id} ended without a volume; see agent events`);
-    const { task } = volume;
-    if (task?.id !== start.task)
-      throw failure(
-        `another operation on ${id} has started, so the result is unknown; see agent volume status ${id}`,
-      );
-    if (task.phase === "done") return;
-    if (task.phase === "failed")
-      throw new CliError(
-        `the ${task.kind === "remove" ? "removal" : task.kind} of ${id} failed: ${task.problem}`,
-        { code: "cli.failed" },
-        { cause: task.problem },
-      );
-    progress(`${start.volumes.join(", ")}: ${phaseText(task)}`, task.bytes);
-  }
+  body: MoveRequest,
+  context: CommandContext,
+): Promise<TaskResult> {
+  const input = { ...ofVolume(start.volumes[0]!), body: { ...body, to: body.to ?? start.host } };
+  const restart = (): Promise<TaskStart> => context.client.call("POST /argosy/v1/volumes/:id/move", input);
+  return completeTask(start, `moved to ${start.host}`, context, { restart });
+}
+
+/** Resolves with the last attempt when it is done. Throws CliError if it fails. */
+export function awaitTask(
+  start: TaskStart,
+  context: CommandContext,
+  options: TaskOptions = {},
+): Promise<TaskStart> {
+  const text = start.operation
+    ? continuesText(start.operation)
+    : `the task continues; see agent volume status ${start.volumes[0]}`;
+  return explainingInterrupt(text, context.terminal, () => watchTask(start, context, options));
+}
+
+/** Like `awaitTask`, for a caller that explains an interrupt itself. It also resolves with `options.signal`. */
+export async function watchTask(
+  start: TaskStart,
+  context: CommandContext,
+  options: TaskOptions,
+): Promise<TaskStart> {
+  const view =
+    start.operation && (await watchOperation<TaskProgress>(start.operation, context, options.signal));
+  if (options.signal?.aborted) return start;
+  return view ? (resultOf(view).task ?? start) : pollTask(start, context, options);
 }
 
 /** Waits until the services, or a database's members on `host`, are healthy, for as long as a rollout would. Returns one line for each that is not. */
 export async function awaitServices(
   names: readonly string[],
-  context: TaskContext,
+  context: CommandContext,
   host?: string,
 ): Promise<string[]> {
-  const problems = await Promise.all(
-    names.map((name) =>
-      awaitService(name, context, host).catch((error: unknown) => {
-        if (!(error instanceof CliError)) throw error;
-        return `cannot read the status of ${name}: ${error.message}`;
-      }),
-    ),
-  );
+  const feed = new StatusFeed(names, context.client);
+  const problemOf = (name: string): Promise<string | null> =>
+    awaitService(name, feed, context, host).catch((error: unknown) => {
+      if (!(error instanceof CliError)) throw error;
+      return `cannot read the status of ${name}: ${error.message}`;
+    });
+  const text = "the data is in place, and the services keep starting; see agent service list";
+  const problems = await explainingInterrupt(text, context.terminal, () => Promise.all(names.map(problemOf)));
   return problems.filter((problem) => problem !== null);
 }
 
@@ -156,46 +141,25 @@ export function reportProblems(problems: readonly string[], terminal: Terminal):
   return problems.length > 0 ? 1 : 0;
 }
 
-/** Redraws the progress line. Without one, prints a line when `text` changes, and now and then while the bytes grow. */
-export function progressOf(terminal: Terminal): (text: string, bytes?: number | null) => void {
-  let last = { text: "", line: "", at: 0 };
-  return (text, bytes) => {
-    const line = bytes ? `${text}, ${binarySizeText(bytes)}` : text;
-    if (terminal.progress) return terminal.progress(line);
-    if (text === last.text && (line === last.line || performance.now() - last.at < lineEveryMs)) return;
-    last = { text, line, at: performance.now() };
-    terminal.out(escaping`${line}\n`);
-  };
-}
-
 function readVolume(id: string, client: ApiClient): Promise<VolumeView | null> {
   return throughOutage(() => client.find("GET /argosy/v1/volumes/:id", ofVolume(id)));
 }
 
-function phaseText({ kind, phase, host }: TaskView): string {
-  if (kind === "remove") return "deleting";
-  if (phase === "stopping") return "stopping the replicas";
-  return phase === "copying" ? `copying to ${host}` : `finishing on ${host}`;
-}
-
 async function awaitService(
   name: string,
-  { client, given, terminal }: TaskContext,
+  feed: StatusFeed,
+  { client, given, terminal }: CommandContext,
   host?: string,
 ): Promise<string | null> {
   const steps = forSteps(given, terminal);
   const progress = progressOf(steps);
   const start = performance.now();
-  for (let deadlineMs: number | undefined; ; await sleep(pollMs)) {
-    const status = await throughOutage(() => client.find("GET /argosy/v1/services/:name", ofService(name)));
+  for (let deadlineMs: number | undefined; ; ) {
+    const status = await feed.next(name);
     if (status === null || status.version === null || status.mode === "job") return null;
-    const { healthy, wanted, replicas, version } = status;
-    const health = `${name}: ${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
-    const here = replicas.filter((replica) => replica.host === host);
-    const isUpHere =
-      here.length > 0 && here.every((each) => each.health === "healthy" || each.health === "stable");
-    const mayLackMembers = given.flag("force") || replicas.some(({ primary }) => primary);
-    if (healthy >= wanted || (isUpHere && mayLackMembers)) {
+    const { replicas, version } = status;
+    const health = `${name}: ${healthText(status)}`;
+    if (isBackUp(status, host, given.flag("force"))) {
       steps.out(escaping`${health}\n`);
       return null;
     }
@@ -203,8 +167,7 @@ async function awaitService(
     deadlineMs ??= await deadlineOf({ name, version }, client);
     if (performance.now() - start > deadlineMs)
       return `${health} after ${shortDurationText(deadlineMs)}${problem ? `: ${problem}` : ""}; see agent logs ${name}`;
-    // A replica that has just been created has problems that pass by themselves.
-    const isSlow = performance.now() - start > lineEveryMs;
+    const isSlow = performance.now() - start > quietMs;
     progress(`${name}: waiting for its replicas${problem && isSlow ? `: ${problem}` : ""}`);
   }
 }

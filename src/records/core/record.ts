@@ -84,6 +84,12 @@ export class RecordWrite {
     return this;
   }
 
+  /** For changes that hold whatever the keys have now. */
+  add(operations: readonly Init<RequestOp>[]): this {
+    this.success.push(...operations);
+    return this;
+  }
+
   get isEmpty(): boolean {
     return this.success.length === 0;
   }

@@ -24,13 +24,18 @@ const answerBytesMax = 64 * 1024 * 1024;
 
 /** For one method. */
 class Connections {
-  readonly plain = new Agent({ keepAlive: true, maxSockets: 4 });
-  readonly secure = securePool({ maxSockets: 4 });
+  readonly plain: Agent;
+  readonly secure: ReturnType<typeof securePool>;
+
+  constructor(maxSockets = 4) {
+    this.plain = new Agent({ keepAlive: true, maxSockets });
+    this.secure = securePool({ maxSockets });
+  }
 }
 
 export class NodePeerHttp implements PeerHttp {
   /** A new leader holds questions back until it has reports, so these must not queue behind questions. */
-  readonly #connections = { GET: new Connections(), POST: new Connections() };
+  readonly #connections = { GET: new Connections(), POST: new Connections(), longPoll: new Connections(256) };
   readonly #tls: Dialing | undefined;
   readonly #client: TokenClient;
 
@@ -42,7 +47,8 @@ export class NodePeerHttp implements PeerHttp {
   async request(url: string, options: RequestOptions): Promise<unknown> {
     const { method, body, timeoutMs, atMostOnce = false } = options;
     const { origin, pathname, search, protocol } = new URL(url);
-    const pool = this.#connections[method][protocol === "https:" ? "secure" : "plain"];
+    const pool =
+      this.#connections[options.isLongPoll ? "longPoll" : method][protocol === "https:" ? "secure" : "plain"];
     // The timer of AbortSignal.timeout cannot be cancelled, and would wake an idle agent once more for each report.
     let timer: NodeJS.Timeout | undefined;
     let abort!: AbortController;

@@ -44,6 +44,8 @@ export interface PeerHttp {
       readonly signal?: AbortSignal;
       /** Uses a new connection, so that a failure can prove that nothing was sent. `signal` then aborts only an unsent request. */
       readonly atMostOnce?: boolean;
+      /** The peer holds the request for a while, so no other may queue behind it. */
+      readonly isLongPoll?: boolean;
     },
   ): Promise<unknown>;
   /** True if a TCP connection is neither accepted nor refused in time. Any doubt, such as a local error, gives false. */

@@ -23,7 +23,7 @@ export async function scripted(t: Test, script: Record<string, Reply[]>): Promis
     const url = decodeURIComponent(request.url!.replace(/^\/\w+\/v1/, ""));
     const path = url.split("?")[0]!;
     const replies = script[`${request.method} ${path}`] ??
-      script[path] ?? [[404, { error: { message: "not found" } }]];
+      script[path] ?? [[404, { error: { code: "agent-api.unknown-route", message: "not found" } }]];
     const reply = replies.length > 1 ? replies.shift()! : replies[0]!;
     if (typeof reply === "function") return reply(request, response);
     if (request.method !== "GET") changes.push(`${request.method} ${url} ${await text(request)}`.trim());

@@ -11,7 +11,7 @@ import { checksFeature } from "../../../units/core/host-checks.ts";
 import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { addressFormat } from "../../spec/ingress.ts";
-import { oneOffFeature } from "../../spec/replica-unit.ts";
+import { oneOffFeature, operationsFeature } from "../../spec/replica-unit.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
 import { missingFeatures } from "../core/requirements.ts";
@@ -94,6 +94,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
       ...[...settingFeatures, addressFormat].filter(formatGate(dataDir)),
       imagesFeature,
       oneOffFeature,
+      operationsFeature,
       checksFeature,
       architectureFeature(hostArchitecture),
     ],

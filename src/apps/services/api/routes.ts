@@ -1,4 +1,5 @@
 /** The routes of services and their events. */
+
 import type { FastifyRequest } from "fastify";
 import {
   deployers,
@@ -19,11 +20,11 @@ import {
   nullable,
   object,
   optional,
-  type Schema,
   text,
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { cursor, waitOf, waitQuery, wholeNumber } from "../../operations/api/schemas.ts";
 import {
   type Application,
   applicationSchema,
@@ -66,12 +67,6 @@ const ordered = closed(
   },
   {},
 );
-
-function count(parameter: string, description: string): Schema<number | undefined> {
-  return where(optional(integer(0, description)), {
-    "x-error": `the parameter "${parameter}" must be a whole number`,
-  });
-}
 
 /** The page always names the version that the user saw. */
 function namesOneVersion(body: unknown): boolean {
@@ -135,6 +130,18 @@ export const serviceRoutes = {
       response: schemas.status,
       errors: missing,
       handle: ({ params }, { leader }) => leader.call("status", params.name),
+    }),
+    route("GET /argosy/v1/rollouts", {
+      summary: "Get the status of several services, or wait for one of them to change",
+      ...reading,
+      query: {
+        services: optional(text("web.shop,db.shop", `Up to ${serviceLimits.servicesPerDeploy} full names`)),
+        ...waitQuery,
+      },
+      response: object({ services: list(schemas.status, "Those that exist"), cursor }),
+      errors: { 400: "A parameter is malformed", 429: "Too many clients are waiting" },
+      handle: ({ query }, { leader }) =>
+        leader.call("watch", query.services?.split(",") ?? [], waitOf(query)),
     }),
     route("DELETE /argosy/v1/services/:name", {
       summary: "Remove a service",
@@ -262,8 +269,8 @@ export const serviceRoutes = {
       ...reading,
       dashboard: { fields: ["after", "service"] },
       query: {
-        after: count("after", "The `cursor` of the previous response"),
-        wait: count("wait", "Milliseconds to wait for an event; values above 30000 count as 30000"),
+        after: wholeNumber("after", "The `cursor` of the previous response"),
+        wait: wholeNumber("wait", "Milliseconds to wait for an event; values above 30000 count as 30000"),
         service: optional(name),
       },
       response: schemas.eventPage,

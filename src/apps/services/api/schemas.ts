@@ -1,4 +1,5 @@
 /** The schemas of the types in core/views.ts. */
+
 import {
   choice,
   flag,
@@ -17,6 +18,7 @@ import {
   view,
   where,
 } from "../../../api/openapi/schema.ts";
+import { operationId } from "../../operations/api/schemas.ts";
 import { requestSpecSchema, type ServiceSpec, storedSpecSchema } from "../../spec/spec.ts";
 import type * as views from "../core/views.ts";
 
@@ -160,6 +162,7 @@ export const changed = view<views.DeployResponse>("DeployResponse", {
   changes,
   orphans: optional(list(name, "The services of the application that its files no longer define")),
   notes: optional(list(text("port 80/tcp of web is published as 30412"))),
+  operation: optional(operationId),
 });
 
 export const serviceSummary = view<views.ServiceSummary>("ServiceSummary", summary);

@@ -84,3 +84,17 @@ export function aftermath(status: ServiceStatus): string {
   const cause = replica ? `; ${replica.unit}: ${replica.problem}` : "";
   return `${outcome}, but it is ${restored === 0 ? "down" : "degraded"}: ${counts}${cause}`;
 }
+
+export function healthText({ mode, status, healthy, wanted }: ServiceStatus): string {
+  return mode === "job" || status === "completed"
+    ? status
+    : `${Math.min(healthy, wanted)} of ${wanted} replicas healthy`;
+}
+
+/** After a task on the volumes on `host`. A database with a primary need not have its other members, nor does one after --force. */
+export function isBackUp(status: ServiceStatus, host: string | undefined, force: boolean): boolean {
+  const { version, mode, healthy, wanted, replicas } = status;
+  if (version === null || mode === "job" || healthy >= wanted) return true;
+  const here = replicas.filter((replica) => replica.host === host);
+  return here.length > 0 && here.every(isHealthy) && (force || replicas.some(({ primary }) => primary));
+}

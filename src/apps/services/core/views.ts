@@ -192,6 +192,8 @@ export interface DeployResponse {
   /** The services of the `application` that its files no longer define. */
   readonly orphans?: readonly string[];
   readonly notes?: readonly string[];
+  /** The operation that finishes a deploy or a project command. Absent if nothing is left to do. */
+  readonly operation?: number | undefined;
 }
 
 /** POST /rebalance (`{ services? }`). */

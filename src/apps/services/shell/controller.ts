@@ -16,6 +16,7 @@ import { awaitsReport, mayBeLateForMs } from "../../../units/core/host-state.ts"
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { RegistryDelta } from "../../../units/core/registry.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
+import { OperationRunner } from "../../operations/shell/runner.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { Catalog } from "../core/catalog.ts";
@@ -30,6 +31,10 @@ export interface ControllerModules {
   readonly kv: KvClient;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The raft cluster ID, which a restored snapshot does not keep. */
+  readonly storeId?: string | undefined;
+  /** Whether a server runs a release that would ignore operations as the leader. */
+  readonly hasOlderServer?: (cluster: Cluster) => boolean;
 }
 
 export type WriteOptions = Pick<CallOptions, "onFullDisk">;
@@ -68,14 +73,24 @@ export class Controller implements EngineCompanion {
   #machinesChanged = true;
   /** Resolves when the hosts have had time to report to this leader. */
   readonly ready: Promise<void>;
+  readonly operations: OperationRunner;
 
   constructor(context: EngineContext, modules: ControllerModules) {
     this.#context = context;
     this.#modules = modules;
     this.#catalog = new Catalog(context.view.registry);
+    this.operations = new OperationRunner({
+      ...modules,
+      signal: this.signal,
+      registry: context.view.registry,
+      storeId: modules.storeId ?? "",
+      hasOlderServer: () => modules.hasOlderServer?.(this.cluster) ?? false,
+      change: (decide) => this.change((_cluster, write) => decide(write), freesSpace),
+    });
     this.ready = context.informed.then(() => {
       this.#isInformed = true;
       this.#schedule();
+      this.operations.start();
       new TaskLoop(
         { action: "redact old events", step: () => this.#redactEvents() },
         { ...modules, signal: this.signal },
@@ -134,6 +149,7 @@ export class Controller implements EngineCompanion {
       this.#touch(service);
       if (delta.records.has(recordKeys.state(service))) this.#touchPeers(service);
     }
+    this.operations.recordsChanged(delta.records);
     if (!this.isClosed) for (const listener of this.#listeners) listener(delta.records);
     if (delta.metadata.size > 0 || delta.everywhere || delta.records.has(hostStatesKey))
       this.machinesChanged();
@@ -141,10 +157,12 @@ export class Controller implements EngineCompanion {
 
   unitsReported(names: Iterable<string>): void {
     for (const name of names) this.#touch(serviceOfName(name));
+    this.operations.changes.notify();
   }
 
   machinesChanged(): void {
     this.#machinesChanged = true;
+    this.operations.changes.notify();
     this.#schedule();
   }
 

@@ -3,6 +3,7 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
+import type { OperationKind } from "../../operations/core/records.ts";
 import type { Catalog } from "../core/catalog.ts";
 import type { Cluster } from "../core/observe.ts";
 import { Controller, type ControllerModules } from "./controller.ts";
@@ -18,6 +19,8 @@ export interface LeaderTask<Commands> {
   readonly name: string;
   /** Called for every record of the registry when the leadership starts, and then for each one that is written. */
   isNeededFor?(key: string, catalog: Catalog): boolean;
+  /** It is needed to finish the operations of these kinds. */
+  readonly operationKinds?: readonly OperationKind[];
   /** For records outside the registry. */
   isNeededAtStart?(): Promise<boolean>;
   /** What it starts must end with the controller's signal. */
@@ -52,6 +55,8 @@ export class LeaderAccess extends LeaderCommands<Operations> {
     void controller.ready.then(() => {
       if (controller.isClosed) return;
       this.#informed = controller;
+      // It finishes the operations on projects.
+      void this.local();
       for (const task of this.#tasks) this.#openWhenNeeded(task, controller);
     });
     for (const { commands, open } of this.#tasks) commands.lead(controller, () => open(controller));
@@ -71,10 +76,11 @@ export class LeaderAccess extends LeaderCommands<Operations> {
     return commands;
   }
 
-  #openWhenNeeded({ name, commands, isNeededFor, isNeededAtStart }: TaskRow, controller: Controller): void {
+  #openWhenNeeded(task: TaskRow, controller: Controller): void {
+    const { name, commands, isNeededFor, isNeededAtStart, operationKinds = [] } = task;
     const { catalog } = controller.cluster;
     const { records } = catalog.registry;
-    let isNeeded = false;
+    let isNeeded = controller.operations.active(...operationKinds).length > 0;
     const step = async (): Promise<number> => {
       if (isNeeded || (await isNeededAtStart?.())) await commands.local();
       return Number.POSITIVE_INFINITY;

@@ -53,7 +53,8 @@ export function commandOf(call: Partial<ForwardedCall> | null): string {
 
 /** By subject, the commands that change nothing. */
 export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
-  services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret", "checkSecret"],
+  services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret", "checkSecret", "watch"],
+  operations: ["list", "watch"],
   hosts: ["settings"],
   volumes: ["list", "status"],
   backups: ["status", "job", "list"],
@@ -192,6 +193,7 @@ export class LeaderCommands<Operations extends object> {
         body: call,
         signal: deposed.signal,
         atMostOnce: !isRepeatable,
+        isLongPoll: commandOf(call) === "watch",
         timeoutMs: callTimeoutMs[commandOf(call).startsWith("deploy") ? "deploy" : "other"],
       })) as ForwardedResult;
     } catch (error) {

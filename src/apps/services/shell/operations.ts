@@ -5,12 +5,13 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
+import type { Wait } from "../../operations/shell/changes.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertProject, forbidden, hasProject, projectOfSecret, resolveGranted } from "../../spec/grant.ts";
 import type { ImagePin } from "../../spec/image.ts";
 import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
-import type { ServiceSpec } from "../../spec/spec.ts";
+import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import {
   decideCancel,
   decidePin,
@@ -72,6 +73,7 @@ const sliceMs = 4;
 const deployerCommands = [
   "list",
   "status",
+  "watch",
   "history",
   "explain",
   "deploy",
@@ -138,6 +140,17 @@ export class Operations {
   async status(name: string): Promise<ServiceStatus> {
     const { cluster } = this.#controller;
     return statusOf(stateOf(this.#resolve(name), cluster.catalog), cluster);
+  }
+
+  async watch(names: readonly string[], wait: Wait): Promise<{ services: ServiceStatus[]; cursor: number }> {
+    if (names.length > serviceLimits.servicesPerDeploy)
+      throw new ServiceError("services.invalid", `name at most ${serviceLimits.servicesPerDeploy} services`);
+    const visible = [...new Set(names)].filter((name) => hasProject(this.#grant, projectOf(name)));
+    return this.#controller.operations.changes.next(() => {
+      const { cluster } = this.#controller;
+      const states = visible.flatMap((name) => cluster.catalog.state(name) ?? []);
+      return { services: states.map((state) => statusOf(state, cluster)) };
+    }, wait);
   }
 
   async history(name: string): Promise<{ versions: VersionView[] }> {

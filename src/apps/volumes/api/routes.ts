@@ -1,11 +1,13 @@
 /** The routes of volumes. `:id` is a volume's ID, or the name of a service or volume that has only one match. */
+
 import { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
-import { grantOf } from "../../../api/connection-user.ts";
+import { connectionUser, grantOf } from "../../../api/connection-user.ts";
 import { deployers, type Grant, operators, projectViewers, readsUnits } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
-import { flag, integer, optional, text, undescribed, where } from "../../../api/openapi/schema.ts";
+import { flag, integer, object, optional, text, undescribed, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { operationId } from "../../operations/api/schemas.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed, force } from "../../services/api/schemas.ts";
@@ -76,14 +78,16 @@ export const volumeRoutes = {
         },
         { to: "h2" },
       ),
-      handle: ({ params, body }, { volumes }) => volumes.leader.call("move", params.id, body),
+      handle: ({ params, body, raw }, { volumes }) =>
+        volumes.leader.call("move", params.id, body, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/volumes/:id/reset", {
       summary: "Start replacing a volume with an empty one",
       description: "The previous data is kept. If its host is down, the replica starts on another.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
-      handle: ({ params, body }, { volumes }) => volumes.leader.call("reset", params.id, body),
+      handle: ({ params, body, raw }, { volumes }) =>
+        volumes.leader.call("reset", params.id, body, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/volumes/:id/revert", {
       summary: "Start replacing a volume with one of its kept copies",
@@ -94,7 +98,8 @@ export const volumeRoutes = {
         { copy: where(integer(1, "The ID of the kept copy"), { minimum: 1 }), to, dryRun },
         { copy: 1 },
       ),
-      handle: ({ params, body }, { volumes }) => volumes.leader.call("revert", params.id, body.copy, body),
+      handle: ({ params, body, raw }, { volumes }) =>
+        volumes.leader.call("revert", params.id, body.copy, body, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/volumes/:id/import", {
       summary: "Start replacing a volume's files, or creating the volume",
@@ -102,7 +107,8 @@ export const volumeRoutes = {
         "Send the archive with PUT /argosy/v1/volume-uploads/TASK within a minute. The previous data is kept.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
-      handle: ({ params, body }, { volumes }) => volumes.leader.call("import", params.id, body),
+      handle: ({ params, body, raw }, { volumes }) =>
+        volumes.leader.call("import", params.id, body, connectionUser(raw.socket)),
     }),
     route("GET /argosy/v1/volumes/:id/archive", {
       summary: "Export a volume as a tar archive",
@@ -134,12 +140,27 @@ export const volumeRoutes = {
       async handle(request, { volumes }) {
         const { query } = request;
         assertDeletesData(grantOf(request));
-        return volumes.leader.call("remove", await grantedId(request, volumes), {
-          confirm: query.confirm ?? null,
-          copy: query.copy ? Number(query.copy) : null,
-          forget: query.forget === "true",
-        });
+        return volumes.leader.call(
+          "remove",
+          await grantedId(request, volumes),
+          {
+            confirm: query.confirm ?? null,
+            copy: query.copy ? Number(query.copy) : null,
+            forget: query.forget === "true",
+          },
+          connectionUser(request.raw.socket),
+        );
       },
+    }),
+    route("POST /argosy/v1/machines/:id/drain", {
+      summary: "Drain a machine, and start moving its volumes to other hosts",
+      description: "The operation ends when the volumes have moved. Other replicas leave by themselves.",
+      roles: operators,
+      body: closed({ force }, {}),
+      response: object({ operation: operationId }),
+      errors,
+      handle: ({ params, body, raw }, { volumes }) =>
+        volumes.leader.call("drain", params.id, body.force === true, connectionUser(raw.socket)),
     }),
     forwardingRoute("volumes", {
       bodyLimit: 16_384,

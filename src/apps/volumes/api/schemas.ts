@@ -1,4 +1,5 @@
 /** The schemas of the types in core/views.ts. */
+
 import {
   choice,
   integer,
@@ -10,6 +11,7 @@ import {
   time,
   view,
 } from "../../../api/openapi/schema.ts";
+import { operationId } from "../../operations/api/schemas.ts";
 import { host } from "../../services/api/schemas.ts";
 import type * as views from "../core/views.ts";
 
@@ -56,6 +58,7 @@ export const volume = view<views.VolumeView>("Volume", {
 });
 
 export const taskStart = view<views.TaskStart>("VolumeTaskStart", {
+  operation: optional(operationId),
   task: nullable(taskId),
   volumes: list(id),
   services,

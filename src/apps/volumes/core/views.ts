@@ -45,8 +45,10 @@ export interface VolumeView {
   readonly task: TaskView | null;
 }
 
-/** The response to a request that starts a task. Poll the status of the first volume until that task is done or has failed. */
+/** The response to a request that starts a task. */
 export interface TaskStart {
+  /** Absent for a dry run, and in earlier releases. */
+  readonly operation?: number | undefined;
   /** Null for a dry run. */
   readonly task: number | null;
   /** All volumes that it changes, because those of one replica stay together. */
@@ -69,3 +71,39 @@ export interface MoveRequest {
 
 /** The problem of a task that a new leader has cancelled. A stored task has no error code, so clients compare this text. */
 export const leaderChangedProblem = "the leader changed; the data is as it was, so run the command again";
+
+/** The part of an operation's result that describes its current task. */
+export interface TaskProgress {
+  readonly task: TaskStart | null;
+  /** The task ID of each attempt. */
+  readonly attempts: readonly number[];
+}
+
+export const noTask: TaskProgress = { task: null, attempts: [] };
+
+export interface VolumeMove {
+  readonly volume: string;
+  /** Null if it has not moved. */
+  readonly host: string | null;
+  readonly error?: string;
+}
+
+export interface DrainResult extends TaskProgress {
+  readonly volumes: readonly VolumeMove[];
+}
+
+export function phaseText({ kind, phase, host }: Pick<TaskView, "kind" | "phase" | "host">): string {
+  if (kind === "remove") return "deleting";
+  if (phase === "stopping") return "stopping the replicas";
+  return phase === "copying" ? `copying to ${host}` : `finishing on ${host}`;
+}
+
+/** One line for each copy that the volume's last task has kept. */
+export function keptCopyLines({ id, copies, task }: VolumeView): string[] {
+  return copies
+    .filter(({ keptAt }) => task !== null && keptAt >= task.startedAt)
+    .map(
+      (copy) =>
+        `${id}: the previous data is kept on ${copy.host}; delete it with agent volume remove ${id} --copy ${copy.id}`,
+    );
+}

@@ -30,6 +30,7 @@ export function leadVolumes(
   return services.addTask({
     name: "volumes",
     isNeededFor: (key) => key.startsWith(recordKeys.volumes("")),
+    operationKinds: ["drain"],
     open,
   });
 }

@@ -1,6 +1,6 @@
 /**
  * Runs the tasks on volumes while this agent leads. A task is not resumed after a change of leader: the next one records it as failed,
- * which restarts its replicas on the old data.
+ * which restarts its replicas on the old data. Its operation then starts another (task-operation.ts).
  */
 
 import { AgentError, messageOf } from "../../../base/errors.ts";
@@ -65,7 +65,11 @@ export interface RunningTask extends Transfer {
   stopReplicas(): Promise<void>;
 }
 
+/** Adds to the transaction that records a task. It is not called for a dry run. */
+export type TaskRecorder = (change: Change, task: TaskStart) => void;
+
 export interface TaskRequest {
+  readonly record?: TaskRecorder;
   readonly kind: TaskKind;
   readonly dryRun?: boolean | undefined;
   /** Chooses the volumes, all of one host, and their next host. It runs again if the records change meanwhile. */
@@ -75,6 +79,7 @@ export interface TaskRequest {
 interface OwnTask {
   volumes: readonly Volume[];
   bytes: number;
+  readonly ended: AbortController;
 }
 
 const pollMs = 20;
@@ -111,9 +116,18 @@ export class VolumeLeader {
 
   /** The bytes that the volume's task has copied; null unless this leader runs it. */
   bytesOf(volume: Volume): number | null {
+    return this.#taskOn(volume)?.bytes ?? null;
+  }
+
+  /** Fails the volume's task, unless that is already being committed. */
+  abort(volume: Volume, problem: string): void {
+    this.#taskOn(volume)?.ended.abort(conflict(problem));
+  }
+
+  #taskOn(volume: Volume): OwnTask | undefined {
     const isSame = (other: Volume): boolean =>
       volumeId(other) === volumeId(volume) && other.task?.id === volume.task?.id;
-    return [...this.#tasks].find(({ volumes }) => volumes.some(isSame))?.bytes ?? null;
+    return [...this.#tasks].find(({ volumes }) => volumes.some(isSame));
   }
 
   /** Writes what `decide` changes, in one transaction. Errors: ServiceError, KvError. */
@@ -189,40 +203,28 @@ export class VolumeLeader {
   /** Resolves when the task is recorded. `procedure` then runs, and must end the task unless it throws. */
   async start(request: TaskRequest, procedure: (task: RunningTask) => Promise<void>): Promise<TaskStart> {
     const { kind, dryRun, choose } = request;
-    const own: OwnTask = { volumes: [], bytes: 0 };
-    const decide = (change: Change): string => {
+    const own: OwnTask = { volumes: [], bytes: 0, ended: new AbortController() };
+    const decide = (change: Change): TaskStart => {
       const { volumes, to, inTurn } = choose(change);
       assertNoTask(volumes, kind);
       if (kind !== "remove") assertNotPaused(volumes, change.cluster);
       if (replacesData(kind)) this.#assertUpgraded(to, change.cluster);
       if (dryRun) change.records.changed.clear();
       own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, inTurn);
-      return to;
+      const start = startOf(request, own.volumes, to, change.cluster);
+      if (!dryRun) request.record?.(change, start);
+      return start;
     };
     if (this.#tasks.size >= volumeLimits.runningTasks)
       throw conflict(`${volumeLimits.runningTasks} volume tasks are running; try again later`);
     // Before the write, so that `failOrphans` never sees the task without its entry.
     if (!dryRun) this.#tasks.add(own);
-    const to = await this.awaitingHosts(() => this.step(decide)).catch((error: unknown) => {
+    const start = await this.awaitingHosts(() => this.step(decide)).catch((error: unknown) => {
       this.#tasks.delete(own);
       throw error;
     });
-    const { cluster } = this;
-    const { volumes } = own;
-    const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
-    const warnings = kind === "move" ? imageDataWarnings(volumes, cluster) : [];
-    warnings.push(...siblingWarnings(volumes, to, cluster));
-    for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
-      if (path.machine !== to)
-        warnings.push(`its replicas wait until you have copied ${path.name} to ${hostName(to, cluster)}`);
     if (!dryRun) void this.#run(own, procedure).finally(() => this.#tasks.delete(own));
-    return {
-      task: dryRun ? null : volumes[0]!.task!.id,
-      volumes: volumes.map(volumeId),
-      services: [...users].map(({ name }) => name),
-      host: hostName(to, cluster),
-      ...(warnings.length > 0 && { warnings }),
-    };
+    return start;
   }
 
   /** Gives a late host as long to report before a task as it gets during one. */
@@ -278,9 +280,8 @@ export class VolumeLeader {
   }
 
   async #run(own: OwnTask, procedure: (task: RunningTask) => Promise<void>): Promise<void> {
-    const { volumes } = own;
+    const { volumes, ended } = own;
     const { id, kind, to } = volumes[0]!.task!;
-    const ended = new AbortController();
     const signal = AbortSignal.any([this.signal, ended.signal]);
     const sources = kind === "move" && !volumes.every(isHostPath) ? [volumes[0]!.machine] : [];
     const stopWatching = this.#watchHosts(kind === "remove" ? [] : [to, ...sources], ended);
@@ -382,4 +383,25 @@ export class VolumeLeader {
         );
     });
   }
+}
+
+function startOf(
+  { kind, dryRun }: TaskRequest,
+  volumes: readonly Volume[],
+  to: string,
+  cluster: Cluster,
+): TaskStart {
+  const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
+  const warnings = kind === "move" ? imageDataWarnings(volumes, cluster) : [];
+  warnings.push(...siblingWarnings(volumes, to, cluster));
+  for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
+    if (path.machine !== to)
+      warnings.push(`its replicas wait until you have copied ${path.name} to ${hostName(to, cluster)}`);
+  return {
+    task: dryRun ? null : volumes[0]!.task!.id,
+    volumes: volumes.map(volumeId),
+    services: [...users].map(({ name }) => name),
+    host: hostName(to, cluster),
+    ...(warnings.length > 0 && { warnings }),
+  };
 }

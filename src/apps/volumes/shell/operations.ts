@@ -1,7 +1,10 @@
 /** The volume commands as the leader performs them. The routes have checked the types of their arguments. */
+
 import { sleep } from "../../../base/sleep.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict } from "../../spec/errors.ts";
+import { projectOfVolume } from "../../spec/grant.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import {
   chooseImport,
@@ -14,17 +17,39 @@ import {
   type RemoveRequest,
 } from "../core/commands.ts";
 import { viewOf } from "../core/describe.ts";
+import { withOneTask } from "../core/earlier-clients.ts";
 import { findVolume, isLive } from "../core/groups.ts";
 import { directoryAt, forget } from "../core/tasks.ts";
-import type { MoveRequest, TaskStart, VolumeView } from "../core/views.ts";
+import {
+  leaderChangedProblem,
+  type MoveRequest,
+  noTask,
+  type TaskProgress,
+  type TaskStart,
+  type VolumeView,
+} from "../core/views.ts";
 import { Archives } from "./archives.ts";
-import { type RunningTask, type TaskRequest, VolumeLeader, type VolumeModules } from "./leader.ts";
+import { beginDrain, type Drain, drain } from "./drain.ts";
+import {
+  type RunningTask,
+  type TaskRecorder,
+  type TaskRequest,
+  VolumeLeader,
+  type VolumeModules,
+} from "./leader.ts";
 import { findVolumes, maintain, survey } from "./maintenance.ts";
+import { finishTask } from "./task-operation.ts";
 
 const measureMs = 5000;
 /** Live passes end when one sends less than this, or no less than the one before. */
 const smallPassBytes = 64 * 2 ** 20;
 const livePassesMax = 5;
+
+/** The request of an operation that consists of one task. */
+type Command =
+  | ({ readonly kind: "move" | "reset" | "import" } & MoveRequest)
+  | ({ readonly kind: "revert"; readonly copy: number } & MoveRequest)
+  | ({ readonly kind: "remove-volume" } & RemoveRequest);
 
 export class VolumeOperations {
   readonly leader: VolumeLeader;
@@ -34,7 +59,24 @@ export class VolumeOperations {
   constructor(leader: VolumeLeader, archives: Archives) {
     this.leader = leader;
     this.archives = archives;
+    const { operations } = leader.controller;
+    for (const kind of ["move", "reset", "revert", "import", "remove-volume"] as const)
+      operations.handle<Command, TaskProgress>(kind, (operation) => this.#finish(operation));
+    operations.handle("drain", (operation: Drain) =>
+      drain(operation, leader, (id, record) =>
+        this.#start(id, { kind: "move", force: operation.record.request.force }, record),
+      ),
+    );
   }
+
+  /** A step of a project's removal. It is a field, because every method is a command. */
+  readonly removeFor = async (operation: RunningOperation, id: string, forget: boolean): Promise<void> => {
+    const step = operation as RunningOperation<unknown, TaskProgress>;
+    if (step.record.result.task?.volumes[0] !== id) await step.update(noTask);
+    await finishTask(step, this.leader, (record) =>
+      this.#remove(id, { confirm: id, copy: null, forget }, record),
+    );
+  };
 
   async list(): Promise<{ volumes: VolumeView[] }> {
     const volumes = this.leader.cluster.catalog.allVolumes().map((volume) => this.#view(volume));
@@ -53,22 +95,89 @@ export class VolumeOperations {
     return findVolumes(this.leader);
   }
 
-  move(id: string, request: MoveRequest): Promise<TaskStart> {
-    const choose: Choose = (change) => chooseMove(id, request, change);
-    return this.leader.replace({ kind: "move", dryRun: request.dryRun, choose }, (task) => this.#copy(task));
+  move(id: string, request: MoveRequest, user?: string): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "move" }, user);
   }
 
-  reset(id: string, { to, dryRun }: MoveRequest): Promise<TaskStart> {
-    const choose: Choose = (change) => chooseReset(id, to, change);
-    return this.leader.replace({ kind: "reset", dryRun, choose }, async () => []);
+  reset(id: string, request: MoveRequest, user?: string): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "reset" }, user);
+  }
+
+  revert(id: string, copy: number, request: MoveRequest, user?: string): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "revert", copy }, user);
+  }
+
+  import(id: string, request: MoveRequest, user?: string): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "import" }, user);
+  }
+
+  remove(id: string, request: RemoveRequest, user?: string): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "remove-volume" }, user);
+  }
+
+  async drain(machine: string, force: boolean, user?: string): Promise<{ operation: number }> {
+    return { operation: await beginDrain({ machine, force }, user, this.leader) };
+  }
+
+  /** Records the operation together with its first task. */
+  async #begin(id: string, request: Command, user: string | undefined): Promise<TaskStart> {
+    let operation: number | undefined;
+    const start = await this.#start(id, request, ({ write, cluster }, task) => {
+      const [project, ...others] = new Set(task.volumes.map(projectOfVolume));
+      operation = this.leader.controller.operations.begin<Command, TaskProgress>(write, {
+        kind: request.kind,
+        subject: request.kind === "import" ? task.volumes[0]! : volumeId(findVolume(id, cluster.catalog)),
+        project: others.length === 0 ? project! : null,
+        user,
+        request,
+        result: { task, attempts: [task.task!] },
+      });
+    });
+    return { ...start, ...(operation && { operation }) };
+  }
+
+  async #finish(operation: RunningOperation<Command, TaskProgress>): Promise<void> {
+    const { request, subject, result } = operation.record;
+    await finishTask(operation, this.leader, (record) => {
+      // Only the client has the archive.
+      if (request.kind === "import") throw conflict(leaderChangedProblem);
+      // The client has been told the host.
+      const again =
+        request.kind === "remove-volume" ? request : { ...request, to: request.to ?? result.task!.host };
+      return this.#start(subject, again, record);
+    });
+  }
+
+  #start(id: string, command: Command, record: TaskRecorder): Promise<TaskStart> {
+    if (command.kind === "remove-volume") return this.#remove(id, command, record);
+    if (command.kind === "revert") return this.#revert(id, command.copy, command, record);
+    const { kind, to, dryRun } = command;
+    const replace = (
+      choose: Choose,
+      fill: (task: RunningTask) => Promise<readonly Volume[]>,
+    ): Promise<TaskStart> => this.leader.replace({ kind, dryRun, choose, record }, fill);
+    if (kind === "move")
+      return replace(
+        (change) => chooseMove(id, command, change),
+        (task) => this.#copy(task),
+      );
+    if (kind === "reset")
+      return replace(
+        (change) => chooseReset(id, to, change),
+        async () => [],
+      );
+    return replace(
+      (change) => chooseImport(id, to, change),
+      (task) => this.archives.receive(task),
+    );
   }
 
   /** The kept copy stays as it is. */
-  revert(id: string, copyId: number, { to, dryRun }: MoveRequest): Promise<TaskStart> {
+  #revert(id: string, copyId: number, { to, dryRun }: MoveRequest, record: TaskRecorder): Promise<TaskStart> {
     const { leader } = this;
     let chosen: ReturnType<typeof chooseRevert>;
     const choose: Choose = (change) => (chosen = chooseRevert(id, copyId, to, change));
-    return leader.replace({ kind: "restore", dryRun, choose }, async (task) => {
+    return leader.replace({ kind: "restore", dryRun, choose, record }, async (task) => {
       const volumes = task.volumes.filter((volume) => copyLike(chosen.copy, volume));
       for (const isFinal of [false, true]) {
         if (isFinal) await task.stopReplicas();
@@ -83,23 +192,21 @@ export class VolumeOperations {
     });
   }
 
-  import(id: string, { to, dryRun }: MoveRequest): Promise<TaskStart> {
-    const choose: Choose = (change) => chooseImport(id, to, change);
-    return this.leader.replace({ kind: "import", dryRun, choose }, (task) => this.archives.receive(task));
-  }
-
-  remove(id: string, request: RemoveRequest): Promise<TaskStart> {
+  #remove(id: string, request: RemoveRequest, record: TaskRecorder): Promise<TaskStart> {
     const { leader } = this;
     const choose: Choose = (change) => chooseRemove(id, request, change);
-    return leader.start({ kind: "remove", dryRun: request.confirm === null, choose }, async (task) => {
-      const volume = task.volumes[0]!;
-      // The service may have been removed a moment ago, or be scaled up now.
-      if (request.copy === null) await task.stopReplicas();
-      for (const place of directoriesToRemove(volume, request))
-        if (!request.forget || isLive(place.machine, leader.cluster))
-          await leader.modules.hosts.delete(directoryAt(volume, place), "any", task.signal);
-      await leader.step((change) => forget(change, volume, request.copy));
-    });
+    return leader.start(
+      { kind: "remove", dryRun: request.confirm === null, choose, record },
+      async (task) => {
+        const volume = task.volumes[0]!;
+        // The service may have been removed a moment ago, or be scaled up now.
+        if (request.copy === null) await task.stopReplicas();
+        for (const place of directoriesToRemove(volume, request))
+          if (!request.forget || isLive(place.machine, leader.cluster))
+            await leader.modules.hosts.delete(directoryAt(volume, place), "any", task.signal);
+        await leader.step((change) => forget(change, volume, request.copy));
+      },
+    );
   }
 
   async #copy(task: RunningTask): Promise<Volume[]> {
@@ -138,7 +245,8 @@ export class VolumeOperations {
   }
 
   #view(volume: Volume): VolumeView {
-    return viewOf(volume, this.leader.bytesOf(volume), this.leader.cluster);
+    const view = viewOf(volume, this.leader.bytesOf(volume), this.leader.cluster);
+    return view.task ? withOneTask(view, this.leader.controller.operations.all()) : view;
   }
 
   /** Viewers can ask for it, so concurrent requests share one. */

@@ -1,0 +1,51 @@
+/** The routes that list, follow and cancel operations of every kind. */
+import { grantOf } from "../../../api/connection-user.ts";
+import { deployers, projectViewers, readsUnits } from "../../../api/core/access.ts";
+import { pageOf } from "../../../api/openapi/pages.ts";
+import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { operation, operationSummary, waitOf, waitQuery } from "../../operations/api/schemas.ts";
+import type { OperationCommands } from "../../operations/shell/commands.ts";
+import type { LeaderCommands } from "../shell/leader-commands.ts";
+import { serviceErrors } from "./errors.ts";
+import { forwardingRoute } from "./forwarding.ts";
+
+interface Modules {
+  readonly leader: LeaderCommands<OperationCommands>;
+}
+
+const route = routesWith<Modules>();
+const reading = { roles: projectViewers, permission: readsUnits };
+
+export const operationRoutes = {
+  tag: "Services",
+  ...serviceErrors,
+  routes: [
+    route("GET /argosy/v1/operations", {
+      summary: "List the running and recent operations, newest first",
+      ...reading,
+      dashboard: {},
+      ...pageOf("operations", operationSummary, ({ id }) => String(9e15 - id)),
+      handle: (request, { leader }) => leader.call("list", grantOf(request)),
+    }),
+    route("GET /argosy/v1/operations/:id", {
+      summary: "Get an operation, or wait for it to change",
+      ...reading,
+      dashboard: { fields: ["after", "wait"] },
+      query: waitQuery,
+      response: operation,
+      errors: { 404: "Not found", 429: "Too many clients are waiting" },
+      handle: (request, { leader }) =>
+        leader.call("watch", Number(request.params.id), waitOf(request.query), grantOf(request)),
+    }),
+    route("POST /argosy/v1/operations/:id/cancel", {
+      summary: "Cancel an operation",
+      description: "Returns at once. An operation that is nearly done may still succeed.",
+      roles: deployers,
+      dashboard: {},
+      response: operationSummary,
+      errors: { 404: "Not found", 409: "It has already ended" },
+      handle: (request, { leader }) => leader.call("cancel", Number(request.params.id), grantOf(request)),
+    }),
+    forwardingRoute("operations", { bodyLimit: 65_536, commands: ({ leader }: Modules) => leader }),
+  ],
+} satisfies RouteGroup<Modules>;

@@ -1,0 +1,112 @@
+/** Drains a host, and moves its volumes. */
+import { registryKeys } from "../../../units/core/registry.ts";
+import { put } from "../../../units/core/registry-writes.ts";
+import { drainingKey } from "../../../units/core/report.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { isDrainedHost } from "../../services/core/member-stops.ts";
+import { hostName } from "../../services/core/observe.ts";
+import { healthText, isBackUp } from "../../services/core/verdict.ts";
+import { awaitService } from "../../services/shell/await-service.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { volumeId } from "../../spec/volumes.ts";
+import { viewOf } from "../core/describe.ts";
+import { type DrainResult, keptCopyLines, noTask, type TaskStart } from "../core/views.ts";
+import type { TaskRecorder, VolumeLeader } from "./leader.ts";
+import { finishTask } from "./task-operation.ts";
+
+export interface DrainRequest {
+  readonly machine: string;
+  readonly force: boolean;
+}
+
+export type Drain = RunningOperation<DrainRequest, DrainResult>;
+type Move = (id: string, record: TaskRecorder) => Promise<TaskStart>;
+
+/** Returns the ID of the operation, which may have been running already. */
+export function beginDrain(
+  request: DrainRequest,
+  user: string | undefined,
+  leader: VolumeLeader,
+): Promise<number> {
+  const { machine, force } = request;
+  const { operations } = leader.controller;
+  return leader.step(({ cluster, write }) => {
+    const { table, catalog } = cluster;
+    if (!table.machines.has(machine) && !table.nameOf(machine) && !isDrainedHost(machine, catalog))
+      throw new ServiceError("services.not-found", "no machine has that ID; run agent machine list -o json");
+    write.add([put(registryKeys.metadata(machine, drainingKey), "true")]);
+    const same = operations
+      .active<DrainRequest, DrainResult>("drain")
+      .find(
+        (each) =>
+          each.state === "running" && each.request.machine === machine && each.request.force === force,
+      );
+    const result: DrainResult = { ...noTask, volumes: [] };
+    const subject = hostName(machine, cluster);
+    return (
+      same?.id ?? operations.begin(write, { kind: "drain", subject, project: null, user, request, result })
+    );
+  });
+}
+
+/** One replica at a time, so that only one is down, and the scheduler sees each result before it chooses the next host. */
+export async function drain(operation: Drain, leader: VolumeLeader, move: Move): Promise<void> {
+  const { id: own, subject, request } = operation.record;
+  const { catalog } = leader.cluster;
+  await operation.untilDone(() => {
+    const [first] = leader.controller.operations.active("drain");
+    if (first?.id === own || operation.signal.aborted) return true;
+    operation.show(`waiting for the drain of ${first?.subject}`);
+    return false;
+  });
+  for (;;) {
+    const { task, volumes } = operation.record.result;
+    const here = catalog.allVolumes().filter(({ machine }) => machine === request.machine);
+    const left = here.map(volumeId).filter((id) => !volumes.some(({ volume }) => volume === id));
+    const next = task?.volumes[0] ?? left.sort()[0];
+    if (next === undefined) break;
+    if (!task && !isDrainedHost(request.machine, catalog)) throw conflict(`${subject} was undrained`);
+    await moveOff(next, operation, leader, move);
+  }
+  const failed = operation.record.result.volumes.filter(({ error }) => error);
+  if (failed.length > 0) throw conflict(failed.map(({ volume, error }) => `${volume}: ${error}`).join("; "));
+}
+
+/** A volume that cannot move does not keep the others from it. */
+async function moveOff(id: string, operation: Drain, leader: VolumeLeader, move: Move): Promise<void> {
+  const record = (host: string | null, error: string, lines: readonly string[]): Promise<void> => {
+    const { task, volumes } = operation.record.result;
+    const moves = (task?.volumes ?? [id]).map((volume) => ({ volume, host, ...(error && { error }) }));
+    return operation.update({ ...noTask, volumes: [...volumes, ...moves] }, ...lines);
+  };
+  try {
+    const task = await finishTask(operation, leader, (recorder) => move(id, recorder));
+    const [lines, problems] = [movedLines(task, leader), [] as string[]];
+    for (const name of task.services) {
+      operation.show(`${name}: waiting for its replicas`);
+      const { status, problem } = await awaitService(
+        name,
+        (each) => isBackUp(each, task.host, operation.record.request.force),
+        operation,
+        leader.controller,
+      );
+      if (problem) problems.push(problem);
+      else if (status) lines.push(`${name}: ${healthText(status)}`);
+    }
+    await record(task.host, problems.join("; "), lines);
+  } catch (error) {
+    if (!(error instanceof ServiceError) || operation.signal.aborted) throw error;
+    await record(null, error.message, []);
+  }
+}
+
+function movedLines({ volumes, host, warnings = [] }: TaskStart, { cluster }: VolumeLeader): string[] {
+  const moved = cluster.catalog.allVolumes().filter((each) => volumes.includes(volumeId(each)));
+  return [
+    ...warnings.map((warning) => `warning: ${warning}`),
+    ...moved.flatMap((each) => [
+      `${volumeId(each)}: moved to ${host}`,
+      ...keptCopyLines(viewOf(each, null, cluster)),
+    ]),
+  ];
+}
