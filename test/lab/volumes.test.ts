@@ -95,7 +95,7 @@ test("volumes", { skip }, async (t) => {
     await cluster.allAreUp();
   });
 
-  steps.add("two Compose services share a volume, and an image's VOLUME goes with its replica", async (t) => {
+  steps.add("two Compose services share a volume, and an image's VOLUME outlives its service", async (t) => {
     const get = (path: string) =>
       until(`${path} responds`, async () => {
         const { code, stdout } = await attempt(h1, `${curl} http://${h1.ip}:${path}`);
@@ -122,6 +122,11 @@ test("volumes", { skip }, async (t) => {
     t.equal(Number(await get("8000/cgi-bin/visits")), visits + 1, "the data survives a restart");
     await cluster.agent("service remove app files cache");
     const dumps = `find ${volumesDir} /var/lib/argosy* /mnt/disk -name dump.rdb`;
+    const saved = await until(
+      "Redis' data is listed",
+      async () => /cache\/image-\S+/.exec(await cluster.agent("volume list"))?.[0],
+    );
+    await cluster.agent(`volume remove ${saved} --confirm ${saved}`);
     await until("Redis' data is deleted", async () => (await attempt(cacheHost, dumps)).stdout === "");
     t.equal(await run(cacheHost, "podman volume ls --quiet"), "");
     const { id, state } = await cluster.volume("uploads");

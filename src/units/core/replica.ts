@@ -21,6 +21,8 @@ export interface ReplicaNeeds {
   readonly exclusive: readonly string[];
   /** The machines to choose last, because earlier replicas failed there. The first is the most recent. */
   readonly avoid: readonly string[];
+  /** The machine to choose first unless it is in `avoid`, because it has the data of the image's VOLUME. */
+  readonly prefer?: string;
   /** A job: it is assigned only before it is launched, so it can never start on a second machine. */
   readonly once: boolean;
   /** The unit only fetches an image, and is not one of the service's replicas. */
@@ -87,6 +89,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     exclusive: all("Exclusive"),
     uses: all("Uses"),
     avoid: all("Avoid"),
+    ...(all("Prefer")[0] && { prefer: all("Prefer")[0]! }),
     once: all("Once")[0] === "true",
     pullOnly: all("PullOnly")[0] === "true",
     ...(oneOff && { oneOff: oneOff === "plain" ? oneOff : "writer" }),
@@ -107,6 +110,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ...needs.exclusive.map((resource) => ["Exclusive", resource] as const),
     ...needs.uses.map((feature) => ["Uses", feature] as const),
     ...needs.avoid.map((machine) => ["Avoid", machine] as const),
+    ["Prefer", needs.prefer ?? null],
     ["Once", needs.once ? "true" : null],
     ["PullOnly", needs.pullOnly ? "true" : null],
     ["OneOff", needs.oneOff ?? null],

@@ -132,7 +132,7 @@ export class Reservations {
   }
 
   #crowding(needs: ReplicaNeeds): (host: Host) => number {
-    const { spread, avoid, spareFor } = needs;
+    const { spread, avoid, prefer, spareFor } = needs;
     const group = this.#groups.get(groupOf(needs));
     const zones = new Map<string | undefined, number>();
     // A spare must not shun the zone of the replica that it replaces.
@@ -141,7 +141,8 @@ export class Reservations {
     return (host) => {
       const inZone = spread === null ? 0 : (zones.get(host.metadata?.[spread]) ?? 0);
       const recency = avoid.includes(host.id) ? avoid.length - avoid.indexOf(host.id) : 0;
-      return recency * 2 ** 40 + inZone * 2 ** 20 + (group?.get(host) ?? 0);
+      const isAway = prefer !== undefined && host.id !== prefer;
+      return recency * 2 ** 40 + Number(isAway) * 2 ** 39 + inZone * 2 ** 20 + (group?.get(host) ?? 0);
     };
   }
 }

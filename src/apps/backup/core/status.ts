@@ -1,6 +1,7 @@
 /** Which volumes are backed up and how, and whether their backups are in order. */
 import type { Catalog } from "../../services/core/catalog.ts";
 import { conflict } from "../../spec/errors.ts";
+import { savedPathOf } from "../../spec/image-data.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath, isSameName, nameOfMount, type Volume, volumeId } from "../../spec/volumes.ts";
 import { mounts, usersOf } from "../../volumes/core/groups.ts";
@@ -33,7 +34,7 @@ export interface Source {
  * primary's dump stands for each of them, even one whose replica is stopped.
  */
 export function policyOf(volume: Volume, catalog: Catalog): "off" | "files" | DumpPolicy {
-  if (isHostPath(volume)) return "off";
+  if (isHostPath(volume) || (savedPathOf(volume) && volume.services.length === 0)) return "off";
   const specs = usersOf(volume, catalog).flatMap(
     (state) => catalog.specsInUse(state).findLast((spec) => mounts(spec, volume)) ?? [],
   );

@@ -1,13 +1,15 @@
 /**
  * What becomes of the data in an image's VOLUME paths when the replica's unit is deleted.
  *
- * 1. It stays while its version runs, or would after a rollback, and lacks a replica.
- * 2. The next unit of that version and slot inherits it. Another version starts with its own image's files.
+ * 1. It stays until the leader has recorded another replica for its slot (services/core/slots/image-data.ts).
+ * 2. The next unit of that slot inherits it, if it has the same image and VOLUME paths.
  * 3. It seeds a named volume that another version in the slot mounts on the path or above it.
+ * 4. What no replica has taken over is saved as a volume.
  */
 
 import { jsonOrNull } from "../../../base/json.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
+import { haveSameImage, type ImageOfVersion, isSlotDataList } from "../../spec/image-data.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { asPrefix } from "../../spec/volumes.ts";
 import { type ImageVolume, mountPoints, type ReplicaUnit } from "./unit.ts";
@@ -29,7 +31,8 @@ interface Target {
 }
 
 /** The fields that a host reads of a service's records. See docs/internals/format-services.md. */
-interface Stored {
+interface Stored extends ImageOfVersion {
+  readonly imageData?: unknown;
   readonly stable?: Target | null;
   readonly target?: Target;
   readonly rollout?: { readonly phase: string };
@@ -61,19 +64,46 @@ export function isSameSlot(one: ImageData, other: ImageData): boolean {
   return one.slot === null || other.slot === null || one.slot === other.slot;
 }
 
-/** Rule 1. `hasOwn` is true for a unit that has directories on this host. */
+export function serialOf(unit: string): number {
+  return Number.parseInt(unit.split("@")[1]!, 10);
+}
+
+export function runsImageOf({ origin, version }: ImageData, other: number, cluster: ClusterView): boolean {
+  const recordOf = (number: number): Stored => stored(cluster, `versions/${serviceOfName(origin)}/${number}`);
+  return version === other || haveSameImage(recordOf(version), recordOf(other));
+}
+
+/** Rule 1, for the directories of the deleted `unit`. `hasOwn` is true for a unit that has directories on this host. */
 export function isAwaited(
+  unit: string,
+  data: ImageData,
+  cluster: ClusterView,
+  hasOwn: (unit: string) => boolean,
+): boolean {
+  const { imageData, removing } = stored(cluster, `state/${serviceOfName(unit)}`);
+  if (removing) return false;
+  const recorded =
+    isSlotDataList(imageData) && imageData.find((each) => each.unit === unit || each.slot === data.slot);
+  if (!recorded) return lacksReplica(data, cluster, hasOwn);
+  if (recorded.unit === unit) return recorded.machine === cluster.machine;
+  // A successor that never became stable may have inherited the data.
+  const isSuccessor = serialOf(unit) > serialOf(recorded.unit) && !cluster.registry.units.has(recorded.unit);
+  return isSuccessor && (runsImageOf(data, recorded.version, cluster) || lacksReplica(data, cluster, hasOwn));
+}
+
+/** For a slot without a record, as under a leader of an earlier release: its version runs, or would after a rollback, and lacks a replica. */
+function lacksReplica(
   { origin, version }: ImageData,
   cluster: ClusterView,
   hasOwn: (unit: string) => boolean,
 ): boolean {
   const service = serviceOfName(origin);
-  const { stable, target, rollout, removing } = stored(cluster, `state/${service}`);
+  const { stable, target, rollout } = stored(cluster, `state/${service}`);
   const goal = [rollout?.phase === "rolled-back" ? null : target, stable].find(
     (each) =>
       each && (stored(cluster, `versions/${service}/${each.version}`).unitsOf ?? each.version) === version,
   );
-  if (!goal || removing) return false;
+  if (!goal) return false;
   let served = 0;
   for (const [name, unit] of cluster.registry.units) {
     if (!name.startsWith(`${service}@`) || unit.target === null) continue;

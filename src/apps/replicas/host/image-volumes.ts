@@ -1,21 +1,25 @@
 /**
  * The directories for the paths that images declare with VOLUME. They outlast an unload, because an agent unloads all units when its host
- * shuts down, and are deleted when the replica is given to another machine. core/image-data.ts has the rules for a deleted replica.
+ * shuts down, and are saved when the replica is given to another machine. core/image-data.ts has the rules for a deleted replica.
  */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readdir, readFile, rename } from "node:fs/promises";
-import { basename, join } from "node:path";
-import { messageOf, unlessMissing } from "../../../base/errors.ts";
+import { mkdir, readdir, readFile, rename } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
 import { jsonOrNull } from "../../../base/json.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
+import { savedVolumeName } from "../../spec/image-data.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
-import { type ImageData, isAwaited, isSameSlot } from "../core/image-data.ts";
+import { type ImageData, isAwaited, isSameSlot, runsImageOf, serialOf } from "../core/image-data.ts";
 import type { ImageVolume } from "../core/unit.ts";
+import { hasFiles } from "./disks.ts";
+import { copyTree } from "./image-files.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-type Host = Pick<ReplicaHost, "local" | "cluster" | "logger" | "runDirectory">;
+type Host = Pick<ReplicaHost, "local" | "cluster" | "logger" | "runDirectory" | "clock" | "commands">;
 
 interface Predecessor {
   readonly name: string;
@@ -72,22 +76,55 @@ export function withPredecessors(
       if (serviceOfName(name) !== serviceOfName(own.origin) || cluster.registry.units.has(name)) continue;
       if (local.all().some(({ unit }) => unit.name === name)) continue;
       const data = await readImageData(name, host);
-      if (data && isSameSlot(data, own) && isAwaited(data, cluster, (unit) => hasDirectory(unit, host)))
+      if (data && isSameSlot(data, own) && isAwaited(name, data, cluster, (unit) => hasDirectory(unit, host)))
         found.push({ name, data });
     }
-    const serial = ({ name }: Predecessor): number => Number.parseInt(name.split("@")[1]!, 10);
-    await use(found.sort((a, b) => (b.data.slot ?? 0) - (a.data.slot ?? 0) || serial(b) - serial(a)));
+    await use(
+      found.sort((a, b) => (b.data.slot ?? 0) - (a.data.slot ?? 0) || serialOf(b.name) - serialOf(a.name)),
+    );
   });
 }
 
 /** The directories are renamed, so no two units ever have the same. */
 export function inheritImageData(own: ImageData, host: Host): Promise<void> {
   return withPredecessors(own, host, async (predecessors) => {
-    const earlier = predecessors.find(({ data }) => data.version === own.version);
+    const fits = ({ data }: Predecessor): boolean =>
+      runsImageOf(own, data.version, host.cluster) && isDeepStrictEqual(data.targets, own.targets);
+    const earlier = predecessors.find(({ data }) => data.version === own.version) ?? predecessors.find(fits);
     if (!earlier || hasDirectory(own.origin, host)) return;
     await rename(join(directoryOf(host), earlier.name), join(directoryOf(host), own.origin));
     await syncDirectory(directoryOf(host));
   });
+}
+
+/** Turns each directory with files into a volume of the service, which the leader's next survey records. */
+async function saveAsVolumes(unit: string, host: Host): Promise<void> {
+  const directories = await host.local.directories();
+  let seconds = Math.floor(host.clock.wallMs() / 1000);
+  for (const target of (await readImageData(unit, host))?.targets ?? []) {
+    const { source } = imageVolumeOf(unit, target, host);
+    const receipt = await unlessMissing(readFile(`${source}.seeded`, "utf8"));
+    const hasOtherCopy = receipt?.startsWith(`${unit} `) || target.endsWith("/node_modules");
+    if (hasOtherCopy || !(await hasFiles(source))) continue;
+    // Two paths can have the same name.
+    const volume = { owner: serviceOfName(unit)!, name: savedVolumeName(serialOf(unit), seconds++, target) };
+    const path = directories.activePath(volume);
+    await directories.disks.assertMounted(path);
+    await directories.exclusively(volume, async () => {
+      await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      await rename(source, path).catch(async (error: unknown) => {
+        // The service's directory is on another disk.
+        if (errnoOf(error) !== "EXDEV") throw error;
+        const partial = join(dirname(path), ".saving");
+        await directories.removeTree(partial);
+        await copyTree(source, partial, { commands: host.commands, directories });
+        await directories.sync(partial, new AbortController().signal);
+        await rename(partial, path);
+      });
+      for (const parent of [dirname(path), directories.root]) await syncDirectory(parent);
+    });
+    host.logger.info({ unit, path }, "data of an image's VOLUME saved as a volume");
+  }
 }
 
 export class ImageVolumeCollector {
@@ -125,7 +162,7 @@ export class ImageVolumeCollector {
     const { cluster } = this.#host;
     const known = cluster.registry.units.get(unit);
     if (known) return (known.target ?? cluster.machine) === cluster.machine;
-    return data !== null && isAwaited(data, cluster, (other) => hasDirectory(other, this.#host));
+    return data !== null && isAwaited(unit, data, cluster, (other) => hasDirectory(other, this.#host));
   }
 
   #warn(unit: string, error: unknown): void {
@@ -140,6 +177,7 @@ export class ImageVolumeCollector {
     const trash = `${path.replace(/\.trash$/, "")}.trash`;
     await exclusively(unit, this.#host, async () => {
       if (this.#isLoaded(unit)) return;
+      await saveAsVolumes(unit, this.#host);
       if (path !== trash) await directories.removeTree(trash);
       await unlessMissing(rename(path, trash));
       await directories.removeTree(trash);

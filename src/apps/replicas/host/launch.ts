@@ -8,7 +8,7 @@
  */
 import { hasMembership } from "../../spec/membership.ts";
 import { isNamedVolume } from "../../spec/spec.ts";
-import { isSameSlot } from "../core/image-data.ts";
+import { isSameSlot, runsImageOf } from "../core/image-data.ts";
 import type { ReplicaMonitor } from "../core/monitor.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { type GateVerdict, gateVerdict } from "../core/volume-gate.ts";
@@ -142,6 +142,6 @@ function predecessorOf({ unit, host, resources }: LaunchContext): ReplicaUnit | 
     if (other.unit.settings.service !== service || units.has(other.unit.name)) return false;
     const data = other.imageData;
     if (!data?.targets.length || !isSameSlot(data, own)) return false;
-    return data.version === own.version || volumes.some(isNamedVolume);
+    return runsImageOf(own, data.version, host.cluster) || volumes.some(isNamedVolume);
   })?.unit;
 }

@@ -88,7 +88,7 @@ function ignoredSlots({ plan: { state }, slots }: Step): number[] {
 
 /** With Replicas=all, a host keeps the slot of its replica or of its data. */
 function slotsOfHosts(
-  { replicas, volumes }: Plan,
+  { replicas, volumes, state }: Plan,
   { version, spec }: Version,
   hosts: readonly string[],
 ): Map<number, string> {
@@ -98,6 +98,7 @@ function slotsOfHosts(
       .map(({ slot, pin }) => ({ slot, machine: pin })),
     ...dataMountsOf(spec).flatMap((mount) => volumes.instances(mount)),
     ...replicas,
+    ...(state.imageData ?? []),
   ];
   const [slots, open] = [new Map<number, string>(), new Set(hosts)];
   for (const { slot, machine } of claims)

@@ -26,7 +26,7 @@ import { primariesOf, primaryFault } from "./primary.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { replicaSetOf } from "./replica-set.ts";
-import { imageVolumeWarnings } from "./slots/warnings.ts";
+import { imageVolumeWarnings } from "./slots/image-data.ts";
 import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
 import type {
@@ -140,7 +140,7 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...(endpoints ? warningsOf(endpoints, cluster) : []),
       ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
-      ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas),
+      ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas, cluster),
       ...memberWarnings(state, replicas, cluster),
       ...oneOffWarnings(state.name, cluster),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),

@@ -2,6 +2,7 @@
 import { recordsPrefix } from "../../../units/core/registry.ts";
 import type { RequestCounts } from "../../../units/core/report.ts";
 import type { Build, ImagePin } from "../../spec/image.ts";
+import { isSlotDataList, type SlotData } from "../../spec/image-data.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
 import type { Writer } from "../../spec/mounts.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
@@ -125,6 +126,8 @@ export interface ServiceState {
   readonly completed?: readonly string[] | undefined;
   /** The slots whose member a drain has stopped, each with its machine. */
   readonly drained?: Readonly<Record<number, string>> | undefined;
+  /** The slots with data in a VOLUME of their image (slots/image-data.ts). */
+  readonly imageData?: readonly SlotData[] | undefined;
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
   /** The automatic move in progress (rebalance.ts). Its original is also in `evicted`. */
@@ -203,6 +206,7 @@ export function isState(value: unknown, name: string): boolean {
   const state = value as Partial<ServiceState> | null | undefined;
   if (!state || !recordFormats.some((format) => format === state.format)) return false;
   if (state.name !== name || state.stable === undefined || !state.target) return false;
+  if (!isSlotDataList(state.imageData ?? [])) return false;
   const lists = [
     state.rollout?.peers,
     state.versions,

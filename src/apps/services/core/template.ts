@@ -22,6 +22,7 @@ export interface Position {
   readonly slot?: number;
   readonly machine?: string | undefined;
   readonly avoid?: readonly string[] | undefined;
+  readonly prefer?: string | undefined;
   /** The unit only fetches the image (pull.ts). */
   readonly pullOnly?: true;
   /** The unit is a one-off replica (one-off.ts). */
@@ -57,7 +58,7 @@ export function trialUnit(version: Version, index: number, position: Position = 
 
 function replicaOptions(
   version: Version,
-  { slot, machine, avoid, pullOnly, oneOff, spareFor }: Position,
+  { slot, machine, avoid, prefer, pullOnly, oneOff, spareFor }: Position,
 ): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
@@ -78,6 +79,7 @@ function replicaOptions(
       ...needs,
       ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },
       ...(slot && { slot }),
+      ...(prefer && { prefer }),
       ...(spareFor && { spareFor }),
       ...(oneOff && { oneOff, once: false, features: [...needs.features, oneOffFeature] }),
       ...(oneOff && container && { uses: [...needs.uses, "init"] }),

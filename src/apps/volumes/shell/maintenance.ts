@@ -2,7 +2,10 @@
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { within } from "../../../base/within.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { expiredVolumes } from "../../services/core/slots/image-data.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
+import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { isLive } from "../core/groups.ts";
 import { type FoundDirectory, recordSurvey } from "../core/survey.ts";
 import type { VolumeLeader } from "./leader.ts";
@@ -38,6 +41,58 @@ export function maintain(leader: VolumeLeader): void {
     return checkMs;
   };
   new TaskLoop({ action: "maintain volumes", step }, { ...leader.modules, signal: leader.signal });
+  maintainImageData(leader);
+}
+
+/** Lists the volumes that hosts save from an image's VOLUME, without waiting for the hourly survey, and deletes those that have expired. */
+function maintainImageData(leader: VolumeLeader): void {
+  const watched = new Map<string, { owner: string; unit: string; machine: string; surveys: number }>();
+  const step = async (): Promise<number> => {
+    const { catalog } = leader.cluster;
+    const recorded = new Set<string>();
+    for (const { name: owner, imageData = [] } of catalog.states())
+      for (const { unit, machine } of imageData) {
+        recorded.add(`${unit} ${machine}`);
+        watched.set(`${unit} ${machine}`, { owner, unit, machine, surveys: 0 });
+      }
+    for (const [key, left] of watched) {
+      const isUp = isLive(left.machine, leader.cluster) && followsRecords(left.machine, leader.cluster);
+      const mayRun =
+        catalog.registry.releases.has(left.unit) ||
+        catalog.registry.units.get(left.unit)?.target === left.machine;
+      if (recorded.has(key) || (isUp && mayRun)) continue;
+      // The first survey can come before the host has seen the record change.
+      if (!isUp || ++left.surveys === 2) watched.delete(key);
+      if (isUp) await survey(leader, left.machine, left.owner);
+    }
+    for (const service of [...catalog.names]) await deleteExpired(leader, service);
+    return checkMs;
+  };
+  new TaskLoop({ action: "maintain volumes", step }, { ...leader.modules, signal: leader.signal });
+}
+
+/** The record goes first, so that no deploy can mount the volume meanwhile. If the directory stays, a survey lists it again. */
+async function deleteExpired(leader: VolumeLeader, service: string): Promise<void> {
+  const expiredIn = (cluster: Cluster): Volume[] =>
+    expiredVolumes(service, cluster.catalog).filter((volume) =>
+      [volume, ...volume.copies].every(({ machine }) => isLive(machine, cluster)),
+    );
+  if (expiredIn(leader.cluster).length === 0) return;
+  const volumes = await leader.step(({ cluster, records, write }) => {
+    const expired = expiredIn(cluster);
+    for (const volume of expired) {
+      records.delete(volume);
+      write.event(service, `deleted ${volumeId(volume)}, an older saved copy of the image's VOLUME`);
+    }
+    return expired;
+  });
+  for (const volume of volumes)
+    for (const { machine, generation } of [...volume.copies, volume])
+      await leader.modules.hosts.delete(
+        { owner: service, name: volume.name, machine, generation },
+        "any",
+        leader.signal,
+      );
 }
 
 /** Records the volumes that live hosts have and the store does not know, without measuring them. */

@@ -50,6 +50,7 @@ function hostOf(t) {
   };
   return {
     local,
+    registry,
     run,
     rollOut,
     assign,
@@ -110,11 +111,12 @@ for (const [title, change] of Object.entries({
   "the service is removed": (host) => host.rollOut(1, 1, { removing: true }),
   "the successor is on another host": (host) => host.assign(2, { target: "other" }),
 }))
-  test(`the data is deleted when ${title}`, async (t) => {
+  test(`the data is saved when ${title}`, async (t) => {
     const host = await afterFirstReplica(t);
     await change(host);
     await host.collect();
     t.equal(host.run("ls v/.image-volumes/run"), "");
+    t.equal(host.files("v/db/image-1-*.app.data"), "orders");
   });
 
 test("a rollback finds the data, and the next attempt gets what was written since", async (t) => {
@@ -151,3 +153,41 @@ for (const crashAt of [0, 1, 2, 3])
     t.equal(host.files(await host.launch(2, named)), "orders");
     t.equal(host.run("echo $(LC_ALL=C ls -A v/db)"), ".data.seed data");
   });
+
+const recorded = {
+  imageData: [{ slot: 1, unit: "db@1.service", machine: "here", version: 1, paths: ["/app/data"] }],
+};
+
+test("recorded data waits until a successor elsewhere is recorded", async (t) => {
+  const host = await afterFirstReplica(t);
+  host.assign(2, { target: "other" });
+  await host.rollOut(1, 1, recorded);
+  t.equal(host.run("ls v/.image-volumes/run"), "db@1.service");
+  await host.rollOut(1, 1, {
+    imageData: [{ ...recorded.imageData[0], unit: "db@2.service", machine: "other" }],
+  });
+  t.equal(host.files("v/db/image-1-*"), "orders");
+});
+
+for (const [digest, files] of [
+  ["same", "orders"],
+  ["other", "sample"],
+])
+  test(`a version with the ${digest} image finds ${files}, and its rollback the data`, async (t) => {
+    const host = await afterFirstReplica(t);
+    await host.rollOut(1, 2, recorded);
+    host.registry.records.set("versions/db/1", { value: '{"image":{"digest":"same"}}' });
+    host.registry.records.set("versions/db/2", { value: JSON.stringify({ image: { digest } }) });
+    t.equal(host.files(await host.launch(2, { version: 2 })), files);
+    await host.remove(2);
+    t.equal(host.files(await host.launch(3)), "orders");
+  });
+
+test("neither an empty directory nor one that has seeded a volume is saved", async (t) => {
+  const host = await afterFirstReplica(t);
+  await host.launch(2, named);
+  host.run(`rm ${await host.launch(3, { slot: 2 })}/sample`);
+  await host.remove(3);
+  await host.rollOut(2, 2);
+  t.same([host.run("ls v/db"), host.run("ls v/.image-volumes/run")], ["data", ""]);
+});

@@ -275,3 +275,44 @@ test("an anonymous volume stays when the file asks for a second replica", async 
   t.match(await apply([db({ scratchPaths: ["/data"] }, { replicas: 2 })]), [{ action: "scale" }]);
   t.equal(await seenBy("db"), "db-1 db-2");
 });
+
+test("a stopped slot returns to the data in its image's VOLUME, unless that host is drained", async (t) => {
+  const { apply, drain, running, pass, hostsOf, call } = await open(t);
+  const scale = async (count) => {
+    for (const each of running.values()) each.set({ health: "stable", imageVolumes: "/mnt/data" });
+    await pass();
+    const { changes } = await call("scale", "db", count);
+    await pass();
+    return changes[0];
+  };
+  await drain("h1");
+  await apply([service("db")]);
+  await drain("h1", "false");
+  await scale(0);
+  await scale(1);
+  t.equal(hostsOf("db"), "h2");
+  await scale(0);
+  for (const host of ["h1", "h2"]) await drain(host);
+  t.match(await scale(1), { warnings: [/starts without its data in \/mnt\/data, because h2/] });
+  await scale(0);
+  await drain("h1", "false");
+  t.match(await apply([service("db", "data")]), [{ data: [{ outcome: "seeded", host: "h3" }] }]);
+});
+
+test("a deploy names the saved volumes that expire, and spares the largest and a mounted one", async (t) => {
+  const { apply, disks, pass, volume, seenBy } = await open(t);
+  const names = [1, 2, 3].map((serial) => `image-${serial}-1798946482.data`);
+  await apply([service("db")]);
+  for (const [index, name] of names.entries())
+    disks.disk("h2", { owner: "db", name }).active = { rows: index === 1 ? ["many", "rows"] : ["row"] };
+  await pass(60_000);
+  t.same((await apply([service("db", null, { cpuMillis: 10 })]))[0].warnings, []);
+  t.match((await apply([service("db", names[2])]))[0].warnings.at(-1), /deletes .*: db\/image-1-\d+.data$/);
+  await pass(10_000);
+  t.same(
+    (await volume("list")).volumes.map(({ name }) => name),
+    names.slice(1),
+  );
+  t.notOk(disks.disk("h2", { owner: "db", name: names[0] }).active);
+  t.equal(await seenBy("db"), "row");
+});

@@ -7,6 +7,7 @@ import type { Version } from "../records.ts";
 import type { DataChange } from "../views.ts";
 import type { Command, Entry } from "./comparison.ts";
 import { hostOfImageData, pathOf } from "./first-hosts.ts";
+import { imageDataWarnings } from "./image-data.ts";
 import { slotsUpTo } from "./placement.ts";
 import { assertSafe } from "./refusals.ts";
 import { warningsOf } from "./warnings.ts";
@@ -38,7 +39,8 @@ export function compareData(version: Version, command: Command): DataReport {
     const host = directory?.host ?? (machine ? hostName(machine, cluster) : null);
     return { volume: id, target, slots, host, outcome: isSeeded ? "seeded" : outcome };
   });
-  return { ...(data.length > 0 && { data }), warnings: [...new Set(warningsOf(comparison, command))] };
+  const warnings = [...warningsOf(comparison, command), ...imageDataWarnings(version, command)];
+  return { ...(data.length > 0 && { data }), warnings: [...new Set(warnings)] };
 }
 
 function entriesOf(

@@ -8,6 +8,7 @@ import type { Plan } from "../plan.ts";
 import type { Version } from "../records.ts";
 import { siblingHosts, siblingsOf } from "../replica-set.ts";
 import { type Position, trialUnit } from "../template.ts";
+import { recordImageData } from "./image-data.ts";
 import { recordsSlots } from "./migration.ts";
 import { slotsUpTo } from "./placement.ts";
 
@@ -24,12 +25,15 @@ export function positionOf(
   const { spec } = version;
   const avoid = avoidedHosts(plan.state);
   if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
-  if (!keepsData(spec)) return { slot, avoid: awayFromFailedVolume(plan, slot) ?? avoid };
+  const data = plan.state.imageData?.find((each) => each.slot === slot);
+  const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
+  const prefer = isInUse ? undefined : data?.machine;
+  if (!keepsData(spec)) return { slot, avoid, prefer };
   const taken = hostsOfSiblings(plan);
   if (!taken) return null;
   const unsuitable = plan.placement.unsuitableHosts(spec, slot);
-  if (unsuitable.length === 0) return { slot, avoid: [...new Set([...avoid, ...taken])] };
-  const position = { slot, avoid: [...new Set([...unsuitable, ...taken])] };
+  if (unsuitable.length === 0) return { slot, prefer, avoid: [...new Set([...avoid, ...taken])] };
+  const position = { slot, prefer, avoid: [...new Set([...unsuitable, ...taken])] };
   const [trial] = plan.cluster.engine.tryPlacing({ units: [trialUnit(version, 0, position)] });
   if (!unsuitable.includes(trial!.machine ?? "")) return position;
   plan.wakeIn(roomCheckMs);
@@ -47,14 +51,6 @@ function hostsOfSiblings(plan: Plan): string[] | null {
   }
   plan.dependOn(siblings);
   return siblingHosts(siblings, catalog);
-}
-
-/** A failed deploy may have seeded a volume from the VOLUME of an image. The old version finds that data only on the same host. */
-function awayFromFailedVolume(plan: Plan, slot: number): string[] | undefined {
-  const { rollout, target } = plan.state;
-  const failed = rollout.phase === "rolling-back" ? plan.version(target.version) : undefined;
-  const host = failed && plan.placement.hostOf(failed.spec, slot);
-  return host ? [...plan.cluster.table.machines.keys()].filter((id) => id !== host) : undefined;
 }
 
 /** Launches a placed replica, and records its directories in the same transaction. False if its host cannot have them. */
@@ -77,6 +73,7 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
       const volume = records.on(machine, nameOfMount(state.name, mount));
       if (volume) markUsed(plan, volume, ["healthy", "stable", "succeeded"].includes(health));
     }
+  recordImageData(plan);
   if (!goal || !keepsData(goal)) return;
   // Scaling down to one replica makes its host paths data, without a launch.
   const [only] =

@@ -88,9 +88,11 @@ function releaseUnproven(spec: ServiceSpec, slot: number, placement: Placement):
   }
 }
 
-/** The host on which the slot's replica has a VOLUME of its image that the mount covers. That data seeds a new volume. */
+/** The host on which the slot has a VOLUME of its image that the mount covers. That data seeds a new volume. */
 export function hostOfImageData(service: string, mount: SlotMount, cluster: Cluster): string | undefined {
   const isCovered = (path: string): boolean => asPrefix(path).startsWith(asPrefix(mount.target));
+  const recorded = cluster.catalog.state(service)?.imageData?.find(({ slot }) => slot === mount.slot);
+  if (recorded?.paths.some(isCovered)) return recorded.machine;
   const replica = replicasOf(service, cluster).find(
     ({ slot, report }) => slot === mount.slot && report?.imageVolumes?.split(", ").some(isCovered),
   );

@@ -1,4 +1,6 @@
 /** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
+
+import { isGone } from "../../../../units/core/host-state.ts";
 import { conflict, type ServiceError } from "../../../spec/errors.ts";
 import { dataMountsOf, mayHoldData, sharingProblem, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
@@ -172,7 +174,7 @@ function assertNotEmpty({ after, entries }: Comparison, command: Command): void 
         `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`,
         `${problem}, or pass --start-empty`,
       );
-    const problem = imageDataProblem(after.name, entry, command);
+    const problem = !command.onlyScales && imageDataProblem(after.name, entry, command);
     if (problem) throw refusal(problem);
     const { path } =
       application?.expectedData.find(
@@ -203,6 +205,7 @@ function imageDataProblem(
     const subject = `${holder} has the data of ${entry.target} on ${hostName(source, cluster)}`;
     if (holder !== service || isHostPath(entry) || source !== entry.machine)
       return `${subject}, which ${entry.id} would not get; first mount a named volume there in a deploy of its own`;
+    if (isGone(source, cluster)) return `${subject}, which is down; wait until it is up`;
     if (!cluster.table.machines.get(source)?.report.machine.offer?.features.includes(slotsFeature))
       return `${subject}, whose release cannot copy it to ${entry.id}; finish the upgrade first`;
   }

@@ -13,7 +13,7 @@ import {
   volumeId,
   waysOut,
 } from "../../../spec/volumes.ts";
-import { type Cluster, hostName, type Replica, replicasOf } from "../observe.ts";
+import { type Cluster, hostName, replicasOf } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData, type PathSearch } from "./first-hosts.ts";
@@ -32,23 +32,6 @@ export function* warningsOf(comparison: Comparison, command: Command): Generator
     if (isHostPath(entry) && entry.isGained) yield* aboutGainedPath(entry, after, command);
   }
   if (after.replicas !== 0) yield* aboutPaths(comparison, command);
-  // A real deploy shows the same from the service's status.
-  if (command.dryRun && !command.onlyScales)
-    yield* imageVolumeWarnings(after, replicasOf(after.name, command.placement.cluster));
-}
-
-/** About the VOLUME paths of the running image that `spec` does not mount. */
-export function imageVolumeWarnings(spec: ServiceSpec | undefined, replicas: readonly Replica[]): string[] {
-  const reported =
-    replicas.findLast(({ report }) => report?.imageVolumes)?.report?.imageVolumes?.split(", ") ?? [];
-  const isMounted = (path: string): boolean =>
-    spec?.volumes.some(({ target, readOnly }) => !readOnly && asPrefix(path).startsWith(asPrefix(target))) ===
-    true;
-  const paths = reported.filter((path) => !isMounted(path));
-  if (paths.length === 0) return [];
-  return [
-    `the data in ${paths.join(", ")} is not kept when a replica is replaced; to keep it, mount a named volume there`,
-  ];
 }
 
 /** Scaling down needs no warning, and neither does a volume that another service of the deploy has. */
