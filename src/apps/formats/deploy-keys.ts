@@ -34,6 +34,7 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   HealthRetries: sets("health.retries", wholeNumber),
   HealthStartPeriod: sets("health.startPeriodMs", duration),
   Primary: sets("primary", (text) => polledProbe(text, "http PORT PATH, tcp PORT or exec COMMAND")),
+  ReplicaSet: sets("replicaSet", verbatim),
   StoreAccess(text, spec) {
     if (boolean(text)) spec.set("storeAccess", true);
   },

@@ -242,6 +242,7 @@ function deploySettings(spec: ServiceSpec): Setting[] {
     deployKey("Network", spec.network, spec.network === "host" ? "network_mode" : undefined),
     ...healthSettings(spec),
     deployKey("Primary", spec.primary && probeText(spec.primary)),
+    deployKey("ReplicaSet", spec.replicaSet),
     deployKey("StoreAccess", spec.storeAccess ? "yes" : null),
     ...(limitsOnly
       ? [

@@ -21,7 +21,7 @@ const withAnyValue: readonly string[] = [
   ...settings(
     "",
     `name project mode=service mode=job replicas network=overlay cpuMillis memoryBytes spread schedule retries backup=off
-    backupCommand aliases constraints replicasPerHost resolvesToReplicas limitsOnly reservedCpuMillis reservedMemoryBytes
+    backupCommand replicaSet aliases constraints replicasPerHost resolvesToReplicas limitsOnly reservedCpuMillis reservedMemoryBytes
     mayComplete rebalance=off files.target files.content networks.aliases networks.internal`,
   ),
   ...settings(

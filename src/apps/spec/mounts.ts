@@ -80,6 +80,11 @@ export function contestedVolume(one: Writer, other: Writer): VolumeName | undefi
   );
 }
 
+/** The file says that the replicas are members of a database, which each need a directory of their own. */
+export function isReplicated({ primary, replicaSet }: ServiceSpec): boolean {
+  return primary !== undefined || replicaSet !== undefined;
+}
+
 export function keepsData(spec: ServiceSpec): boolean {
   return spec.volumes.some((mount) => isData(spec, mount));
 }

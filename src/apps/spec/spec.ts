@@ -285,6 +285,9 @@ const service = object(
     storeAccess: flag
       .optional()
       .describe("Gives the replicas a prefix in the store, and certificates for it"),
+    replicaSet: text(/^\w[\w.-]{0,62}$/, 'a name of at most 63 letters, digits, ".", "-" and "_"', "orders")
+      .optional()
+      .describe("The services of a project with the same name here are members of one database"),
   },
   "ServiceSpec",
 );

@@ -118,6 +118,11 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
   if (sharing) yield ["replicas", sharing];
   if (spec.backupCommand && (spec.backup || spec.mode === "job"))
     yield ["backupCommand", "BackupCommand= cannot be used with Backup=no or in a job"];
+  if (spec.replicaSet && (spec.primary || spec.mode === "job" || spec.replicas === "all"))
+    yield [
+      "replicaSet",
+      "ReplicaSet= cannot be used with Primary=, with Replicas=all or in a job; remove it",
+    ];
   yield* repeats("publish", hostPorts(spec), "host port");
   yield* repeats("volumes", volumes.map(targetOf), "mount point");
   yield* repeats("secrets", secrets.map(targetOf), "secret file");

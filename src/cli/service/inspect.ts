@@ -28,11 +28,13 @@ export const handleStatus: Handler = reading(
   (service) => {
     const { name, mode, status, version, image, healthy, wanted, rollout, replicas, runs, nextRunAt } =
       service;
-    const { address, ports, warnings } = service;
+    const { address, ports, warnings, replicaSet } = service;
+    const setName = replicaSet?.name ?? "guessed from the image; see ReplicaSet=";
     const facts: (readonly [label: string, value: Cell])[] = [
       [mode === "job" ? "Job" : "Service", name],
       ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],
       ["Primary", primaryText(replicas)],
+      ["Members", replicaSet ? `${replicaSet.services.join(", ")} (replica set ${setName})` : null],
       ["Version", version ?? "none"],
       ["Image", image],
       ["Digest", service.imageDigest ?? null],

@@ -103,6 +103,9 @@ export const status = view<views.ServiceStatus>("Service", {
   ports: list(text("80:8080/tcp")),
   warnings: list(text("port 80 is in use on h2")),
   waitingFor: optional(list(text("db"), "The dependencies that the rollout waits for")),
+  replicaSet: optional(
+    object({ name: nullable(text("orders", "Null if the set is a guess")), services: list(text("mongo1")) }),
+  ),
   absentMembers: optional(integer(0, "With `Primary=`, the members whose host is down or drained")),
   pulls: optional(list(text("h2: pulled 12 MB of at most 48 MB"), "The image pulls in progress")),
   runs: list(

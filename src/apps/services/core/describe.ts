@@ -25,7 +25,7 @@ import {
 import { primariesOf, primaryFault } from "./primary.ts";
 import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
-import { replicaSetOf } from "./replica-set.ts";
+import { replicaSetOf, siblingsOf } from "./replica-set.ts";
 import { imageVolumeWarnings } from "./slots/image-data.ts";
 import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
@@ -118,8 +118,12 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
   const schedule = spec?.schedule;
   const endpoints = cluster.catalog.endpoints(state.name);
   const summary = summaryOf(state, cluster, replicas);
+  const members = [state, ...siblingsOf(state, cluster.catalog)].map(({ name }) => name).sort();
   return {
     ...summary,
+    ...((spec?.replicaSet || members.length > 1) && {
+      replicaSet: { name: spec?.replicaSet ?? null, services: members },
+    }),
     ...(spec?.primary && {
       absentMembers: replicaSetOf(state, cluster).filter((each) => each.state === "absent").length,
     }),

@@ -99,6 +99,8 @@ export interface JobRun {
 export interface ServiceStatus extends ServiceSummary {
   /** With Primary=, how many members cannot start because their host is down or drained. */
   readonly absentMembers?: number;
+  /** The services that count as one database. `name` is null if that is a guess. */
+  readonly replicaSet?: { readonly name: string | null; readonly services: readonly string[] };
   readonly replicas: readonly ReplicaView[];
   /** The virtual IP; null for a job. */
   readonly address: string | null;
