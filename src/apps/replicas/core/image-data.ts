@@ -133,3 +133,13 @@ export function deployedAt({ origin, version }: ImageData, cluster: ClusterView)
     stored(cluster, `versions/${serviceOfName(origin)}/${version}`).createdAt ?? Number.POSITIVE_INFINITY
   );
 }
+
+/** True if another version has been deployed successfully since. */
+export function isSuperseded({ origin, version }: ImageData, cluster: ClusterView): boolean {
+  const service = serviceOfName(origin);
+  const { stable } = stored(cluster, `state/${service}`);
+  return Boolean(
+    stable &&
+      (stored(cluster, `versions/${service}/${stable.version}`).unitsOf ?? stable.version) !== version,
+  );
+}

@@ -13,7 +13,14 @@ import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { savedVolumeName } from "../../spec/image-data.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
-import { type ImageData, isAwaited, isSameSlot, runsImageOf, serialOf } from "../core/image-data.ts";
+import {
+  type ImageData,
+  isAwaited,
+  isSameSlot,
+  isSuperseded,
+  runsImageOf,
+  serialOf,
+} from "../core/image-data.ts";
 import type { ImageVolume } from "../core/unit.ts";
 import { hasFiles } from "./disks.ts";
 import { copyTree } from "./image-files.ts";
@@ -101,11 +108,14 @@ export function inheritImageData(own: ImageData, host: Host): Promise<void> {
 async function saveAsVolumes(unit: string, host: Host): Promise<void> {
   const directories = await host.local.directories();
   let seconds = Math.floor(host.clock.wallMs() / 1000);
-  for (const target of (await readImageData(unit, host))?.targets ?? []) {
+  const data = await readImageData(unit, host);
+  if (!data) return;
+  for (const target of data.targets) {
     const { source } = imageVolumeOf(unit, target, host);
     const receipt = await unlessMissing(readFile(`${source}.seeded`, "utf8"));
-    const hasOtherCopy = receipt?.startsWith(`${unit} `) || target.endsWith("/node_modules");
-    if (hasOtherCopy || !(await hasFiles(source))) continue;
+    // A deploy that failed may have damaged the volume that this directory has seeded.
+    const isCopied = receipt?.startsWith(`${unit} `) && isSuperseded(data, host.cluster);
+    if (isCopied || target.endsWith("/node_modules") || !(await hasFiles(source))) continue;
     // Two paths can have the same name.
     const volume = { owner: serviceOfName(unit)!, name: savedVolumeName(serialOf(unit), seconds++, target) };
     const path = directories.activePath(volume);

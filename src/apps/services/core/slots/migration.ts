@@ -49,6 +49,15 @@ type EarlierVolume = Omit<Volume, "slot"> & { readonly slot?: number; readonly r
 /** A host offers it once it has this release and its format gate is open. */
 export const slotsFeature: string = settingFeature("volumes.sharing=shared");
 
+/** False if the host may run a release that deletes the data of an image's VOLUME. ReplicaSet= came with the first that saves it. */
+export function savesImageData(machine: string | null, { table }: Pick<Cluster, "table">): boolean {
+  return (
+    table.machines
+      .get(machine ?? "")
+      ?.report.machine.offer?.features.includes(settingFeature("replicaSet")) !== false
+  );
+}
+
 export function recordsSlots({ table }: Pick<Cluster, "table">): boolean {
   return [...table.machines.values()].every(
     ({ report }) => report.machine.offer?.features.includes(slotsFeature) !== false,
