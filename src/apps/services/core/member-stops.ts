@@ -8,6 +8,7 @@ import type { Plan } from "./plan.ts";
 import { primariesOf } from "./primary.ts";
 import { isInProgress, type ServiceState, type Version } from "./records.ts";
 import { awaitedMember, memberId, replicaSetOf, siblingsOf } from "./replica-set.ts";
+import { slotsUpTo } from "./slots/placement.ts";
 
 /** The reports of a sibling's replicas do not cause a plan for this service. */
 const siblingPollMs = 500;
@@ -85,10 +86,26 @@ export function planDrains(plan: Plan, { spec }: Version): void {
   );
   if (staying.length < recorded.length)
     plan.set({ drained: staying.length > 0 ? Object.fromEntries(staying) : undefined });
+  if (plan.isEmpty && stopsForDrain(started)) drainStopped(plan, started);
   if (!plan.isEmpty || !stopsForDrain(spec) || plan.hasStopping) return;
   const drained = plan.replicas.filter(({ pin }) => pin !== null && isDrainedHost(pin, cluster.catalog));
   const next = primaryLast(plan, drained).find(({ slot }) => !drainObstacle(state, slot, cluster));
   if (next) stopForDrain(plan, next, "its host is drained");
+}
+
+/** Keeps a member of a stopped service from starting on a drained host. As with a running service, only one member is left out. */
+function drainStopped(plan: Plan, spec: ServiceSpec): void {
+  if (
+    plan.replicas.length > 0 ||
+    plan.state.drained ||
+    !plan.version(plan.state.stable?.version)?.spec.primary
+  )
+    return;
+  const [member] = slotsUpTo(Number(spec.replicas)).flatMap((slot) => {
+    const machine = plan.placement.hostOf(spec, slot);
+    return machine && isDrainedHost(machine, plan.cluster.catalog) ? { slot, machine } : [];
+  });
+  if (member) plan.set({ drained: { [member.slot]: member.machine } });
 }
 
 /** `agent machine drain --force`. Returns the stopped units. */

@@ -213,7 +213,10 @@ export function chooseRemove(text: string, request: RemoveRequest, { cluster, re
   const id = volumeId(volume);
   if (request.confirm !== null && request.confirm !== id)
     throw new ServiceError("services.invalid", `the confirmation must be ${id}; nothing was removed`);
-  const [user] = request.copy === null ? activeUsersOf(volume, cluster.catalog) : [];
+  const [user] =
+    request.copy === null
+      ? activeUsersOf(volume, cluster.catalog, cluster.table.isRemoved(volume.machine))
+      : [];
   if (user)
     throw conflict(
       `${user.name} uses ${id}; remove that service first, or replace the data with agent volume restore ${id} --empty`,

@@ -15,7 +15,9 @@ import type { VolumeView } from "./views.ts";
 export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): VolumeView {
   const { owner, name, machine, sizeBytes, lastBackupAt, backupProblem, task } = volume;
   const host = cluster.table.nameOf(machine) || volume.host;
-  const services = activeUsersOf(volume, cluster.catalog).map((state) => state.name);
+  const services = activeUsersOf(volume, cluster.catalog, cluster.table.isRemoved(volume.machine)).map(
+    (state) => state.name,
+  );
   const isUp = isLive(machine, cluster);
   const condition = isGone(machine, cluster) ? "down" : "not responding";
   return {

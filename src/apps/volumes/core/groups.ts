@@ -88,7 +88,7 @@ export function usersOf(volume: VolumeName & Pick<Volume, "services">, catalog: 
 }
 
 /** Those of them that have, or should have, a replica on this instance. Scaling down leaves the later instances unused; stopping a project does not. */
-export function activeUsersOf(volume: Volume, catalog: Catalog): ServiceState[] {
+export function activeUsersOf(volume: Volume, catalog: Catalog, isHostRemoved = false): ServiceState[] {
   const isHere = ({ target }: { readonly target: string | null }): boolean => target === volume.machine;
   return usersOf(volume, catalog).filter((state) => {
     const isWanted = catalog.specsInUse(state).some((spec) => {
@@ -97,7 +97,11 @@ export function activeUsersOf(volume: Volume, catalog: Catalog): ServiceState[] 
       return mount && volume.slot <= (sharingOf(mount) === "shared" ? 1 : replicas);
     });
     if (state.removing) return false;
-    return isWanted || state.stoppedFrom === "all" || catalog.replicasOf(state.name).some(isHere);
+    return (
+      isWanted ||
+      (state.stoppedFrom === "all" && !isHostRemoved) ||
+      catalog.replicasOf(state.name).some(isHere)
+    );
   });
 }
 

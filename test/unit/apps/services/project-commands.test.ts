@@ -125,6 +125,8 @@ test("the volumes of a stopped project stay in use", async (t) => {
   t.notMatch(JSON.stringify(await world.call("stopProject", "shop")), "unused");
   await world.pass(4000);
   t.equal(inUse(), 5);
+  const catalog = new Catalog(world.view.registry);
+  t.same(activeUsersOf(catalog.volumes("edge.shop").volumes[0], catalog, true), [], "not on a removed host");
 });
 
 test("a start adds no second writer to a volume that was handed over during the stop", async (t) => {
