@@ -15,6 +15,7 @@ import type { Plan } from "./plan.ts";
 import { isInProgress, type Version, withReplicas } from "./records.ts";
 import { isOnHeldHost } from "./slots/controller.ts";
 import { conflictsOf } from "./slots/handover.ts";
+import { assertOneHost } from "./slots/refusals.ts";
 import { type Position, trialUnit } from "./template.ts";
 
 export interface OneOffRequest {
@@ -108,6 +109,7 @@ function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): v
 function hostWithData(plan: Plan, spec: ServiceSpec): string | undefined {
   const mounts = plan.placement.mountsOf(spec, 1);
   if (mounts.length === 0) return undefined;
+  if (spec.replicas !== "all") assertOneHost(spec, 1, plan);
   const machine = plan.placement.hostOf(spec, 1) ?? null;
   for (const mount of mounts) {
     const volume = plan.volumes.on(machine, mount);

@@ -126,6 +126,8 @@ export interface ServiceState {
   readonly completed?: readonly string[] | undefined;
   /** The slots whose member a drain has stopped, each with its machine. */
   readonly drained?: Readonly<Record<number, string>> | undefined;
+  /** The slot that last had the primary, if the service has data. */
+  readonly primarySlot?: number | undefined;
   /** The slots with data in a VOLUME of their image (slots/image-data.ts). */
   readonly imageData?: readonly SlotData[] | undefined;
   /** Replicas that a rebalance is replacing. */

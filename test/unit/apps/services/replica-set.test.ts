@@ -293,3 +293,92 @@ test("a database with keys in the store is not renamed without --force", async (
   await t.rejects(world.deployFile(renamed), /would lack its keys/);
   await t.resolves(world.deployFile(renamed, { force: true }));
 });
+
+test("an unhealthy or stopped member does not replace the primary", async (t) => {
+  const world = await started(t);
+  const single = [db("good", { replicas: 1, primary: undefined })];
+  t.match(await world.deployFile(single, { dryRun: true }), {
+    changes: [{ warnings: [/primary is in slot 3/] }],
+  });
+  world.on("h1").set({ health: "unhealthy" });
+  await world.pass(500);
+  for (const specs of [single, [db("other", { replicas: 1 })], [db("good", { primary: undefined })]])
+    await t.rejects(world.deployFile(specs), /slot 1 of db is not healthy/);
+  await world.call("scale", "db", 0);
+  await world.pass();
+  await t.rejects(world.call("scale", "db", 1), /primary in slot 3/);
+  await t.resolves(world.deployFile(single, { force: true }));
+});
+
+test("a member does not start on a host that was drained while it was stopped", async (t) => {
+  const world = await started(t);
+  await world.call("scale", "db", 0);
+  await world.pass();
+  await world.drain("h2");
+  await world.call("scale", "db", 3);
+  await world.run();
+  t.same([world.hostsOf("db"), world.cluster().catalog.state("db").nextSerial], ["h1 h3", 6]);
+  await world.drain("h2", "false");
+  await world.run();
+  t.equal(world.hostsOf("db"), "h1 h2 h3");
+});
+
+for (const source of ["data", "/srv/data"])
+  for (const [title, steps] of Object.entries({
+    // A host path that several replicas have from the start is no volume.
+    ...(source === "data" && { "from the start": [{ replicas: 2 }] }),
+    "that comes later": [{ replicas: 1, isAlone: true }, { replicas: 2 }],
+    "that leaves": [{ replicas: 1 }, { replicas: 2, isAlone: true }],
+    "before scaling up": [{ replicas: 1 }],
+    "before Primary=": [{ replicas: 1, primary: undefined }, { replicas: 1 }, { replicas: 2 }],
+  }))
+    test(`members do not share ${source} because of a reader ${title}`, async (t) => {
+      const world = await databaseWorld(t);
+      for (const { isAlone, ...more } of steps) {
+        const mount = { source, target: "/data", ...(source === "data" && !isAlone && { owner: "db" }) };
+        const reader = spec("exporter", "good", { volumes: [{ ...mount, readOnly: true }] });
+        await world.deployFile([db("good", { ...more, volumes: [mount] }), ...(isAlone ? [] : [reader])]);
+        await world.run();
+      }
+      await world.call("scale", "db", 2);
+      await world.run();
+      const [first, second] = world
+        .cluster()
+        .catalog.allVolumes()
+        .sort((a, b) => a.slot - b.slot);
+      t.equal(world.hostsOf("db"), [first.host, second.host].sort().join(" "));
+      t.equal(world.hostsOf("exporter"), first.host);
+    });
+
+test("members share a volume with another writer only if the file says so", async (t) => {
+  const world = await databaseWorld(t);
+  const volumes = [{ source: "data", target: "/data", owner: "db" }];
+  await t.rejects(
+    world.deployFile([db("good", { volumes }), spec("tool", "good", { volumes })]),
+    /all write to one directory/,
+  );
+});
+
+test("a guessed replica set is shown, and the file can correct it", async (t) => {
+  const world = await databaseWorld(t);
+  const after = async (change) => {
+    const { changes } = await world.deployFile(siblings("1").map((each) => ({ ...each, ...change(each) })));
+    await world.pass(5000);
+    return [
+      (await world.status("db1")).replicaSet,
+      changes[0].warnings.some((text) => text.includes("replica set")),
+    ];
+  };
+  const withDatabase =
+    (command) =>
+    ({ name, container }) => ({
+      container: { ...container, command, environment: [{ name: "POSTGRES_DB", value: `of-${name}` }] },
+    });
+  t.same(await after(() => ({})), [{ name: null, services: ["db1", "db2", "db3"] }, true]);
+  t.same(await after(({ name }) => ({ replicaSet: name === "db2" ? "b" : "a" })), [
+    { name: "a", services: ["db1", "db3"] },
+    false,
+  ]);
+  t.same(await after(withDatabase(["1"])), [undefined, false]);
+  t.same(await after(withDatabase(["--join=db2:5432"])), [{ name: null, services: ["db1", "db2"] }, true]);
+});

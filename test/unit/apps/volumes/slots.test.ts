@@ -316,3 +316,10 @@ test("a deploy names the saved volumes that expire, and spares the largest and a
   t.notOk(disks.disk("h2", { owner: "db", name: names[0] }).active);
   t.equal(await seenBy("db"), "row");
 });
+
+test("a deploy names a writer of an inactive profile", async (t) => {
+  const { apply } = await open(t);
+  const file = { services: ["db", "debug"] };
+  await apply([service("db", "data")], file);
+  t.match(await apply([service("debug", "data")], file), [{ warnings: [/db is not part of this deploy/] }]);
+});

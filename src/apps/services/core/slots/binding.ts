@@ -3,7 +3,7 @@
  * sharing. In a file's specs, the services that mount one volume all name one of them as its owner; any other owner comes from `from=`.
  */
 import type { Application } from "../../../spec/application.ts";
-import { failsOver, isData, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
+import { failsOver, isData, isReplicated, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
 import { defaultProject, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import {
@@ -63,7 +63,7 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
   ];
   const bound = new Map<VolumeSpec | undefined, VolumeSpec>();
   for (const binding of bindings) {
-    const sharing = sharingFor(binding, catalog);
+    const sharing = isReadDatabase(binding, catalog) ? "per-replica" : sharingFor(binding, catalog);
     for (const use of binding.uses) bound.set(use.mount, storedMount(use, binding.owner, sharing));
   }
   for (const use of uses.filter(isBorrowed)) {
@@ -264,6 +264,26 @@ function fitsOnOneHost(spec: ServiceSpec): boolean {
   const hasOwnVolume = volumes.some((mount) => isNamedVolume(mount) && sharingOf(mount) === "per-replica");
   const most = hasOwnVolume || hostPortsOf({ spec, network }).length > 0 ? 1 : replicasPerHost;
   return Number(replicas) <= most;
+}
+
+/** True if one replicated database writes to the volume, and its members must not share it merely because other services read it. */
+function isReadDatabase({ uses, owner }: Binding, catalog: Catalog): boolean {
+  const writer = uses.find(({ spec, mount }) => isReplicated(spec) && !mount.readOnly);
+  if (!writer || uses.some(({ mount }) => mount.sharing)) return false;
+  const { spec, mount } = writer;
+  const readers = uses.filter((use) => use.spec !== spec);
+  if (readers.length === 0 || readers.some((use) => !use.mount.readOnly)) return false;
+  const present = presentMount(spec.name, mount.source, catalog);
+  const isShared = present !== undefined && sharingOf(present) === "shared";
+  const isRecorded = catalog
+    .volumes(owner)
+    ?.volumes.some(({ name, sharing }) => name === mount.source && sharing);
+  // One member has the same directory either way. Its existing volume stays as it is, and several readers all see a shared one.
+  if (Number(spec.replicas) <= 1)
+    return readers.every((use) => Number(use.spec.replicas) <= 1) && !isShared && !isRecorded;
+  // Replicas that already run on one directory would lose their files.
+  const count = latestSpec(spec.name, catalog)?.replicas || catalog.state(spec.name)?.stoppedFrom;
+  return !(Number(count) > 1 && isShared);
 }
 
 /** What the file says, else what the volume has, else the default. Undefined for a host path that only one service writes to. */

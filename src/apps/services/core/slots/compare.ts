@@ -8,6 +8,7 @@ import type { DataChange } from "../views.ts";
 import type { Command, Entry } from "./comparison.ts";
 import { hostOfImageData, pathOf } from "./first-hosts.ts";
 import { imageDataWarnings } from "./image-data.ts";
+import { memberWarnings } from "./members.ts";
 import { slotsUpTo } from "./placement.ts";
 import { assertSafe } from "./refusals.ts";
 import { warningsOf } from "./warnings.ts";
@@ -39,7 +40,11 @@ export function compareData(version: Version, command: Command): DataReport {
     const host = directory?.host ?? (machine ? hostName(machine, cluster) : null);
     return { volume: id, target, slots, host, outcome: isSeeded ? "seeded" : outcome };
   });
-  const warnings = [...warningsOf(comparison, command), ...imageDataWarnings(version, command)];
+  const warnings = [
+    ...warningsOf(comparison, command),
+    ...memberWarnings(comparison, command),
+    ...imageDataWarnings(version, command),
+  ];
   return { ...(data.length > 0 && { data }), warnings: [...new Set(warnings)] };
 }
 

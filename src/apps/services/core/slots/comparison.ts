@@ -12,6 +12,8 @@ export interface Command extends Files {
   readonly paths?: PathSearch;
   /** It deploys a stored version, with the volumes that were bound back then. */
   readonly isRollback?: boolean;
+  /** The user's --force. */
+  readonly skipsDownMembers?: boolean;
   readonly dryRun?: boolean;
   /** It replaces no replica. */
   readonly onlyScales?: boolean;

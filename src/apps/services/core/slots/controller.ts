@@ -9,6 +9,7 @@ import type { Version } from "../records.ts";
 import { siblingHosts, siblingsOf } from "../replica-set.ts";
 import { type Position, trialUnit } from "../template.ts";
 import { recordImageData } from "./image-data.ts";
+import { recordPrimarySlot } from "./members.ts";
 import { recordsSlots } from "./migration.ts";
 import { slotsUpTo } from "./placement.ts";
 
@@ -75,6 +76,7 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
     }
   recordImageData(plan);
   if (!goal || !keepsData(goal)) return;
+  recordPrimarySlot(plan, goal);
   // Scaling down to one replica makes its host paths data, without a launch.
   const [only] =
     goal.replicas === 1 && state.rollout.phase === "deployed"

@@ -19,6 +19,7 @@ import { hasSource, type Version } from "../records.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
 import { conflictsOf, isCopiedIn, otherWritersOf, writesTo } from "./handover.ts";
+import { assertMembersApart, assertPrimaryKept } from "./members.ts";
 import { slotsFeature } from "./migration.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 
@@ -29,6 +30,8 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
     const sharing = sharingProblem(spec, spec.replicas);
     if (sharing) throw invalid(spec, "replicas", `${spec.name}: ${sharing}`);
   }
+  assertMembersApart(comparison, command);
+  assertPrimaryKept(comparison, command);
   if (!command.onlyScales) assertNoTask(after, command);
   const slots = after.replicas === "all" || after.volumes.length === 0 ? [] : slotsUpTo(after.replicas);
   for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0))
@@ -51,7 +54,11 @@ function assertNoTask(spec: ServiceSpec, { placement: { records } }: Command): v
   }
 }
 
-function assertOneHost(spec: ServiceSpec, slot: number, { placement, orphans = [] }: Command): void {
+export function assertOneHost(
+  spec: ServiceSpec,
+  slot: number,
+  { placement, orphans = [] }: Pick<Command, "placement" | "orphans">,
+): void {
   const { cluster, records } = placement;
   const { specs, mounts, directories } = placement.groupOf(spec, slot);
   const refusal = (problem: string): ServiceError => invalid(spec, "volumes", `${spec.name} ${problem}`);

@@ -29,7 +29,8 @@ export function* warningsOf(comparison: Comparison, command: Command): Generator
     if (entry.outcome === "unused") yield* aboutUnused(entry, after, command);
     else if (entry.outcome === "new") yield* aboutNew(entry, comparison, command);
     else if (entry.isGained) yield* aboutGained(entry, after, command);
-    if (isHostPath(entry) && entry.isGained) yield* aboutGainedPath(entry, after, command);
+    if (entry.isGained)
+      yield* (isHostPath(entry) ? aboutGainedPath : aboutOtherWriters)(entry, after, command);
   }
   if (after.replicas !== 0) yield* aboutPaths(comparison, command);
 }
@@ -147,6 +148,21 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
   const unseen = records.instances(entry).filter(isOfOthers);
   if (unseen.length > 0)
     yield `it does not see the files in ${listText(unseen.map(volumeId))}; ${bothSettings}`;
+}
+
+/** A service of an inactive profile keeps running, although the file may mean it as an alternative to this one. */
+function* aboutOtherWriters(
+  entry: Entry,
+  after: ServiceSpec,
+  { placement, specs, application }: Command,
+): Generator<string> {
+  if (!application?.compose || !writesTo(after, entry)) return;
+  for (const { spec } of otherWritersOf(after, placement.cluster.catalog)) {
+    const isLeftRunning =
+      spec.mode === "service" && spec.replicas !== 0 && !specs.some(({ name }) => name === spec.name);
+    if (isLeftRunning && writesTo(spec, entry))
+      yield `${spec.name} is not part of this deploy, and still writes to ${entry.id}; if they cannot share it, run agent service scale ${spec.name} 0`;
+  }
 }
 
 function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): Generator<string> {

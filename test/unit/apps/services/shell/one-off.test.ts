@@ -105,3 +105,13 @@ test("a job runs now, once, and keeps its schedule", async (t) => {
   await world.pass();
   t.match(await world.status("report"), { nextRunAt, runs: { length: 1, 0: { unit, state: "succeeded" } } });
 });
+
+test("with volumes on two hosts, the error names the one to move", async (t) => {
+  const host = { offer: { features: [...offer.features, "setting:volumes.owner"] } };
+  const world = await servicesWorld(t, { h1: host, h2: host });
+  const owners = ["db", "web"];
+  for (const name of owners) await world.deploy(spec(name, "good", { volumes }));
+  const both = owners.map((owner) => ({ source: "data", target: `/${owner}`, readOnly: true, owner }));
+  await world.deploy(spec("tool", "good", { replicas: 0, volumes: both }));
+  await t.rejects(world.call("startOneOff", "tool", command), /agent volume move web\/data --to h1/);
+});

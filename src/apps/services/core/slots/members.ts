@@ -1,0 +1,117 @@
+/** The checks of compare.ts for the members of a database (../replica-set.ts). */
+import { conflict } from "../../../spec/errors.ts";
+import { isReplicated, keepsData, sharesVolume, sharingOf } from "../../../spec/mounts.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
+import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
+import type { Catalog } from "../catalog.ts";
+import { invalid } from "../guards.ts";
+import { replicasOf } from "../observe.ts";
+import type { Plan } from "../plan.ts";
+import { listedPrimary } from "../primary.ts";
+import { areSiblings } from "../replica-set.ts";
+import type { Command, Comparison } from "./comparison.ts";
+import { writesTo } from "./handover.ts";
+import { slotsUpTo } from "./placement.ts";
+
+/** The slot outlasts a stop, after which no replica can say which of them has the latest data. */
+export function recordPrimarySlot(plan: Plan, goal: ServiceSpec): void {
+  const { name, primarySlot: before } = plan.state;
+  const listed = listedPrimary(plan.cluster.catalog.endpoints(name));
+  const hasSlot =
+    Number(before) <= Number(goal.replicas) || plan.replicas.some(({ slot }) => slot === before);
+  const remains = goal.replicas === 0 || (goal.primary && hasSlot);
+  const primarySlot =
+    plan.replicas.find((each) => each.name === listed)?.slot ?? (remains ? before : undefined);
+  if (primarySlot !== before) plan.set({ primarySlot });
+}
+
+/** The primary's slot, if the command stops using its directory. */
+function droppedPrimary({ before, after }: Comparison, catalog: Catalog): number | undefined {
+  const slot = catalog.state(after.name)?.primarySlot ?? 0;
+  if (!before || sharesVolume(before) || !keepsData(after) || after.replicas === 0) return undefined;
+  return slot > directoryCount(after) ? slot : undefined;
+}
+
+function directoryCount(spec: ServiceSpec): number {
+  return sharesVolume(spec) ? 1 : Number(spec.replicas);
+}
+
+/** A member that may be behind must not get the primary's traffic, or replace its data. */
+export function assertPrimaryKept(
+  comparison: Comparison,
+  { placement: { cluster }, onlyScales, skipsDownMembers }: Command,
+): void {
+  const { after } = comparison;
+  const { name } = after;
+  const { primarySlot, stable } = cluster.catalog.state(name) ?? {};
+  if (!primarySlot || skipsDownMembers || after.replicas === 0 || !keepsData(after)) return;
+  const replicas = replicasOf(name, cluster);
+  const isRunning = replicas.some(({ slot }) => slot === primarySlot);
+  const isDropped = droppedPrimary(comparison, cluster.catalog) !== undefined;
+  const losesRole =
+    isRunning && !after.primary && cluster.catalog.version(name, stable?.version)?.spec.primary;
+  // Scaling down waits for the remaining members (member-stops.ts).
+  if (!(isDropped || losesRole) || (onlyScales && isRunning)) return;
+  const isHealthy = (slot: number): boolean =>
+    replicas.some((each) => each.slot === slot && (each.health === "healthy" || each.health === "stable"));
+  const behind = slotsUpTo(directoryCount(after)).find((slot) => slot !== primarySlot && !isHealthy(slot));
+  if (behind)
+    throw conflict(
+      `slot ${behind} of ${name} is not healthy, and may lack data of the primary in slot ${primarySlot}; first run both until they are healthy (see agent service status ${name}), or deploy with --force`,
+    );
+}
+
+/** The mounts through which several replicas write to one directory. */
+function commonMounts(spec: ServiceSpec): VolumeSpec[] {
+  return Number(spec.replicas) > 1
+    ? spec.volumes.filter((mount) => !mount.readOnly && sharingOf(mount) === "shared")
+    : [];
+}
+
+/** Those that are new with this command, and that the file does not state to be shared. */
+function impliedCommonMounts(
+  { before, after }: Comparison,
+  { placement, onlyScales }: Command,
+): VolumeSpec[] {
+  const stoppedFrom = placement.cluster.catalog.state(after.name)?.stoppedFrom ?? 0;
+  const isSameKind = before && isReplicated(before) === isReplicated(after);
+  const earlier = isSameKind ? commonMounts({ ...before, replicas: before.replicas || stoppedFrom }) : [];
+  return (
+    commonMounts(after)
+      .filter(({ source }) => !earlier.some((each) => each.source === source))
+      // The stored mount of a host path names its sharing even if the file does not.
+      .filter((mount) => (isNamedVolume(mount) ? !mount.sharing : onlyScales && before?.replicas === 1))
+  );
+}
+
+export function assertMembersApart(comparison: Comparison, command: Command): void {
+  const { after } = comparison;
+  const [mount] = isReplicated(after) ? impliedCommonMounts(comparison, command) : [];
+  if (mount)
+    throw invalid(
+      after,
+      "volumes",
+      `the members of ${after.name} would all write to one directory, because the volume ${mount.source} is shared; deploy them with the mount option sharing=per-replica for one each, or with sharing=shared if you intend that`,
+    );
+}
+
+export function* memberWarnings(comparison: Comparison, command: Command): Generator<string> {
+  const { after } = comparison;
+  const { specs, placement, application, onlyScales } = command;
+  const dropped = droppedPrimary(comparison, placement.cluster.catalog);
+  if (dropped && !after.primary)
+    yield `the primary is in slot ${dropped}, whose volume is kept but no longer used; the remaining replicas may lack its last writes`;
+  const others = specs.filter(({ name }) => name !== after.name);
+  for (const mount of impliedCommonMounts(comparison, command)) {
+    const volume = nameOfMount(after.name, mount);
+    const reader = others.find((spec) =>
+      spec.volumes.some((each) => isSameName(nameOfMount(spec.name, each), volume)),
+    );
+    if (reader && !others.some((spec) => writesTo(spec, volume)))
+      yield `its replicas all write to one directory of ${mount.source}, which ${reader.name} reads; if they are members of a database, add the mount option sharing=per-replica`;
+  }
+  const isGuessed = application && !onlyScales && !after.replicaSet;
+  const siblings = isGuessed ? others.filter((spec) => areSiblings(after, spec)).map(({ name }) => name) : [];
+  if (siblings.length > 0)
+    yield `it counts as one replica set with ${siblings.slice(0, 5).join(", ")}, because they have the same image, so only one stops at a time; set ReplicaSet to the same name to confirm that, or to different names if they are unrelated`;
+}
