@@ -18,6 +18,7 @@ import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { operationRoutes } from "../apps/services/api/operation-routes.ts";
+import { projectRoutes } from "../apps/services/api/project-routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
 import { storeAccessRoutes } from "../apps/store-access/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";
@@ -34,6 +35,7 @@ import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
 
 export const routeGroups = [
   serviceRoutes,
+  projectRoutes,
   operationRoutes,
   volumeRoutes,
   hostVolumeRoutes,

@@ -193,6 +193,8 @@ async function plainCluster(t): Promise<DocumentedApi> {
   const values = {
     services: "web",
     logs: "web",
+    projects: "default",
+    operations: (await get(`${v1}/operations`)).operations[0].id,
     units: "a.service",
     state: "a.service",
     networks: "default",
@@ -222,6 +224,10 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/services/web/rollback`, { version: 1 });
   await deployed();
   await call(`POST ${v1}/rebalance`);
+  const { body: slow } = await call(`POST ${v1}/deploys`, {
+    services: [service("slow", { rollout: { healthyForMs: 60_000 } })],
+  });
+  await call(`POST ${v1}/operations/${slow.operation}/cancel`);
   await call(`POST ${v1}/deploys`, {
     services: [service("tool.shop", { project: "shop", rollout: { healthyForMs: 60_000 } })],
   });
@@ -231,10 +237,13 @@ async function plainCluster(t): Promise<DocumentedApi> {
     async () => (await get(`${v1}/services/tool.shop`)).rollout.phase === "rolled-back",
   );
   for (const verb of ["stop", "start"]) await call(`POST ${v1}/projects/shop/${verb}`);
+  await call(`PUT ${v1}/projects/shop/state`, { stopped: true });
+  await call(`DELETE ${v1}/projects/shop`);
   await call(`POST ${v1}/machines/${machine}/stop-members`, undefined, 409);
   const draining = `/${machine}/metadata/argosy.draining`;
   await call("PATCH /fleet/v1/machines", [{ op: "add", path: draining, value: "true" }]);
   await call(`POST ${v1}/machines/${machine}/stop-members`);
+  await call(`POST ${v1}/machines/${machine}/drain`);
   await call("PATCH /fleet/v1/machines", [{ op: "remove", path: draining }]);
   await call(`POST ${v1}/services/web/scale`, { replicas: 0 });
   await call(`GET ${v1}/services/none`, undefined, 404);

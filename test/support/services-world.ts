@@ -95,6 +95,7 @@ export async function servicesWorld(
       secrets: store,
       hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
       findVolumes: () => volumes.find(),
+      removeVolume: (...request) => volumes.removeFor(...request),
       hasOverlay: async () => true,
       lookUpImage,
       hasFiles: async (machine, paths) =>

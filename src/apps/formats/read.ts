@@ -81,6 +81,8 @@ export async function readServiceFiles(
     ...{ explicit: options.project !== undefined, compose: models.length > 0 },
     source: hash("sha256", `${hostname()} ${models.length > 0 ? first : dirname(first)}`).slice(0, 16),
     directory: basename(dirname(first)).replace(/\p{Cc}/gu, ""),
+    path: oneLine(models.length > 0 ? first : dirname(first)),
+    profiles: [...new Set(models.flatMap(({ profiles }) => profiles))].slice(0, 32).map(oneLine),
     services: [...new Set([...drafts.map(({ name }) => name), ...models.flatMap(({ defined }) => defined)])],
     sharedNetworks: [...new Set(drafts.flatMap(({ sharedNetworks }) => sharedNetworks))],
     expectedData: drafts.flatMap(({ name, expectedData }) =>
@@ -169,4 +171,9 @@ function withPosition(drafts: readonly Draft[], message: string, at: SpecLocatio
 function partOf(field: string): string {
   const part = /(?:\.\d+|\.probe)\.([A-Za-z]+)$/.exec(field)?.[1];
   return part ? ` (${part})` : "";
+}
+
+/** For display, within the limits of `Application`. */
+function oneLine(text: string): string {
+  return text.replace(/\p{Cc}/gu, "").slice(-256);
 }

@@ -1,5 +1,6 @@
 /** Connects the service controller to the rest of the agent. */
 
+import type { FastifyRequest } from "fastify";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
@@ -10,6 +11,7 @@ import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
 import { operationsFeature } from "../spec/replica-unit.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
+import { projectRoutes } from "./api/project-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
 import type { OperationPorts } from "./shell/deploys.ts";
@@ -29,7 +31,9 @@ interface Context extends AgentContext {
 
 /** What a deploy asks of the volumes and the images. */
 export interface DeployExtensions {
-  readonly volumeSearch: ExtensionPoint<Required<Pick<OperationPorts, "findVolumes" | "hasFiles">>>;
+  readonly volumeSearch: ExtensionPoint<
+    Required<Pick<OperationPorts, "findVolumes" | "hasFiles" | "removeVolume">>
+  >;
   readonly imageLookup: ExtensionPoint<NonNullable<OperationPorts["lookUpImage"]>>;
 }
 
@@ -69,6 +73,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     lookUpImage: server ? (...request) => points.imageLookup.get()(...request) : undefined,
     findVolumes: () => points.volumeSearch.get().findVolumes(),
     hasFiles: (machine, paths) => points.volumeSearch.get().hasFiles(machine, paths),
+    removeVolume: (...request) => points.volumeSearch.get().removeVolume(...request),
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });
@@ -83,13 +88,11 @@ export function openServices(context: Context): DeployExtensions & { services: L
       return new OperationCommands(controller.operations);
     },
   });
+  const userOf = (request: FastifyRequest): string | undefined => (security ? callerOf(request) : undefined);
   context.serve(
+    serveRoutes(projectRoutes, { leader: services, userOf }),
     serveRoutes(operationRoutes, { leader: operations }),
-    serveRoutes(serviceRoutes, {
-      leader: services,
-      events,
-      userOf: (request) => (security ? callerOf(request) : undefined),
-    }),
+    serveRoutes(serviceRoutes, { leader: services, events, userOf }),
   );
   return { ...points, services };
 }

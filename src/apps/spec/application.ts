@@ -29,6 +29,8 @@ const application = object({
   compose: flag.optional().describe("The services come from a Compose file"),
   source: line.default("").describe("Identifies the machine and the place of the files"),
   directory: line.default("").describe("The last part of the files' directory"),
+  path: line.optional().describe("The first Compose file on the client, or the directory of other files"),
+  profiles: list(line, 32).optional().describe("The active profiles"),
   services: list(serviceName, listMax).describe("All that the files define, also in inactive profiles"),
   sharedNetworks: list(networkName, listMax).describe("Networks that do not get the project's prefix"),
   expectedData: list(object({ service: serviceName, target: absolutePath, path: line }), listMax).describe(
@@ -49,7 +51,7 @@ const application = object({
   keepsCount: flag
     .optional()
     .describe("The services of `only` keep their number of replicas, which is 0 for a new one"),
-  prune: flag.optional().describe("The client will remove the `orphans`, so their ports count as free"),
+  prune: flag.optional().describe("Removes the `orphans` once the rollout has succeeded"),
 });
 
 export type Application = ValueOf<typeof application>;

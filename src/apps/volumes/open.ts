@@ -38,6 +38,7 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
   const volumes = new VolumeAccess({ services, hosts, pass: leaderPass, tls, signal: scope.signal });
   context.volumeSearch.provide({
     findVolumes: async () => (await volumes.leader.local())?.find(),
+    removeVolume: async (...request) => (await volumes.leader.local())?.removeFor(...request),
     async hasFiles(machine, paths) {
       const [remote, signal] = [await hosts(), AbortSignal.timeout(pathCheckMs)];
       const results: (boolean | null)[] = [];

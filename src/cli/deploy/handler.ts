@@ -4,18 +4,16 @@ import { existsSync, statSync } from "node:fs";
 import { delimiter } from "node:path";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
-import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
-import { type Application, needsProjects, withDependencies } from "../../apps/spec/application.ts";
-import { exactName } from "../../apps/spec/names.ts";
-import { fallbackNotes, withoutNewerOptions } from "../../apps/spec/proxy-labels.ts";
-import { withoutHints, withoutStartPeriodFlag } from "../../apps/spec/settings.ts";
-import type { ServiceSpec } from "../../apps/spec/spec.ts";
+import type { DeployResponse } from "../../apps/services/core/views.ts";
+import { withDependencies } from "../../apps/spec/application.ts";
+import { withoutHints } from "../../apps/spec/settings.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, failure, usageError } from "../errors.ts";
+import { submit, withOwnVolumes } from "../earlier-servers/deploy.ts";
+import { CliError, usageError } from "../errors.ts";
 import { forSteps, show } from "../output.ts";
-import { removeServices } from "../service/change.ts";
+import { followPruning } from "../project/change.ts";
 import { followChanges } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
@@ -23,9 +21,6 @@ import { withImages } from "./images.ts";
 import { previewText } from "./preview.ts";
 import { withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
-
-/** The leader looks up the images before it responds. */
-const timeoutMs = 45_000;
 
 export const handleDeploy: Handler = async (given, terminal) => {
   try {
@@ -97,9 +92,7 @@ export async function deployFiles(
     const code = await followChanges(changes, client, given, terminal, response);
     if (code !== 0) return { code, changes };
     const steps = forSteps(given, terminal);
-    const removed = application.prune
-      ? await removeServices(orphans.map(exactName), client, given, steps)
-      : null;
+    const pruneCode = application.prune ? await followPruning(response, { client, given, terminal }) : 0;
     const hasRoutes = specs.some(({ routes }) => routes) || application.labelRoutes?.length;
     if (hasRoutes && !application.keepsCount && !given.flag("detach"))
       await showRoutes(
@@ -107,7 +100,7 @@ export async function deployFiles(
         client,
         steps,
       );
-    return { code: removed?.code ?? 0, changes };
+    return { code: pruneCode, changes };
   }
   const code = show(given, terminal, response, () =>
     previewText(changes, orphans, given.flag("show-values")),
@@ -144,78 +137,4 @@ async function assertEncrypted(origin: Origin, client: ApiClient): Promise<void>
       origin,
       `${origin.key}: this cluster's overlay is not encrypted; switch it to the wireguard backend, or remove the option`,
     );
-}
-
-/** An earlier release rejects `application` and the fields that are only hints, so it gets the request without them. */
-async function submit(
-  body: DeployRequest,
-  client: ApiClient,
-  terminal: Terminal,
-  simplify?: (spec: ServiceSpec) => ServiceSpec,
-): Promise<DeployResponse> {
-  try {
-    return await client.call("POST /argosy/v1/deploys", { body, timeoutMs });
-  } catch (error) {
-    if (!(error instanceof CliError && error.detail.code === "cli.refused")) throw error;
-    const { digests, ...unchecked } = body;
-    // Releases up to 0.4.0 have no error code for this.
-    if (digests && error.message.includes('unknown field "digests"'))
-      return submit(unchecked, client, terminal, simplify);
-    const { application, ...plain } = body;
-    if (error.detail.at?.field === "application.only")
-      throw failure("the server runs a release that can only deploy whole files; upgrade all servers");
-    // Those releases have no error code for this.
-    const lacksProjects = error.message.includes('unknown field "application"');
-    if (application?.labelRoutes && (lacksProjects || error.detail.at?.field === "application.labelRoutes")) {
-      terminal.complain(
-        "agent: note: Traefik and Caddy labels make no routes until all servers are upgraded",
-      );
-      return submit({ ...body, application: withoutLabelRoutes(application) }, client, terminal, simplify);
-    }
-    const notes = fallbackNotes(application?.labelRoutes?.flatMap(({ routes }) => routes) ?? []);
-    if (notes.length > 0 && error.detail.at?.field.startsWith("application.labelRoutes.")) {
-      terminal.complain(...notes.map((note) => `agent: note: ${note}`));
-      const labelRoutes = application!.labelRoutes!.map(({ service, routes }) => ({
-        service,
-        routes: routes.map(withoutNewerOptions),
-      }));
-      return submit({ ...body, application: { ...application!, labelRoutes } }, client, terminal, simplify);
-    }
-    if (application && lacksProjects) {
-      if (needsProjects(application))
-        throw failure("the server runs a release without projects and stored files; upgrade all servers");
-      return submit(plain, client, terminal, simplify);
-    }
-    if (error.detail.at?.field === "rollout.keepsStartPeriod")
-      return submit(
-        { ...body, services: body.services.map(withoutStartPeriodFlag) },
-        client,
-        terminal,
-        simplify,
-      );
-    if (
-      !simplify ||
-      !/(\.create|\.owner|\.dockerResolver|\.limitsRuns|^(imageHealth|limitsOnly|mayComplete))$/.test(
-        error.detail.at?.field ?? "",
-      )
-    )
-      throw error;
-    return submit({ ...body, services: body.services.map(simplify) }, client, terminal);
-  }
-}
-
-function withoutLabelRoutes({ labelRoutes = [], secrets, ...rest }: Application): Application {
-  const generated = new Set(labelRoutes.flatMap(({ routes }) => routes.map(({ basicAuth }) => basicAuth)));
-  return { ...rest, secrets: secrets.filter(({ name }) => !generated.has(name)) };
-}
-
-/** In an earlier release, Quadlet files that name the same volume each have their own. */
-function withOwnVolumes(spec: ServiceSpec, all: readonly ServiceSpec[]): ServiceSpec {
-  const volumes = spec.volumes.map((mount) => {
-    const { owner, ...own } = mount;
-    return all.some(({ name, volumes }) => name === owner && volumes.some((each) => each.owner === name))
-      ? own
-      : mount;
-  });
-  return { ...spec, volumes };
 }

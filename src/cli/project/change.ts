@@ -1,9 +1,23 @@
 /** `agent project stop`, `start` and `rollback`. */
-import type { ServiceChange } from "../../apps/services/core/views.ts";
+
+import type { DeployResponse } from "../../apps/services/core/views.ts";
+import { exactName } from "../../apps/spec/names.ts";
+import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { unlessTooOld } from "../earlier-servers/detect.ts";
+import { switchInSteps } from "../earlier-servers/projects.ts";
+import {
+  type CommandContext,
+  continuesText,
+  explainingInterrupt,
+  followOperation,
+  resultOf,
+  watchOperation,
+} from "../operation/follow.ts";
 import { forSteps, show } from "../output.ts";
-import { followChanges } from "../service/follow.ts";
+import { removeServices } from "../service/change.ts";
+import { followChanges, remarksText } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
 
 function paramsOf(given: Arguments): { name: string } {
@@ -12,36 +26,63 @@ function paramsOf(given: Arguments): { name: string } {
   return { name };
 }
 
-/** Each request changes the next services in the order of their dependencies. */
-function inOrder(verb: "stop" | "start"): Handler {
+function switching(verb: "stop" | "start"): Handler {
   return async (given, terminal) => {
-    const input = { params: paramsOf(given), body: { inOrder: !given.flag("detach") } };
-    const client = await connect(given, terminal);
-    const changes: ServiceChange[] = [];
-    const follow = (some: readonly ServiceChange[]): Promise<number> | number =>
-      some.length > 0 ? followChanges(some, client, given, forSteps(given, terminal)) : 0;
-    // A service that cannot start must not delay those that do not need it.
-    const canWait = ({ hasDependents }: ServiceChange): boolean => hasDependents === false;
-    let code = 0;
-    while (code === 0) {
-      const next = await client.call(`POST /argosy/v1/projects/:name/${verb}`, input);
-      if (next.changes.length === 0) break;
-      changes.push(...next.changes);
-      code = await follow(next.changes.filter((change) => !canWait(change)));
-    }
-    code ||= await follow(changes.filter(canWait));
-    show(given, terminal, { changes }, () => (changes.length > 0 ? "" : `There is nothing to ${verb}.\n`));
-    return code;
+    const input = { params: paramsOf(given), body: { stopped: verb === "stop" } };
+    const context = { client: await connect(given, terminal), given, terminal };
+    const response = await unlessTooOld(context.client.call("PUT /argosy/v1/projects/:name/state", input));
+    if (!response) return switchInSteps(input.params.name, verb, context);
+    const { changes, operation } = response;
+    if (!operation) return show(given, terminal, response, () => `There is nothing to ${verb}.\n`);
+    for (const text of changes.map(remarksText).filter(Boolean)) forSteps(given, terminal).out(text);
+    if (given.flag("detach"))
+      return show(
+        given,
+        terminal,
+        response,
+        () => `The ${verb} has begun; follow it with agent operation follow ${operation}\n`,
+      );
+    const view = await followOperation(operation, context);
+    show(given, terminal, response, () => "");
+    resultOf(view);
+    return 0;
   };
 }
 
-export const handleStop: Handler = inOrder("stop");
-export const handleStart: Handler = inOrder("start");
+export const handleStop: Handler = switching("stop");
+export const handleStart: Handler = switching("start");
 
 export const handleRollback: Handler = async (given, terminal) => {
   const input = { params: paramsOf(given), body: { force: given.flag("force") } };
   const client = await connect(given, terminal);
-  const { changes, notes = [] } = await client.call("POST /argosy/v1/projects/:name/rollback", input);
+  const response = await client.call("POST /argosy/v1/projects/:name/rollback", input);
+  const { changes, notes = [], orphans = [] } = response;
   for (const note of notes) terminal.complain(`agent: note: ${note}`);
-  return followChanges(changes, client, given, terminal);
+  if (orphans.length > 0)
+    terminal.complain(
+      `agent: note: the rollback removes ${orphans.join(", ")}, which that deploy added; volumes are kept`,
+    );
+  const code = await followChanges(changes, client, given, terminal, response);
+  return code || followPruning(response, { client, given, terminal });
 };
+
+/** Waits until the leader has removed the orphans of a rollout that has succeeded. Returns the exit code. */
+export async function followPruning(
+  { orphans = [], operation }: DeployResponse,
+  context: CommandContext,
+): Promise<number> {
+  const { client, given, terminal } = context;
+  const steps = forSteps(given, terminal);
+  if (orphans.length === 0) return 0;
+  if (operation && given.flag("detach")) {
+    for (const name of orphans) steps.out(escaping`${name}: removing once the rollout has succeeded\n`);
+    return 0;
+  }
+  const view =
+    operation &&
+    (await explainingInterrupt(continuesText(operation), terminal, () => watchOperation(operation, context)));
+  // A leader before 0.5.0 leaves this to the client.
+  if (!view) return (await removeServices(orphans.map(exactName), client, given, steps)).code;
+  resultOf(view);
+  return 0;
+}

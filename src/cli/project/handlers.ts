@@ -1,55 +1,42 @@
-/** `agent project list`, `status` and `remove`. A project has no record of its own: it is the services and volumes with its name. */
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
+/** `agent project list`, `status` and `remove`. */
+import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
+import type { DeployView, ProjectStatus, ProjectSummary } from "../../apps/services/core/project-status.ts";
 import { assertDeletesData } from "../../apps/spec/grant.ts";
-import { defaultProject, projectOf } from "../../apps/spec/names.ts";
+import { defaultProject } from "../../apps/spec/names.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { unlessTooOld } from "../earlier-servers/detect.ts";
+import { deleteData, deriveProjects } from "../earlier-servers/projects.ts";
 import { CliError, failure } from "../errors.ts";
-import { show } from "../output.ts";
+import { followOperation, resultOf } from "../operation/follow.ts";
+import { show, timeText } from "../output.ts";
 import { removeServices } from "../service/change.ts";
 import { columns } from "../table.ts";
 import { confirm } from "../volume/confirm.ts";
-import { ofVolume } from "../volume/names.ts";
-import { awaitTask } from "../volume/task.ts";
 
-interface Project {
-  readonly name: string;
-  /** `healthy`, `stopped`, `partly stopped`, `no services` if it has only volumes, or the first service that needs attention. */
-  readonly status: string;
-  readonly services: readonly ServiceSummary[];
+interface Project extends Omit<ProjectSummary, "volumes"> {
   readonly volumes: readonly VolumeView[];
 }
 
-const settled = /^(healthy|succeeded|completed|scheduled|running|stopped)$/;
-
 async function readProjects(client: ApiClient): Promise<Project[]> {
-  const [all, stored] = await Promise.all([
-    client.call("GET /argosy/v1/services"),
+  const [listed, { volumes }] = await Promise.all([
+    unlessTooOld(client.call("GET /argosy/v1/projects")),
     client.call("GET /argosy/v1/volumes"),
   ]);
-  const services = Map.groupBy(all.services, ({ name }) => projectOf(name));
-  const volumes = Map.groupBy(stored.volumes, ({ id }) => projectOf(id.split(/[/:]/)[0]!));
-  return [...new Set([...services.keys(), ...volumes.keys()])].sort().map((name) => {
-    const unsettled = services.get(name)?.find(({ status }) => !settled.test(status));
-    const status = unsettled
-      ? `${unsettled.name}: ${unsettled.status}`
-      : services.has(name)
-        ? settledStatus(services.get(name)!)
-        : "no services";
-    return { name, status, services: services.get(name) ?? [], volumes: volumes.get(name) ?? [] };
-  });
-}
-
-function settledStatus(services: readonly ServiceSummary[]): string {
-  const active = services
-    .map(({ status }) => status)
-    .filter((status) => !/^(succeeded|completed)$/.test(status));
-  if (active.length > 0 && active.every((status) => status === "stopped")) return "stopped";
-  return services.some(({ stoppedWithProject }) => stoppedWithProject) ? "partly stopped" : "healthy";
+  const projects =
+    listed?.projects ??
+    (await deriveProjects(
+      volumes.map(({ id }) => id),
+      client,
+    ));
+  return projects.map((each) => ({
+    ...each,
+    volumes: volumes.filter(({ id }) => each.volumes.includes(id)),
+  }));
 }
 
 async function readProject(name: string, client: ApiClient): Promise<Project> {
@@ -71,7 +58,11 @@ export const handleList: Handler = async (given, terminal) => {
 };
 
 export const handleStatus: Handler = async (given, terminal) => {
-  const project = await readProject(given.text("project"), await connect(given, terminal));
+  const client = await connect(given, terminal);
+  const project = await readProject(given.text("project"), client);
+  const record = await unlessTooOld(
+    client.call("GET /argosy/v1/projects/:name", { params: { name: project.name } }),
+  );
   const services = columns(project.services, {
     SERVICE: ({ name }) => name,
     VERSION: ({ version }) => version,
@@ -81,10 +72,32 @@ export const handleStatus: Handler = async (given, terminal) => {
     IMAGE: ({ image }) => image,
   });
   const volumes = columns(project.volumes, { VOLUME: ({ id }) => id, HOST: ({ host }) => host });
-  return show(given, terminal, project, () =>
-    project.volumes.length > 0 ? `${services}\n${volumes}` : services,
+  const parts = [services, project.volumes.length > 0 && volumes, ...(record ? recordTexts(record) : [])];
+  return show(given, terminal, { ...project, deploys: record?.deploys ?? [] }, () =>
+    parts.filter(Boolean).join("\n"),
   );
 };
+
+function recordTexts({ status, source, operation, deploys }: ProjectStatus): string[] {
+  const changesOf = ({ added, changed, pruned }: DeployView): string =>
+    Object.entries({ added, changed, pruned })
+      .flatMap(([verb, names]) => (names.length > 0 ? `${verb} ${names.join(", ")}` : []))
+      .join("; ") || "the first recorded deploy";
+  const history = columns(deploys, {
+    DEPLOYED: ({ time }) => timeText(time),
+    BY: ({ user, cause }) => user ?? (cause === "deploy" ? null : cause),
+    FROM: ({ path }) => path,
+    CHANGES: changesOf,
+  });
+  const facts = {
+    Status: status,
+    "Deployed from": source?.path,
+    Profiles: source?.profiles.join(", "),
+    Operation: operation && `${operation}; follow it with agent operation follow ${operation}`,
+  };
+  const lines = Object.entries(facts).map(([title, value]) => (value ? escaping`${title}: ${value}\n` : ""));
+  return [deploys.length > 0 ? history : "", lines.join("")];
+}
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
@@ -101,32 +114,29 @@ export const handleRemove: Handler = async (given, terminal) => {
     ...secrets.map((secret) => `the secret ${secret}`),
   ];
   if (deletes && lost.length > 0) {
-    // The server would refuse only after the services are gone.
     assertDeletesData(await ownGrant(client));
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
   }
-  const { code, removed } = await removeServices(
-    services.map((service) => service.name),
-    client,
-    given,
-    terminal,
+  const context = { client, given, terminal };
+  const query = deletes ? { volumes: true, confirm: name, forget: given.flag("forget") } : {};
+  const accepted = await unlessTooOld(
+    client.call("DELETE /argosy/v1/projects/:name", { params: { name }, query }),
   );
-  if (code !== 0) return code;
-  for (const id of deletes ? ids : []) {
-    const start = await client.call("DELETE /argosy/v1/volumes/:id", {
-      ...ofVolume(id),
-      query: { confirm: id, ...(given.flag("forget") && { forget: true }) },
-    });
-    await awaitTask(start, { client, given, terminal }, { isRemoval: true });
+  let done: RemovalResult;
+  if (accepted) done = resultOf(await followOperation<RemovalResult>(accepted.operation!, context));
+  else {
+    const { code, removed } = await removeServices(
+      services.map((each) => each.name),
+      client,
+      given,
+      terminal,
+    );
+    if (code !== 0) return code;
+    done = { removed, removedVolumes: deletes ? ids : [], removedSecrets: secrets };
+    await deleteData(done.removedVolumes, secrets, context);
   }
-  for (const secret of secrets)
-    await client.call("DELETE /argosy/v1/secrets/:name", { params: { name: secret } });
-  const result = {
-    removed,
-    keptVolumes: deletes ? [] : ids,
-    removedVolumes: deletes ? ids : [],
-    removedSecrets: secrets,
-  };
+  const { removed, removedVolumes, removedSecrets } = done;
+  const result = { removed, keptVolumes: deletes ? [] : ids, removedVolumes, removedSecrets };
   const text = deletes
     ? escaping`Deleted ${lost.join(", ")}.\n`
     : escaping`Kept ${lost.join(", ")}; to delete the data, run ${command}\n`;

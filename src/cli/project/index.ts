@@ -30,7 +30,7 @@ export const project: Group = {
     {
       name: "status",
       positionals: "<project>",
-      summary: "Show a project's services, networks and volumes",
+      summary: "Show a project's services, volumes and earlier deploys",
       options,
       examples: [
         ["project status shop", "Show the project shop"],
@@ -63,10 +63,10 @@ export const project: Group = {
     {
       name: "rollback",
       positionals: "<project>",
-      summary: "Abort a project's rollouts, or undo its last change of versions",
+      summary: "Abort a project's rollouts, or undo its last deploy",
       options: { ...forceOption, ...rolloutOptions },
       examples: [
-        ["project rollback shop", "Roll back the services that got new versions last"],
+        ["project rollback shop", "Return to the services, versions and counts before the last deploy"],
         ["project rollback shop --detach", "Return without waiting"],
       ],
       load: async () => (await import("./change.ts")).handleRollback,

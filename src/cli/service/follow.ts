@@ -61,7 +61,7 @@ function actionText({ action, version }: ServiceChange): string {
   }[action];
 }
 
-function remarksText(change: ServiceChange): string {
+export function remarksText(change: ServiceChange): string {
   const { name, warnings = [] } = change;
   return [...dataLines(change), ...warnings.map((text) => `warning: ${text}`)]
     .map((text) => escaping`${name}: ${text}\n`)

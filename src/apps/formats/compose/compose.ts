@@ -23,6 +23,8 @@ export interface ComposeServices {
   readonly drafts: readonly Draft[];
   /** Also those of inactive profiles. */
   readonly defined: readonly string[];
+  /** The active ones. */
+  readonly profiles: readonly string[];
   /** Those that have a profile. */
   readonly optional: readonly string[];
 }
@@ -103,7 +105,13 @@ function readModel(
     });
   }
   const optional = [...all].flatMap(([key, service]) => (isActive(service, []) ? [] : serviceNameOf(key)));
-  return { name, optional, drafts: [...drafts.values()], defined: [...all.keys()].map(serviceNameOf) };
+  return {
+    name,
+    optional,
+    profiles: profiles.filter(Boolean),
+    drafts: [...drafts.values()],
+    defined: [...all.keys()].map(serviceNameOf),
+  };
 }
 
 function profilesOf(service: ComposeValue): string[] {

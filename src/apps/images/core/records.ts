@@ -3,6 +3,7 @@
 import { type RecordKey, recordIn } from "../../../records/core/record.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
+import { prunedVersions } from "../../services/core/project-record.ts";
 import { type ServiceState, type Version, versionsInUse } from "../../services/core/records.ts";
 import { type ImageName, type ImagePin, imageText, isDigest, parseImage } from "../../spec/image.ts";
 import { isRunning, isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
@@ -75,6 +76,11 @@ export function knownImages(catalog: Catalog): Map<string, KnownImage> {
       if (versionsInUse(state).includes(version)) add(entry.running, state.name);
       entry.isDeployed ||= state.stable?.version === version;
     }
+  for (const { image, spec } of prunedVersions(catalog)) {
+    if (!image || !spec.container) continue;
+    add(entryOf(image).names, spec.container.image);
+    add(entryOf(image).services, spec.name);
+  }
   for (const [name, tag] of pushedTags(catalog.registry)) entryOf(pinOfTag(tag)).tags.push(name);
   for (const tool of tools) {
     const image = toolImage(catalog.registry, tool);

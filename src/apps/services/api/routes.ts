@@ -56,18 +56,6 @@ const conflict = { ...missing, 409: "The current state does not allow the change
 const reading = { roles: projectViewers, permission: readsUnits };
 const changing = { roles: deployers, response: schemas.changed, errors: conflict };
 
-const ordered = closed(
-  {
-    inOrder: optional(
-      flag(
-        true,
-        "Change only the next services in the order of their dependencies. Repeat until nothing changes.",
-      ),
-    ),
-  },
-  {},
-);
-
 /** The page always names the version that the user saw. */
 function namesOneVersion(body: unknown): boolean {
   const [[key, value] = [], ...others] = Object.entries(body ?? {});
@@ -213,27 +201,6 @@ export const serviceRoutes = {
         body.abort === undefined
           ? leader.call("rollback", params.name, body.version, body.force)
           : leader.call("abort", params.name, body.abort),
-    }),
-    route("POST /argosy/v1/projects/:name/stop", {
-      summary: "Stop a project's services and scheduled jobs",
-      ...changing,
-      body: ordered,
-      handle: ({ params, body }, { leader }) =>
-        leader.call("stopProject", params.name, body.inOrder === true),
-    }),
-    route("POST /argosy/v1/projects/:name/start", {
-      summary: "Start a stopped project with its earlier numbers of replicas",
-      ...changing,
-      body: ordered,
-      handle: ({ params, body }, { leader }) =>
-        leader.call("startProject", params.name, body.inOrder === true),
-    }),
-    route("POST /argosy/v1/projects/:name/rollback", {
-      summary: "Cancel a project's rollouts, or undo its last deploy",
-      ...changing,
-      body: closed({ force }, {}),
-      handle: ({ params, body }, { leader }) =>
-        leader.call("rollbackProject", params.name, body.force === true),
     }),
     route("POST /argosy/v1/rebalance", {
       summary: "Spread replicas evenly over the hosts",

@@ -5,17 +5,23 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
-import { lastTickFor, newRollout, type Outcome } from "./deploy.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import type { Cluster } from "./observe.ts";
+import {
+  lastTickFor,
+  newRollout,
+  type Outcome,
+  planCounts,
+  scaleDraft,
+  withWarnings,
+} from "./project-plan.ts";
 import { protectionWarnings } from "./protection.ts";
 import {
   goalOf,
   hasFailed,
   isInProgress,
   type ServiceState,
-  type Target,
   unitVersionOf,
   type Version,
   withReplicas,
@@ -72,48 +78,7 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
       `${name} ${what} and cannot be scaled; change its file and deploy it`,
     );
   }
-  return scaleTo(before, replicas, cluster);
-}
-
-export function scaleTo(before: ServiceState, replicas: Target["replicas"], cluster: Cluster): Outcome {
-  const { name } = before;
-  const spec = deployedSpec(name, cluster);
-  const stable = { version: before.stable!.version, replicas };
-  const rollout = {
-    ...newRollout(cluster, [], false),
-    phase: "deployed",
-    startedAt: before.rollout.startedAt,
-  } as const;
-  const scaled = withReplicas(cluster.catalog.version(name, stable.version)!, replicas);
-  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
-  const report = compareData(scaled, { placement, specs: [scaled.spec], onlyScales: true });
-  const edits =
-    spec.replicas === replicas
-      ? []
-      : [
-          {
-            state: { ...before, stable, target: stable, rollout },
-            event: withWarnings(`scaled from ${spec.replicas} to ${replicas}`, report.warnings),
-          },
-        ];
-  const diff = diffOf(spec, { ...spec, replicas });
-  return {
-    edits,
-    changes: [
-      {
-        name,
-        action: edits.length > 0 ? "scale" : "none",
-        version: stable.version,
-        diff,
-        placement: [],
-        ...report,
-      },
-    ],
-  };
-}
-
-function withWarnings(event: string, warnings: readonly string[]): string {
-  return [event, ...warnings].join("; warning: ");
+  return planCounts([scaleDraft(before, replicas, cluster)], cluster);
 }
 
 /** Cancels a rollout that has not finished, with the others of its deploy. Null if there is none. */

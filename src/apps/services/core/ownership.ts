@@ -60,6 +60,29 @@ export function chooseProject(
   return project;
 }
 
+/** One line for each other place from which a service or volume that the deploy takes over was deployed. */
+export function replacementNotes(
+  specs: readonly ServiceSpec[],
+  application: Application,
+  project: string,
+  catalog: Catalog,
+): string[] {
+  const placeOf = ({ provenance }: Overlap): string | null => {
+    if (!provenance || provenance.source === application.source) return null;
+    if (provenance.path && application.path)
+      return provenance.path === application.path ? null : provenance.path;
+    return provenance.directory === application.directory
+      ? null
+      : `a directory named ${provenance.directory}`;
+  };
+  const selected = specs.filter(({ name }) => application.only?.includes(name) ?? true);
+  return [...Map.groupBy(overlapsOf(selected, project, catalog), placeOf)].flatMap(([place, overlaps]) => {
+    if (place === null) return [];
+    const names = overlaps.map(({ spec }) => fullName(spec.name, project)).join(", ");
+    return `this deploy replaces ${names}, deployed from ${place}, and uses the same volumes; for a separate copy, pass -p with another name`;
+  });
+}
+
 /** The other projects that -p has made of the same file. */
 function otherProjectsOf({ source, services }: Application, own: string, catalog: Catalog): string[] {
   return [...catalog.names].flatMap((name) => {
@@ -216,6 +239,7 @@ export function provenanceOf(application: Application, project: string, catalog:
     source,
     ...(earlierSources.length > 0 && { earlierSources }),
     directory,
+    ...(application.path && { path: application.path }),
     services: compose ? services : [],
   };
 }

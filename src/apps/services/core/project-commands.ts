@@ -1,20 +1,32 @@
-/** Decides what `agent project stop`, `start` and `rollback` change. None of them runs a finished job again. */
+/** States the project that `agent project stop`, `start`, `rollback` and `remove` want. project-plan.ts decides how to get there. */
+import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { defaultProject } from "../../spec/names.ts";
 import type { Catalog } from "./catalog.ts";
-import { decideCancel, decideRollback, deployedSpec, rollbackVersion, scaleTo } from "./commands.ts";
-import { dependsOn } from "./dependencies.ts";
-import type { Outcome } from "./deploy.ts";
+import { decideCancel, deployedSpec } from "./commands.ts";
 import { assertIdle } from "./guards.ts";
+import { imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
+import { type Draft, type Outcome, planCounts, scaleDraft } from "./project-plan.ts";
+import { countOf, type ProjectRecord, prunedService, type Undo } from "./project-record.ts";
+import { protectionWarnings } from "./protection.ts";
 import type { ServiceState, Version } from "./records.ts";
 
-function servicesOf(project: string, catalog: Catalog): ServiceState[] {
+export function assertNamedProject(project: string): void {
   if (project === defaultProject)
     throw conflict(
       "the default project may hold several applications; change its services one by one (see agent service list)",
     );
-  const states = catalog.inProject(project).flatMap((name) => catalog.state(name) ?? []);
+}
+
+export function statesIn(project: string, catalog: Catalog): ServiceState[] {
+  return catalog.inProject(project).flatMap((name) => catalog.state(name) ?? []);
+}
+
+/** Without those that are being removed. */
+export function servicesOf(project: string, catalog: Catalog): ServiceState[] {
+  assertNamedProject(project);
+  const states = statesIn(project, catalog);
   if (states.length > 0) return states.filter(({ removing }) => !removing);
   throw new ServiceError(
     "services.not-found",
@@ -22,125 +34,153 @@ function servicesOf(project: string, catalog: Catalog): ServiceState[] {
   );
 }
 
-function runsOnce(state: ServiceState, cluster: Cluster): boolean {
+/** No project command runs such a service again. */
+export function runsOnce(state: ServiceState, cluster: Cluster): boolean {
   const spec = cluster.catalog.goalVersion(state)?.spec;
   if (spec?.mode === "job") return spec.schedule === null;
   const replicas = replicasOf(state.name, cluster);
   return replicas.length > 0 && replicas.every(({ report }) => report?.health === "succeeded");
 }
 
-/** Versions from different deploys may depend on each other in a cycle, and then all go at once. */
-function firstOf(
-  states: readonly ServiceState[],
-  waits: (one: ServiceState, other: ServiceState) => boolean,
-): readonly ServiceState[] {
-  const first = states.filter((one) => !states.some((other) => waits(one, other)));
-  return first.length > 0 ? first : states;
+export function isStopped({ stable, stoppedFrom }: ServiceState): boolean {
+  return Boolean(stoppedFrom) && stable?.replicas === 0;
 }
 
-function merged(outcomes: readonly Outcome[]): Outcome {
-  return {
-    edits: outcomes.flatMap(({ edits }) => edits),
-    changes: outcomes.flatMap(({ changes }) => changes),
-  };
-}
-
-/** With `inOrder`, only the services that no running one depends on. */
-export function decideStop(project: string, inOrder: boolean, cluster: Cluster): Outcome {
+/** The services that a stop, or a start, has yet to change. */
+export function leftToSwitch(project: string, stops: boolean, cluster: Cluster): ServiceState[] {
   const all = servicesOf(project, cluster.catalog);
-  for (const state of all) assertIdle(state, cluster);
-  const running = all.filter(
-    (state) => state.stable && deployedSpec(state.name, cluster).replicas !== 0 && !runsOnce(state, cluster),
-  );
-  const next = firstOf(running, (one, other) => inOrder && dependsOn(other, one, cluster.catalog));
-  const { edits, changes } = merged(
-    next.map((state) => scaleTo({ ...state, stoppedFrom: state.stable!.replicas }, 0, cluster)),
-  );
+  if (!stops) return all.filter(isStopped);
+  return all.filter((state) => state.stable && state.stable.replicas !== 0 && !runsOnce(state, cluster));
+}
+
+/** Stops or starts all that are left. */
+export function decideWholeSwitch(project: string, stops: boolean, cluster: Cluster): Outcome {
+  for (const state of stops ? servicesOf(project, cluster.catalog) : []) assertIdle(state, cluster);
+  return decideSwitch(leftToSwitch(project, stops, cluster), stops, cluster);
+}
+
+/** Jobs that start skip the ticks that they have missed. */
+export function decideSwitch(states: readonly ServiceState[], stops: boolean, cluster: Cluster): Outcome {
+  const drafts = states.map(({ stoppedFrom, ...state }) => {
+    const { replicas } = deployedSpec(state.name, cluster);
+    if (stops) return scaleDraft({ ...state, stoppedFrom: replicas }, 0, cluster);
+    return scaleDraft(
+      { ...state, lastTick: Math.max(state.lastTick, cluster.wallMs) },
+      stoppedFrom!,
+      cluster,
+    );
+  });
+  const { edits, changes } = planCounts(drafts, cluster);
   // Unlike scaling down, a stop leaves no volume unused.
-  return { edits, changes: changes.map(({ data: _data, ...change }) => change) };
+  return { edits, changes: stops ? changes.map(({ data: _data, ...change }) => change) : changes };
 }
 
-/** With `inOrder`, only the services that depend on no stopped one. Jobs skip the ticks that they have missed. */
-export function decideStart(project: string, inOrder: boolean, cluster: Cluster): Outcome {
-  const stopped = servicesOf(project, cluster.catalog).filter(
-    ({ stable, stoppedFrom }) => stoppedFrom && stable?.replicas === 0,
+/** What the removal of all services does to their data. */
+export function removalChanges(project: string, cluster: Cluster): Outcome["changes"] {
+  const deployed = statesIn(project, cluster.catalog).filter(
+    (state) => cluster.catalog.versionsInUse(state).length > 0,
   );
-  const waits = (one: ServiceState, other: ServiceState): boolean =>
-    inOrder && dependsOn(one, other, cluster.catalog);
-  return merged(
-    firstOf(stopped, waits).map((one): Outcome => {
-      const { stoppedFrom, ...state } = one;
-      const { edits, changes } = scaleTo(
-        { ...state, lastTick: Math.max(state.lastTick, cluster.wallMs) },
-        stoppedFrom!,
-        cluster,
-      );
-      const hasDependents = stopped.some((other) => waits(other, one));
-      return { edits, changes: changes.map((change) => ({ ...change, hasDependents })) };
-    }),
-  );
+  return planCounts(
+    deployed.map((state) => scaleDraft(state, 0, cluster)),
+    cluster,
+  ).changes;
 }
 
-/** Cancels every unfinished deploy of the project. */
-export function decideProjectCancel(project: string, catalog: Catalog): Outcome {
+/** Cancels the unfinished deploys of these services. */
+export function decideCancelAll(states: readonly ServiceState[], catalog: Catalog): Outcome {
   const outcomes = new Map<string, Outcome>();
-  for (const { name, rollout } of servicesOf(project, catalog)) {
+  for (const { name, rollout } of states) {
     const outcome = outcomes.get(rollout.id) ?? decideCancel(name, catalog);
     if (outcome) outcomes.set(rollout.id, outcome);
   }
-  return merged([...outcomes.values()]);
+  const all = [...outcomes.values()];
+  return { edits: all.flatMap(({ edits }) => edits), changes: all.flatMap(({ changes }) => changes) };
 }
 
-/** The previous versions of the services that the project's last successful rollout changed, and a note for each that stays. */
-export function previousVersions(
-  project: string,
-  cluster: Cluster,
-): { versions: Version[]; notes: string[] } {
-  const { catalog } = cluster;
-  // A service that is deployed only for `agent service run` is no part of a release.
-  const deployed = servicesOf(project, catalog).filter(
-    ({ stable, stoppedFrom }) => stable?.replicas || stoppedFrom,
-  );
-  const latest = Math.max(...deployed.map(({ changedBy }) => Number(changedBy ?? 0)));
-  const changed = deployed.filter(({ changedBy }) => Number(changedBy) === latest);
-  const staying = changed.filter((state) => state.previous === null || runsOnce(state, cluster));
-  if (staying.length === changed.length)
+export interface EarlierProject {
+  /** The ID of the deploy to undo. */
+  readonly undoes: number;
+  readonly drafts: readonly Draft[];
+  /** The services that it has added. */
+  readonly orphans: readonly string[];
+  readonly notes: readonly string[];
+}
+
+/** The project as it was before its last deploy. */
+export function earlierProject(project: string, record: ProjectRecord, cluster: Cluster): EarlierProject {
+  const [last] = record.deploys;
+  if (!last?.undo.length)
     throw conflict(
       `no earlier version is recorded for the last deploy of ${project}; use agent service rollback NAME, or deploy an earlier file`,
     );
+  const [drafts, orphans, notes]: [Draft[], string[], string[]] = [[], [], []];
+  for (const undo of last.undo) {
+    const { name } = undo;
+    const state = cluster.catalog.state(name);
+    if (state) assertIdle(state, cluster);
+    if (undo.isNew) orphans.push(...(state ? [name] : []));
+    else if (state && runsOnce(state, cluster))
+      notes.push(`${name} is not run again, and its changes to data remain`);
+    else {
+      const draft = state?.stable
+        ? revertedDraft(state, undo, cluster)
+        : restoredDraft(undo, record, cluster);
+      if (draft) drafts.push(draft);
+      else
+        notes.push(`${name} does not return, because it had finished its work or was removed by a command`);
+    }
+  }
+  return { undoes: last.id, drafts, orphans, notes };
+}
+
+function isVersionOf(undo: Undo, version: Version | undefined): version is Version {
+  return version !== undefined && version.createdAt === undo.version?.createdAt;
+}
+
+function notKept({ name, version }: Undo): ServiceError {
+  return conflict(`version ${version?.version} of ${name} is no longer kept; deploy an earlier file instead`);
+}
+
+function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft {
+  const { name } = state;
+  const deployed = deployedSpec(name, cluster);
+  const running = cluster.catalog.version(name, state.stable!.version)!;
+  const version = undo.version ? cluster.catalog.version(name, undo.version.version) : running;
+  if (!version || (undo.version && !isVersionOf(undo, version))) throw notKept(undo);
+  const count = undo.replicas ?? countOf(state);
+  const before = isStopped(state) ? { ...state, stoppedFrom: count || undefined } : state;
+  const replicas = isStopped(state) ? 0 : count;
+  const unlessUpdated = count === countOf(state) ? "none" : "scale";
   return {
-    versions: changed
-      .filter((state) => !staying.includes(state))
-      .map(({ name }) => rollbackVersion(name, null, catalog)),
-    notes: staying.map(({ name, previous }) =>
-      previous === null
-        ? `${name} stays, because it has no earlier version`
-        : `${name} is not run again, and its changes to data remain`,
-    ),
+    before,
+    version,
+    replicas,
+    action: version === running ? unlessUpdated : "update",
+    diff: [
+      ...diffOf(deployed, { ...version.spec, replicas }),
+      ...secretChanges(running, version),
+      ...imageChanges(running, version),
+    ],
+    warnings: protectionWarnings(running, version),
   };
 }
 
-/** As in a deploy, the services wait for their dependencies, and succeed or fail together. */
-export function decideProjectRollback(
-  versions: readonly Version[],
-  serverNames: readonly string[],
-  cluster: Cluster,
-  force: boolean,
-): Outcome {
-  const names = versions.map(({ spec }) => spec.name);
-  const outcomes = versions.map((version): Outcome => {
-    const { name, dependsOn } = version.spec;
-    assertIdle(cluster.catalog.state(name)!, cluster);
-    const { edits, changes } = decideRollback(version, serverNames, cluster, force);
-    const peers = names.filter((other) => other !== name);
-    const phase = dependsOn.some((other) => peers.includes(other)) ? "waiting" : "rolling";
-    return {
-      changes,
-      edits: edits.map((edit) => ({
-        ...edit,
-        state: { ...edit.state, rollout: { ...edit.state.rollout, peers, phase } },
-      })),
-    };
-  });
-  return merged(outcomes);
+/** It keeps its time, which says with which versions of other services it may share a volume. */
+function restoredDraft(undo: Undo, { stopped }: ProjectRecord, { catalog }: Cluster): Draft | null {
+  const pruned = undo.isPruned && prunedService(undo.name, catalog);
+  if (!pruned) return null;
+  if (!isVersionOf(undo, pruned.version)) throw notKept(undo);
+  // A later deploy may have tried the name again, and failed.
+  const before = catalog.state(undo.name);
+  const { unitsOf: _unitsOf, ...version } = pruned.version;
+  const replicas = stopped ? 0 : undo.replicas!;
+  return {
+    before,
+    version: { ...version, version: Math.max(version.version, (before?.versions.at(-1) ?? 0) + 1) },
+    replicas,
+    action: "create",
+    diff: diffOf(undefined, { ...version.spec, replicas }),
+    warnings: [],
+    restores: { provenance: pruned.provenance, stoppedFrom: (stopped && undo.replicas) || undefined },
+  };
 }

@@ -9,7 +9,7 @@ import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
-import { chooseProject, orphansOf, provenanceOf } from "./ownership.ts";
+import { chooseProject, orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
 import type { Provenance } from "./records.ts";
 
 export interface ProjectDeploy {
@@ -39,7 +39,12 @@ export function planProject(
 ): ProjectDeploy {
   const { catalog } = cluster;
   const project = chooseProject(given, application, cluster);
-  const context = { application, project, catalog, notes: new Set<string>() };
+  const context = {
+    application,
+    project,
+    catalog,
+    notes: new Set(replacementNotes(given, application, project, catalog)),
+  };
   if (project !== (application.project ?? project))
     context.notes.add(
       `${application.project} stays in the default project, because its services are there or a host is not upgraded; -p NAME would deploy a separate copy`,

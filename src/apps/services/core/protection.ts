@@ -3,8 +3,8 @@ import { hostPrefix, isWithin } from "../../../network/core/address.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
 import { type Route, routeId } from "../../spec/route.ts";
 import { secretNamesOf } from "../../spec/spec.ts";
-import { keptVersions } from "./deploy.ts";
 import type { Plan } from "./plan.ts";
+import { keptVersions } from "./project-plan.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 import { otherVersions } from "./routes.ts";
 

@@ -92,6 +92,7 @@ export interface Provenance {
   /** The paths from which the same application was deployed before, newest first. */
   readonly earlierSources?: readonly string[];
   readonly directory: string;
+  readonly path?: string;
   readonly services: readonly string[];
   /** The project has been deployed with -p. */
   readonly isolates?: boolean;

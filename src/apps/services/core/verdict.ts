@@ -31,17 +31,25 @@ export function verdictOf(change: ServiceChange, status: ServiceStatus): Verdict
     return { type: "failed", reason, unit: failure?.unit ?? unhealthyReplica(status)?.unit ?? null };
   }
   const replaces = change.action === "create" || change.action === "update";
-  const { healthy, wanted, replicas } = status;
-  const hasPrimary = replicas.some((each) => each.primary && isHealthy(each));
-  const expected = wanted - (hasPrimary ? (status.absentMembers ?? 0) : 0);
-  const originals = replicas.filter(({ spareFor }) => !spareFor);
-  const isSettled =
-    healthy >= expected &&
-    originals.length <= wanted &&
-    !replicas.some(({ health }) => health === "draining");
   // An application can be deployed while a standby of its database is down.
-  const isServing = change.action === "none" && hasPrimary;
-  return { type: replaces || isServing || status.mode === "job" || isSettled ? "succeeded" : "converging" };
+  const isServing = change.action === "none" && hasPrimary(status);
+  return {
+    type: replaces || isServing || status.mode === "job" || isSettled(status) ? "succeeded" : "converging",
+  };
+}
+
+function hasPrimary({ replicas }: ServiceStatus): boolean {
+  return replicas.some((each) => each.primary && isHealthy(each));
+}
+
+/** The service has its number of healthy replicas. With a primary, members whose host is down or drained do not count. */
+export function isSettled(status: ServiceStatus): boolean {
+  const { healthy, wanted, replicas, absentMembers = 0 } = status;
+  return (
+    healthy >= wanted - (hasPrimary(status) ? absentMembers : 0) &&
+    replicas.filter(({ spareFor }) => !spareFor).length <= wanted &&
+    !replicas.some(({ health }) => health === "draining")
+  );
 }
 
 function cancelVerdict(change: ServiceChange, status: ServiceStatus): Verdict {

@@ -1,4 +1,5 @@
 /** Stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
+
 import { type Application, fileLimits } from "../../spec/application.ts";
 import { conflict } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
@@ -6,11 +7,14 @@ import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import type { Catalog } from "../core/catalog.ts";
 import { assertSecretUnprotected } from "../core/confinement.ts";
 import { invalid } from "../core/guards.ts";
+import { prunedKey, prunedService, prunedVersions } from "../core/project-record.ts";
 import { keptSpecs, type ProjectDeploy } from "../core/projects.ts";
 
 /** Methods reject with ServiceError or KvError. */
 export interface SecretStore {
   currentVersions(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
+  list(): Promise<readonly { readonly name: string }[]>;
+  remove(name: string): Promise<void>;
   /** False also if that version no longer exists. */
   holds(name: string, version: number, value: Uint8Array): Promise<boolean>;
   /** Throws if `set` would reject the name or the value. */
@@ -83,19 +87,23 @@ export class DeployContents {
 
   /** Runs `change`, then deletes the files of these services that were stored before it and that no kept version uses. */
   async pruning<Result>(services: readonly string[], change: () => Promise<Result>): Promise<Result> {
-    const contentsOf = (service: string): number[] =>
-      keptSpecs(service, this.#catalog).flatMap(({ files = [] }) => files.map(({ content }) => content));
+    const catalog = this.#catalog;
+    const contentsOf = (service: string): number[] => {
+      const kept = catalog.state(service)?.removing ? [] : keptSpecs(service, catalog);
+      return [...kept, prunedService(service, catalog)?.version.spec].flatMap(
+        (spec) => spec?.files?.map(({ content }) => content) ?? [],
+      );
+    };
+    const revisionsOf = (service: string): string =>
+      `${catalog.revisionOf(service)} ${catalog.registry.records.get(prunedKey(service))?.revision}`;
     const withFiles = services.filter((service) => contentsOf(service).length > 0);
     const version = withFiles.length > 0 ? await this.#store.nextVersion() : 0;
-    const revisions = withFiles.map((service) => this.#catalog.revisionOf(service));
+    const revisions = withFiles.map(revisionsOf);
     const result = await change();
     for (const [index, service] of withFiles.entries()) {
       // Only a write proves that the catalog is as recent as `version`.
-      if (this.#catalog.revisionOf(service) === revisions[index]) continue;
-      await this.#store.prune(
-        { name: filesSecret(service), version },
-        this.#catalog.state(service)?.removing ? [] : contentsOf(service),
-      );
+      if (revisionsOf(service) === revisions[index]) continue;
+      await this.#store.prune({ name: filesSecret(service), version }, contentsOf(service));
     }
     return result;
   }
@@ -132,11 +140,12 @@ export class DeployContents {
   }
 
   #pinnedVersions(secret: string): number[] {
-    return this.#catalog
+    const kept = this.#catalog
       .states()
-      .flatMap(({ name, versions }) =>
-        versions.flatMap((each) => this.#catalog.version(name, each)?.secretVersions[secret] ?? []),
-      );
+      .flatMap(({ name, versions }) => versions.map((each) => this.#catalog.version(name, each)));
+    return [...kept, ...prunedVersions(this.#catalog)].flatMap(
+      (version) => version?.secretVersions[secret] ?? [],
+    );
   }
 
   #assertOwnSecret(name: string, { project, orphans }: ProjectDeploy, { services }: Application): void {

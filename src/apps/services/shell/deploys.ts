@@ -3,12 +3,13 @@
 import type { Grant } from "../../../api/core/access.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { SerialQueue } from "../../../base/serial-queue.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { type Application, readApplication, withDependencies } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { deployProject, projectOfImage } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
-import { fullName } from "../../spec/names.ts";
+import { fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import { assertAllowed, assertDeployAllowed, pullsFrom } from "../core/confinement.ts";
@@ -16,11 +17,13 @@ import { boundSpecs, type DeployFacts, decideDeploy } from "../core/deploy.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import { withLabelRoutes } from "../core/label-routes.ts";
 import type { Cluster } from "../core/observe.ts";
+import { assertNoneOf } from "../core/project-operations.ts";
 import { planProject, selectionOf } from "../core/projects.ts";
 import type { DeployRequest, DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
+import { awaitRecords, beginRollout, operationsOn } from "./project-intents.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface OperationPorts extends PathSearchPorts {
@@ -34,6 +37,8 @@ export interface OperationPorts extends PathSearchPorts {
   readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
+  /** Deletes a volume as a step of the operation. */
+  readonly removeVolume: (operation: RunningOperation, id: string, forget: boolean) => Promise<void>;
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
     | ((
@@ -84,6 +89,7 @@ export class Deploys {
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
+    await awaitRecords(this.#controller);
     return this.apply(() => specs, {
       cause: "deploy",
       user: userName(user),
@@ -115,6 +121,7 @@ export class Deploys {
       dryRun,
       this.#grant && application.project,
     );
+    await awaitRecords(this.#controller);
     return this.#queue.run(async () => {
       const { cluster } = this.#controller;
       const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
@@ -231,10 +238,18 @@ export class Deploys {
       agentPorts: this.#ports.agentPorts,
       serverNames: this.#ports.serverNames(),
     };
-    const { changes } = await writeOutcome(this.#controller, this.#grant, (now) =>
-      decideDeploy(specsOf(now), facts, now),
-    );
-    return { changes };
+    const isDeploy = how.cause === "deploy" || how.cause === "auto-update";
+    const intent = { ...how, grant: this.#grant, pruned: (how.application?.prune && how.orphans) || [] };
+    const { changes, operation } = await writeOutcome(this.#controller, this.#grant, (now, write) => {
+      for (const project of new Set(specsOf(now).map(({ name }) => projectOf(name))))
+        assertNoneOf(operationsOn(project, this.#controller, "remove"));
+      const outcome = decideDeploy(specsOf(now), facts, now);
+      return {
+        ...outcome,
+        operation: isDeploy && !how.dryRun && beginRollout(outcome, intent, write, this.#controller),
+      };
+    });
+    return { changes, ...(operation && { operation }) };
   }
 
   /** Once per name, so that the services of one deploy get the same image. */

@@ -53,7 +53,18 @@ export function commandOf(call: Partial<ForwardedCall> | null): string {
 
 /** By subject, the commands that change nothing. */
 export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
-  services: ["list", "status", "history", "explain", "replicasOn", "usersOfSecret", "checkSecret", "watch"],
+  services: [
+    "list",
+    "status",
+    "history",
+    "explain",
+    "replicasOn",
+    "usersOfSecret",
+    "checkSecret",
+    "watch",
+    "projects",
+    "project",
+  ],
   operations: ["list", "watch"],
   hosts: ["settings"],
   volumes: ["list", "status"],

@@ -22,29 +22,21 @@ import {
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
-import {
-  assertClaimsFree,
-  assertEditAllowed,
-  assertSecretUnprotected,
-  assertUnprotected,
-} from "../core/confinement.ts";
-import type { Outcome } from "../core/deploy.ts";
+import { assertClaimsFree, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
+import { wasJustPruned } from "../core/earlier-projects.ts";
 import { assertPortsFree } from "../core/guards.ts";
 import { runJobNow } from "../core/job.ts";
 import { forceDrain, isDrainedHost } from "../core/member-stops.ts";
 import type { Cluster } from "../core/observe.ts";
 import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
 import { Plan } from "../core/plan.ts";
-import {
-  decideProjectCancel,
-  decideProjectRollback,
-  decideStart,
-  decideStop,
-  previousVersions,
-} from "../core/project-commands.ts";
+import { statesIn } from "../core/project-commands.ts";
+import type { Outcome } from "../core/project-plan.ts";
+import { prunedIn, putProject, storedProject } from "../core/project-record.ts";
+import type { ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import { decideRebalance } from "../core/rebalance.ts";
-import { type Version, versionsInUse } from "../core/records.ts";
+import { versionsInUse } from "../core/records.ts";
 import { Timeline } from "../core/timeline.ts";
 import type {
   DeployResponse,
@@ -55,8 +47,12 @@ import type {
   ServiceSummary,
   VersionView,
 } from "../core/views.ts";
+import type { Write } from "../core/writes.ts";
 import { type Controller, freesSpace, NotWrittenError, type WriteOptions } from "./controller.ts";
 import { Deploys, type OperationPorts, userName } from "./deploys.ts";
+import { awaitRecords } from "./project-intents.ts";
+import { ProjectProcedures } from "./project-procedures.ts";
+import { assertSecretsKept, Projects, type RemovalOptions } from "./projects.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface SecretUse {
@@ -86,6 +82,10 @@ const deployerCommands = [
   "startOneOff",
   "runJob",
   "checkSecret",
+  "projects",
+  "project",
+  "switchProject",
+  "removeProject",
   "stopProject",
   "startProject",
   "rollbackProject",
@@ -98,6 +98,7 @@ export class Operations {
   readonly #queue: SerialQueue;
   readonly #grant: Grant | undefined;
   readonly #deploys: Deploys;
+  readonly #projects: Projects;
 
   constructor(controller: Controller, ports: OperationPorts, queue = new SerialQueue(), grant?: Grant) {
     this.#controller = controller;
@@ -105,6 +106,8 @@ export class Operations {
     this.#queue = queue;
     this.#grant = grant;
     this.#deploys = new Deploys(controller, ports, queue, grant);
+    this.#projects = new Projects(controller, ports, grant);
+    if (!grant) new ProjectProcedures(controller, ports, queue).register();
   }
 
   /** Runs a command of a deployer. */
@@ -214,7 +217,7 @@ export class Operations {
       );
       if (changes.length > 0) return { changes };
     }
-    await this.#assertSecretsKept(rollbackVersion(name, wanted, this.#controller.cluster.catalog));
+    await assertSecretsKept(rollbackVersion(name, wanted, this.#controller.cluster.catalog), this.#ports);
     const { changes } = await this.#change((cluster): Outcome => {
       const version = rollbackVersion(name, wanted, cluster.catalog);
       if (this.#grant) assertClaimsFree(version.spec, cluster.catalog);
@@ -224,48 +227,33 @@ export class Operations {
     return { changes };
   }
 
-  async stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
-    assertProject(this.#grant, project, project);
-    this.#assertEveryStepAllowed((cluster) => decideStop(project, false, cluster));
-    const { changes } = await this.#change((cluster) => decideStop(project, inOrder, cluster), freesSpace);
-    return { changes };
+  async projects(): Promise<{ projects: ProjectSummary[] }> {
+    return { projects: this.#projects.list((await this.list()).services) };
   }
 
-  async startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
-    assertProject(this.#grant, project, project);
-    this.#assertEveryStepAllowed((cluster) => decideStart(project, false, cluster));
-    const { changes } = await this.#change((cluster) => decideStart(project, inOrder, cluster));
-    return { changes };
+  async project(name: string): Promise<ProjectStatus> {
+    await awaitRecords(this.#controller);
+    return this.#projects.status(name);
   }
 
-  /** A stop or a start takes several requests, and a deployer must not be denied halfway. */
-  #assertEveryStepAllowed(decideAll: (cluster: Cluster) => Outcome): void {
-    if (!this.#grant) return;
-    const { cluster } = this.#controller;
-    for (const edit of decideAll(cluster).edits) assertEditAllowed(edit, this.#grant, cluster.catalog);
+  switchProject(project: string, stops: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.switch(project, stops, userName(user));
   }
 
-  async rollbackProject(project: string, force: boolean): Promise<DeployResponse> {
-    assertProject(this.#grant, project, project);
-    const cancelled = await this.#change(({ catalog }) => decideProjectCancel(project, catalog), freesSpace);
-    if (cancelled.changes.length > 0) return { changes: cancelled.changes };
-    for (const version of previousVersions(project, this.#controller.cluster).versions)
-      await this.#assertSecretsKept(version);
-    const { changes, notes } = await this.#change((cluster) => {
-      const { versions, notes } = previousVersions(project, cluster);
-      for (const { spec } of this.#grant ? versions : []) assertClaimsFree(spec, cluster.catalog);
-      assertPortsFree(versions, this.#ports.agentPorts, cluster.catalog);
-      return { ...decideProjectRollback(versions, this.#ports.serverNames(), cluster, force), notes };
-    }, freesSpace);
-    return { changes, notes };
+  stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    return this.#projects.step(project, true, inOrder);
   }
 
-  async #assertSecretsKept({ spec, secretVersions }: Version): Promise<void> {
-    for (const [secret, version] of Object.entries(secretVersions)) {
-      if (await this.#ports.hasSecret(secret, version)) continue;
-      const problem = `that version of ${spec.name} uses a value of the secret ${secret} that has been deleted`;
-      throw conflict(`${problem}; deploy its file again instead`);
-    }
+  startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    return this.#projects.step(project, false, inOrder);
+  }
+
+  rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, force, userName(user));
+  }
+
+  removeProject(project: string, options: RemovalOptions, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.remove(project, options, userName(user));
   }
 
   /** Unlike `rollback`, it does nothing to a rollout that has finished or been replaced in the meantime. */
@@ -284,10 +272,18 @@ export class Operations {
     // A repeated removal must not go on to the service of a project.
     const name =
       !this.#grant && this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
+    const { cluster, operations } = this.#controller;
+    const project = projectOf(name);
+    await awaitRecords(this.#controller);
+    const decide = ({ catalog }: Cluster, write: Write): Pick<Outcome, "edits"> => {
+      if (wasJustPruned(name, operations.all(), cluster)) return { edits: [] };
+      const isLast = statesIn(project, catalog).every((each) => each.name === name || each.removing);
+      if (isLast) putProject(write, project, null, catalog);
+      return { edits: [decideRemove(name, catalog)] };
+    };
+    const withFiles = [name, ...prunedIn(storedProject(project, cluster.catalog))];
     await this.#queue.run(() =>
-      this.#deploys.contents.pruning([name], () =>
-        this.#change(({ catalog }) => ({ edits: [decideRemove(name, catalog)] }), freesSpace),
-      ),
+      this.#deploys.contents.pruning(withFiles, () => this.#change(decide, freesSpace)),
     );
     for (let i = 0; i < attemptsMax && this.#controller.cluster.catalog.state(name)?.removing; i++)
       await sleep(this.#ports.clock, retryMs);
@@ -405,7 +401,7 @@ export class Operations {
   }
 
   #change<Result extends Pick<Outcome, "edits" | "volumes">>(
-    decide: (cluster: Cluster) => Result,
+    decide: (cluster: Cluster, write: Write) => Result,
     options?: WriteOptions,
   ): Promise<Result> {
     return writeOutcome(this.#controller, this.#grant, decide, options);

@@ -1,18 +1,19 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { assertEditAllowed } from "../core/confinement.ts";
-import type { Outcome } from "../core/deploy.ts";
 import type { Cluster } from "../core/observe.ts";
+import type { Outcome } from "../core/project-plan.ts";
+import type { Write } from "../core/writes.ts";
 import type { Controller, WriteOptions } from "./controller.ts";
 
 /** Writes what a command decides. With a grant, it rejects any edit outside of it. */
 export function writeOutcome<Result extends Pick<Outcome, "edits" | "volumes">>(
   controller: Controller,
   grant: Grant | undefined,
-  decide: (cluster: Cluster) => Result,
+  decide: (cluster: Cluster, write: Write) => Result,
   options?: WriteOptions,
 ): Promise<Result> {
   return controller.change((cluster, write) => {
-    const result = decide(cluster);
+    const result = decide(cluster, write);
     if (grant) for (const edit of result.edits) assertEditAllowed(edit, grant, cluster.catalog);
     for (const edit of result.edits) write.edit(edit);
     if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes, cluster);

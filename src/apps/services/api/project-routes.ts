@@ -1,0 +1,138 @@
+/** The routes of whole projects. */
+import type { FastifyRequest } from "fastify";
+import { deployers, projectViewers, readsUnits } from "../../../api/core/access.ts";
+import { pageOf } from "../../../api/openapi/pages.ts";
+import {
+  flag,
+  list,
+  nullable,
+  object,
+  optional,
+  type PropertiesOf,
+  text,
+  time,
+  view,
+} from "../../../api/openapi/schema.ts";
+import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { operationId } from "../../operations/api/schemas.ts";
+import type { DeployView, ProjectStatus, ProjectSummary } from "../core/project-status.ts";
+import type { LeaderAccess } from "../shell/leader-access.ts";
+import { serviceErrors } from "./errors.ts";
+import { changed, closed, force, name, serviceSummary } from "./schemas.ts";
+
+interface Modules {
+  readonly leader: LeaderAccess;
+  readonly userOf: (request: FastifyRequest) => string | undefined;
+}
+
+const route = routesWith<Modules>();
+const reading = { roles: projectViewers, permission: readsUnits };
+const changing = {
+  roles: deployers,
+  response: changed,
+  errors: { 404: "Not found", 409: "The current state does not allow the change" },
+};
+const path = text("/srv/shop/compose.yaml", "On the client");
+
+const summary: PropertiesOf<ProjectSummary> = {
+  name: text("shop"),
+  health: text("down", "A word or short phrase for display"),
+  status: text("db.shop: down", "The same, with the service that causes it"),
+  stopped: flag(false),
+  source: nullable(
+    object({ path, profiles: list(text("debug")), services: list(name, "Also those of inactive profiles") }),
+  ),
+  operation: nullable(operationId),
+  services: list(serviceSummary),
+  volumes: list(text("db.shop/data")),
+};
+
+const deploy = view<DeployView>("ProjectDeploy", {
+  time,
+  cause: text("deploy"),
+  user: optional(text("alice")),
+  path: nullable(path),
+  added: list(name),
+  changed: list(name),
+  pruned: list(name),
+});
+
+const stepwise = {
+  ...changing,
+  description:
+    "For clients of release 0.4.0. With PUT /argosy/v1/projects/NAME/state, the cluster keeps the order.",
+  body: closed(
+    {
+      inOrder: optional(
+        flag(
+          true,
+          "Change only the next services in the order of their dependencies. Repeat until nothing changes.",
+        ),
+      ),
+    },
+    {},
+  ),
+};
+
+export const projectRoutes = {
+  tag: "Services",
+  ...serviceErrors,
+  confine: ({ leader }, grant) => ({ leader: leader.within(grant) }),
+  routes: [
+    route("GET /argosy/v1/projects", {
+      summary: "List the projects and their health",
+      ...reading,
+      dashboard: {},
+      ...pageOf("projects", view<ProjectSummary>("ProjectSummary", summary), (each) => each.name),
+      handle: (_request, { leader }) => leader.call("projects"),
+    }),
+    route("GET /argosy/v1/projects/:name", {
+      summary: "Get a project and its earlier deploys",
+      ...reading,
+      dashboard: {},
+      response: view<ProjectStatus>("Project", { ...summary, deploys: list(deploy, "Newest first") }),
+      errors: { 404: "Not found" },
+      handle: ({ params }, { leader }) => leader.call("project", params.name),
+    }),
+    route("PUT /argosy/v1/projects/:name/state", {
+      summary: "Stop or start a project in the order of its dependencies",
+      ...changing,
+      body: closed({ stopped: flag(true) }, { stopped: true }),
+      handle: (request, { leader, userOf }) =>
+        leader.call("switchProject", request.params.name, request.body.stopped, userOf(request)),
+    }),
+    route("POST /argosy/v1/projects/:name/rollback", {
+      summary: "Cancel a project's rollouts, or undo its last deploy",
+      ...changing,
+      body: closed({ force }, {}),
+      handle: (request, { leader, userOf }) =>
+        leader.call("rollbackProject", request.params.name, request.body.force === true, userOf(request)),
+    }),
+    route("DELETE /argosy/v1/projects/:name", {
+      summary: "Start removing a project",
+      ...changing,
+      query: {
+        volumes: optional(flag(false, "Permanently delete its volumes and secrets too")),
+        confirm: optional(text("shop", "With `volumes`, it must be the project's name")),
+        forget: optional(flag(false, "Leave the directories on hosts that are down")),
+      },
+      handle(request, { leader, userOf }) {
+        const { volumes, confirm, forget } = request.query;
+        const options = { volumes: volumes === "true", confirm, forget: forget === "true" };
+        return leader.call("removeProject", request.params.name, options, userOf(request));
+      },
+    }),
+    route("POST /argosy/v1/projects/:name/stop", {
+      summary: "Stop a project's services and scheduled jobs",
+      ...stepwise,
+      handle: ({ params, body }, { leader }) =>
+        leader.call("stopProject", params.name, body.inOrder === true),
+    }),
+    route("POST /argosy/v1/projects/:name/start", {
+      summary: "Start a stopped project with its earlier numbers of replicas",
+      ...stepwise,
+      handle: ({ params, body }, { leader }) =>
+        leader.call("startProject", params.name, body.inOrder === true),
+    }),
+  ],
+} satisfies RouteGroup<Modules>;

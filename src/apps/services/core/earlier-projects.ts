@@ -1,0 +1,95 @@
+/** What only the leaders and clients of releases before 0.5.0 make necessary. Those keep no record of a project. */
+import type { Operation } from "../../operations/core/records.ts";
+import type { Catalog } from "./catalog.ts";
+import { dependsOn } from "./dependencies.ts";
+import type { Cluster } from "./observe.ts";
+import { decideSwitch, isStopped, leftToSwitch, statesIn } from "./project-commands.ts";
+import type { RolloutResult } from "./project-operations.ts";
+import type { Outcome } from "./project-plan.ts";
+import {
+  countOf,
+  deploysMax,
+  emptyProject,
+  type ProjectRecord,
+  storedProject,
+  type Undo,
+} from "./project-record.ts";
+import type { ServiceState } from "./records.ts";
+
+/** A client follows unchanged services for up to their deadline before it prunes. */
+const pruneWindowMs = 15 * 60_000;
+
+/** The stored record, corrected for what an earlier leader has done since. */
+export function projectRecord(project: string, cluster: Cluster): ProjectRecord {
+  const { catalog } = cluster;
+  const states = statesIn(project, catalog);
+  if (states.length === 0) return emptyProject;
+  const stored = storedProject(project, catalog);
+  const runs = (state: ServiceState): boolean =>
+    Boolean(state.stable?.replicas) && catalog.goalVersion(state)?.spec.mode === "service";
+  const record = { ...stored, stopped: states.some(isStopped) && (stored.stopped || !states.some(runs)) };
+  const unrecorded = states.filter(
+    (state) => Number(state.changedBy) > record.latest && isDeployed(state, record, catalog),
+  );
+  if (unrecorded.length === 0) return record;
+  const id = Math.max(...unrecorded.map(({ changedBy }) => Number(changedBy)));
+  const changed = unrecorded.filter(({ changedBy }) => Number(changedBy) === id);
+  const {
+    createdAt: time,
+    cause,
+    deployedBy: user,
+  } = catalog.version(changed[0]!.name, changed[0]!.stable!.version)!;
+  const undo = changed.flatMap((state) => undoToPrevious(state, catalog));
+  const deploys = [{ id, time, cause, user, source: null, undo }, ...record.deploys].slice(0, deploysMax);
+  return { ...record, deploys, latest: id };
+}
+
+/** A restart or a service's rollback is no deploy, but without a record it is all that is known. */
+function isDeployed(state: ServiceState, { latest }: ProjectRecord, catalog: Catalog): boolean {
+  const version = catalog.version(state.name, state.stable?.version);
+  if (!version || countOf(state) === 0) return false;
+  return (
+    latest === 0 ||
+    (version.version > (state.previous ?? 0) && ["deploy", "auto-update"].includes(version.cause))
+  );
+}
+
+function undoToPrevious(state: ServiceState, catalog: Catalog): Undo | [] {
+  const previous = catalog.version(state.name, state.previous ?? undefined);
+  if (!previous) return [];
+  const { version, createdAt, spec } = previous;
+  const isCounted = countOf(state) !== "all" && spec.replicas !== "all";
+  return {
+    name: state.name,
+    version: { version, createdAt },
+    ...(!isCounted && { replicas: spec.replicas }),
+  };
+}
+
+/** One request of a client that stops or starts a project step by step. Services that depend on each other in a cycle go at once. */
+export function decideStep(project: string, stops: boolean, inOrder: boolean, cluster: Cluster): Outcome {
+  const left = leftToSwitch(project, stops, cluster);
+  const needs = (one: ServiceState, other: ServiceState): boolean =>
+    inOrder && dependsOn(one, other, cluster.catalog);
+  const first = left.filter((one) => !left.some((other) => (stops ? needs(other, one) : needs(one, other))));
+  const { edits, changes } = decideSwitch(first.length > 0 ? first : left, stops, cluster);
+  const hasDependents = (name: string): boolean =>
+    left.some((other) => needs(other, cluster.catalog.state(name)!));
+  return {
+    edits,
+    changes: stops ? changes : changes.map((each) => ({ ...each, hasDependents: hasDependents(each.name) })),
+  };
+}
+
+/** After a deploy with --prune, the client removes the orphans itself, and must not fail because the leader was faster. */
+export function wasJustPruned(
+  service: string,
+  operations: readonly Operation[],
+  { catalog, wallMs }: Cluster,
+): boolean {
+  const hasPruned = ({ kind, finishedAt, result }: Operation): boolean =>
+    kind === "deploy" &&
+    wallMs - (finishedAt ?? wallMs) < pruneWindowMs &&
+    (result as RolloutResult).removed.includes(service);
+  return !catalog.state(service) && operations.some(hasPruned);
+}

@@ -1,0 +1,107 @@
+/** The records of the operations on a project, and how a new command treats those that still run. */
+import type { Operation } from "../../operations/core/records.ts";
+import { conflict } from "../../spec/errors.ts";
+import type { Catalog } from "./catalog.ts";
+import { type DeployRecord, deploysMax, type ProjectRecord, type Source } from "./project-record.ts";
+import { hasFailed, isInProgress, type ServiceState, type Target } from "./records.ts";
+import { redactedState } from "./redact.ts";
+
+export const projectKinds = ["deploy", "rollback", "stop", "start", "remove"] as const;
+
+export interface NamedTarget extends Target {
+  readonly name: string;
+}
+
+/** Of a deploy or a rollback. The other fields say what its success changes in the project's record. */
+export interface RolloutRequest {
+  readonly targets: readonly NamedTarget[];
+  readonly rollout: number;
+  readonly source?: Source | undefined;
+  readonly adds?: DeployRecord | undefined;
+  readonly undoes?: number | undefined;
+  readonly starts?: boolean | undefined;
+}
+
+export interface RolloutResult {
+  /** The rollouts have succeeded, and the project's record says so. */
+  readonly isRecorded: boolean;
+  /** The services to remove after that, and those whose removal has begun. */
+  readonly pruning: readonly string[];
+  readonly removed: readonly string[];
+}
+
+export type RolloutOperation = Operation<RolloutRequest, RolloutResult>;
+
+/** Of a stop or a start. */
+export interface SwitchRequest {
+  readonly services: readonly string[];
+}
+
+export interface SwitchResult {
+  readonly done: readonly string[];
+}
+
+export interface RemovalRequest {
+  readonly deletesData: boolean;
+  readonly forget: boolean;
+  /** Those that existed when the user confirmed. */
+  readonly volumes: readonly string[];
+  readonly secrets: readonly string[];
+}
+
+export interface RemovalResult {
+  readonly removed: readonly string[];
+  readonly removedVolumes: readonly string[];
+  readonly removedSecrets: readonly string[];
+}
+
+export function assertNoneOf(operations: readonly Operation[]): void {
+  for (const { id, kind, subject } of operations)
+    throw conflict(
+      `the ${kind === "remove" ? "removal" : kind} of ${subject} is in progress; wait with agent operation follow ${id}, or run agent operation cancel ${id}`,
+    );
+}
+
+/** The service's state, unless a later command has replaced the rollout to `target`. */
+function stateAt({ name, version, replicas }: NamedTarget, catalog: Catalog): ServiceState | undefined {
+  const state = catalog.state(name);
+  const isSame = state?.target.version === version && state.target.replicas === replicas;
+  return isSame && !state.removing ? state : undefined;
+}
+
+export function stillRolling(targets: readonly NamedTarget[], catalog: Catalog): ServiceState[] {
+  return targets
+    .flatMap((target) => stateAt(target, catalog) ?? [])
+    .filter(({ rollout }) => isInProgress(rollout.phase));
+}
+
+/** Why rollouts that have ended did not all succeed; null if they did. The service that caused it comes first. */
+export function failureOf(targets: readonly NamedTarget[], catalog: Catalog): string | null {
+  const failures = targets.flatMap((target) => {
+    const { name, version } = target;
+    const state = stateAt(target, catalog);
+    if (!state) {
+      const later = catalog.state(name);
+      if (later?.stable?.version === version && !later.removing) return [];
+      return { name, reason: `version ${version} was superseded by another command`, unit: null };
+    }
+    const { phase, failure } = redactedState(state).rollout;
+    return hasFailed(phase) || phase === "paused" ? { name, reason: phase, unit: null, ...failure } : [];
+  });
+  failures.sort((a, b) => Number(b.unit !== null) - Number(a.unit !== null));
+  return failures.map(({ name, reason }) => `${name}: ${reason}`).join("; ") || null;
+}
+
+export function afterSuccess(record: ProjectRecord, request: RolloutRequest): ProjectRecord {
+  const { adds, undoes, rollout, starts } = request;
+  const earlier = record.deploys.filter(({ id }) => id !== undoes && id !== adds?.id);
+  const deploys = [...(adds ? [adds] : []), ...earlier].slice(0, deploysMax);
+  const source = undoes === undefined ? request.source : deploys.find((each) => each.source)?.source;
+  return {
+    ...record,
+    source: source ?? record.source,
+    stopped: record.stopped && !starts,
+    deploys,
+    latest: Math.max(record.latest, rollout),
+  };
+}

@@ -1,0 +1,383 @@
+/**
+ * The one plan behind every command that changes a project. The command states each service that it wants as a draft. The plan checks
+ * them together, compares their directories (slots/compare.ts), and returns the edits. The rollout itself is rollout.ts.
+ */
+
+import { diffOf } from "../../spec/diff.ts";
+import { conflict } from "../../spec/errors.ts";
+import { serviceLimits } from "../../spec/spec.ts";
+import { assertNetworksFree } from "./confinement.ts";
+import { outagesOf, prerequisitesOf } from "./dependencies.ts";
+import { placementsOf } from "./dry-run.ts";
+import {
+  assertIdle,
+  assertNotDraining,
+  assertPortsFree,
+  assertReplaceable,
+  assertServersUpgraded,
+  assertSettingsSupported,
+  assertSomeHost,
+} from "./guards.ts";
+import { noMoves } from "./moves.ts";
+import type { Cluster } from "./observe.ts";
+import {
+  formatOf,
+  isInProgress,
+  type Provenance,
+  type Rollout,
+  type ServiceState,
+  type Target,
+  unitVersionOf,
+  type Version,
+  withReplicas,
+  withTargetFailed,
+} from "./records.ts";
+import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
+import { assertRoutesFree } from "./routes.ts";
+import type { Files } from "./slots/binding.ts";
+import { compareData } from "./slots/compare.ts";
+import type { Command } from "./slots/comparison.ts";
+import { type PathSearch, recordFirstHosts } from "./slots/first-hosts.ts";
+import { conflictsOf, contested } from "./slots/handover.ts";
+import { areKeptApart, Placement } from "./slots/placement.ts";
+import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
+import type { ServiceChange } from "./views.ts";
+import { VolumeRecords } from "./volume-records.ts";
+import type { Edit } from "./writes.ts";
+
+export interface PlanFacts extends Files {
+  readonly cause: string;
+  /** The TCP ports of the agents. */
+  readonly agentPorts: readonly number[];
+  readonly serverNames: readonly string[];
+  readonly paths?: PathSearch;
+  /** The drafts have stored versions, and the orphans are removed afterwards. */
+  readonly isRollback?: boolean;
+  /** The user's --force: healthy members of a replica set may stop although others are down. */
+  readonly skipsDownMembers?: boolean;
+  readonly dryRun?: boolean;
+  readonly provenance?: Provenance;
+}
+
+export interface Outcome {
+  readonly changes: readonly ServiceChange[];
+  readonly edits: readonly Edit[];
+  readonly volumes?: VolumeRecords;
+}
+
+export interface Draft {
+  readonly before: ServiceState | undefined;
+  readonly version: Version;
+  readonly action: ServiceChange["action"];
+  readonly diff: readonly string[];
+  readonly warnings: readonly string[];
+  readonly replicas: Target["replicas"];
+  /** For the state of a pruned service that returns. */
+  readonly restores?: Pick<ServiceState, "provenance" | "stoppedFrom">;
+}
+
+/** The drafts succeed or roll back together. Throws ServiceError. */
+export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster: Cluster): Outcome {
+  const stopped = stoppedOrphans(wanted, facts, cluster);
+  const drafts = [...wanted, ...stopped];
+  const changed = wanted.filter(({ action }) => action !== "none");
+  const specs = drafts.map((draft) => goalOfDraft(draft).spec);
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog), specs);
+  if (facts.isRollback) assertNoRivals(drafts, cluster);
+  if (facts.paths)
+    recordFirstHosts(
+      changed.map((draft) => goalOfDraft(draft).spec),
+      facts.paths,
+      placement,
+    );
+  const pruned = facts.application?.prune || facts.isRollback ? facts.orphans : [];
+  const versions = changed.map(({ version }) => version);
+  assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
+  assertRoutesFree(versions, cluster.catalog, pruned);
+  // A stored version does not say which of its networks were declared external.
+  if (!facts.isRollback)
+    assertNetworksFree(
+      versions.map(({ spec }) => spec),
+      facts.application?.sharedNetworks ?? [],
+      cluster.catalog,
+    );
+  if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
+  for (const draft of changed) {
+    const { before, version, replicas } = draft;
+    if (before && facts.cause === "deploy") assertIdleOrFailing(before, cluster);
+    else if (before) assertIdle(before, cluster);
+    assertSettingsSupported(version, placement.hostsOf(goalOfDraft(draft).spec), facts.serverNames, cluster);
+    if (replacesUnits(draft, cluster)) {
+      assertNotDraining(goalOfDraft(draft), cluster);
+      assertReplaceable(goalOfDraft(draft), cluster);
+    }
+    if (!facts.skipsDownMembers) assertNoEmptyPrimary(goalOfDraft(draft).spec, placement);
+    if (replicas === "all") assertSomeHost(version, cluster);
+  }
+  for (const { before } of stopped) assertIdle(before!, cluster);
+  const own = [...changed, ...stopped].map(({ version }) => version.spec.name);
+  const joining = unfinishedPeers(own, cluster);
+  const names = [...own, ...joining.map(({ name }) => name)];
+  const force = facts.skipsDownMembers;
+  for (const { version } of force ? [] : stopped) assertNotRenamed(version.spec);
+  const rolling = [
+    ...[...changed, ...stopped].map(({ version }) => version.spec),
+    ...joining.flatMap(({ name, target }) => cluster.catalog.version(name, target.version)?.spec ?? []),
+  ];
+  const skipped = new Map(
+    changed
+      .filter((draft) => replacesUnits(draft, cluster))
+      .map(({ before }) => [
+        before!.name,
+        skippedMembers(before!, { changed: independentOf(before!.name, rolling), force }, cluster),
+      ]),
+  );
+  const placements = facts.dryRun ? placementsOf(changed, placement) : null;
+  const changes = drafts.map((draft) => ({
+    ...compared(draft, { ...facts, placement, specs, onlyScales: draft.action === "none" }),
+    placement: placements?.get(draft) ?? [],
+  }));
+  if (facts.dryRun) return { changes, edits: [] };
+  const edits = [
+    ...wanted.flatMap((draft) => editsOf(draft, names, facts, cluster)),
+    ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),
+  ];
+  for (const state of joining) {
+    const index = edits.findIndex((edit) => edit.state.name === state.name);
+    const [edited] = index < 0 ? [] : edits.splice(index, 1);
+    edits.push(joinDeploy(edited?.state ?? state, newRollout(cluster, [], false).id, names));
+  }
+  return {
+    changes,
+    edits: edits.map((edit) => withSkipped(edit, skipped.get(edit.state.name))),
+    volumes: placement.records,
+  };
+}
+
+/** For drafts that change only the number of replicas, at once: those that do not fit stay pending, and nothing rolls back. */
+export function planCounts(drafts: readonly Draft[], cluster: Cluster): Outcome {
+  const specs = drafts.map((draft) => goalOfDraft(draft).spec);
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
+  assertNoRivals(drafts, cluster);
+  const changes = drafts.map((draft) => compared(draft, { placement, specs, onlyScales: true }));
+  const edits = drafts.flatMap(({ before, version, replicas, action }, index): Edit | [] => {
+    if (!before || action === "none") return [];
+    const stable = { version: version.version, replicas };
+    const rollout: Rollout = {
+      ...newRollout(cluster, [], false),
+      phase: "deployed",
+      startedAt: before.rollout.startedAt,
+    };
+    const event = withWarnings(
+      `scaled from ${version.spec.replicas} to ${replicas}`,
+      changes[index]!.warnings ?? [],
+    );
+    return { state: { ...before, stable, target: stable, rollout }, event };
+  });
+  return { changes, edits };
+}
+
+export function scaleDraft(before: ServiceState, replicas: Target["replicas"], { catalog }: Cluster): Draft {
+  const version = catalog.versionsInUse(before).at(-1)!;
+  const diff = diffOf(version.spec, { ...version.spec, replicas });
+  return {
+    before,
+    version,
+    action: version.spec.replicas === replicas ? "none" : "scale",
+    diff,
+    warnings: [],
+    replicas,
+  };
+}
+
+export function withWarnings(event: string, warnings: readonly string[]): string {
+  return [event, ...warnings].join("; warning: ");
+}
+
+function compared(draft: Draft, command: Command): ServiceChange {
+  const { version, action, diff } = draft;
+  const report = compareData(goalOfDraft(draft), command);
+  const warnings = [...draft.warnings, ...report.warnings];
+  return {
+    name: version.spec.name,
+    action,
+    version: version.version,
+    diff,
+    placement: [],
+    ...report,
+    warnings,
+  };
+}
+
+/** Stored versions may be from different deploys, of which the later one gave a volume to another service. */
+function assertNoRivals(drafts: readonly Draft[], cluster: Cluster): void {
+  const running = drafts
+    .filter(({ replicas, version }) => replicas !== 0 && version.spec.volumes.length > 0)
+    .map(goalOfDraft);
+  for (const [index, one] of running.entries())
+    for (const other of running.slice(index + 1)) {
+      const volume = contested(one, other, cluster.catalog);
+      if (volume && !areKeptApart([one.spec, other.spec], cluster))
+        throw conflict(
+          `${one.spec.name} uses the volume ${volume.name}, and ${other.spec.name} would be a second writer; deploy a file that says which of them mount it`,
+        );
+    }
+}
+
+function replacesUnits({ action, before, version }: Draft, { catalog }: Cluster): boolean {
+  if (action !== "update") return false;
+  if (!before!.versions.includes(version.version)) return !version.unitsOf;
+  return unitVersionOf(catalog.goalVersion(before!)!) !== unitVersionOf(version);
+}
+
+function withSkipped(edit: Edit, skipped: Rollout["skipped"]): Edit {
+  return skipped ? { ...edit, state: { ...edit.state, rollout: { ...edit.state.rollout, skipped } } } : edit;
+}
+
+function goalOfDraft({ version, replicas }: Draft): Version {
+  return withReplicas(version, replicas);
+}
+
+/** An unchanged service still records the files that deploy it. */
+function editsOf(
+  draft: Draft,
+  names: readonly string[],
+  { cause, provenance }: PlanFacts,
+  cluster: Cluster,
+): Edit[] {
+  const isChanged = draft.action !== "none";
+  const edit = isChanged
+    ? editOf(draft, names, cause, cluster)
+    : unchangedEdit(draft.before!, cause, cluster);
+  if (provenance && JSON.stringify(provenance) !== JSON.stringify(edit.state.provenance))
+    return [{ ...edit, state: { ...edit.state, provenance } }];
+  return edit.state === draft.before ? [] : [edit];
+}
+
+/** A file that matches the version which a rollback has restored withdraws the failed one. */
+function unchangedEdit(state: ServiceState, cause: string, cluster: Cluster): Edit {
+  const { stable, rollout } = state;
+  const isOver =
+    cause === "deploy" &&
+    rollout.phase === "rolled-back" &&
+    !cluster.catalog.deployOf(state).some((each) => isInProgress(each.rollout.phase));
+  if (!stable || !isOver) return { state };
+  return {
+    state: { ...state, target: stable, rollout: { ...newRollout(cluster, [], false), phase: "deployed" } },
+    event: `deploy: version ${stable.version} stays deployed`,
+  };
+}
+
+/**
+ * Scales the former writers of the deploy's volumes to 0, so that they return if it fails. Without --prune only the same file may do
+ * that, because a second file of the project sees all others' services as orphans.
+ */
+function stoppedOrphans(
+  drafts: readonly Draft[],
+  { application, isRollback, orphans = [] }: PlanFacts,
+  cluster: Cluster,
+): Draft[] {
+  const stopped = new Map<string, Draft>();
+  for (const { version: next, replicas } of orphans.length > 0 ? drafts : [])
+    for (const { state } of replicas === 0 ? [] : conflictsOf(next, cluster)) {
+      const mayStop = isRollback || application?.prune || state.provenance?.source === application?.source;
+      if (!mayStop || !orphans.includes(state.name)) continue;
+      stopped.set(state.name, { ...scaleDraft(state, 0, cluster), action: "scale" });
+    }
+  return [...stopped.values()];
+}
+
+function editOf(draft: Draft, names: readonly string[], cause: string, cluster: Cluster): Edit {
+  const { before, version, action, replicas } = draft;
+  const { name } = version.spec;
+  const target = { version: version.version, replicas };
+  const peers = names.filter((other) => other !== name);
+  const fresh = newRollout(
+    cluster,
+    peers,
+    (replicas !== 0 &&
+      prerequisitesOf(version.spec, cluster.catalog).some((other) => peers.includes(other))) ||
+      (action !== "scale" && cause !== "rollback" && outagesOf(version, peers, cluster).length > 0),
+  );
+  const rollout = { ...fresh, ...(before && startingPoint(before, version, cluster)) };
+  const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
+  const base = { ...(before ?? { ...firstState(name, target, rollout), nextSerial }), ...draft.restores };
+  if (action === "scale")
+    return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
+  const lastTick = lastTickFor(base, version, cluster);
+  if (base.versions.includes(version.version))
+    return {
+      state: { ...base, target, rollout, lastTick },
+      event: `rollback to version ${version.version} requested`,
+    };
+  const versions = keptVersions(base, version, cluster);
+  const failed = (rollout.replaced ? withTargetFailed(base) : base.failed).filter((each) =>
+    versions.includes(each),
+  );
+  const format = formatOf([
+    version,
+    ...versions.flatMap((each) => cluster.catalog.version(name, each) ?? []),
+  ]);
+  const state = { ...base, ...noMoves, format, target, rollout, versions, failed, lastTick };
+  const remark = rollout.replaced ? `; it replaces the failing version ${rollout.replaced.version}` : "";
+  return { state, version, event: `${cause}: version ${version.version} created${remark}` };
+}
+
+/** A new schedule begins now, without the ticks that it would have had. */
+export function lastTickFor(
+  { name, stable, lastTick }: ServiceState,
+  { spec }: Version,
+  { catalog, wallMs }: Cluster,
+): number {
+  return catalog.version(name, stable?.version)?.spec.schedule === spec.schedule
+    ? lastTick
+    : Math.max(lastTick, wallMs);
+}
+
+/** No two deploys of one service are decided at the same revision. */
+export function newRollout({ catalog, wallMs }: Cluster, peers: readonly string[], waits: boolean): Rollout {
+  return {
+    id: `${catalog.registry.revision}`,
+    peers,
+    phase: waits ? "waiting" : "rolling",
+    startedAt: wallMs,
+    failure: null,
+  };
+}
+
+export function keptVersions(state: ServiceState, added: Version, { catalog }: Cluster): number[] {
+  const { name, versions, stable, previous, target } = state;
+  const shared = [added.unitsOf, ...versions.map((each) => catalog.version(name, each)?.unitsOf)];
+  const needed = [stable?.version, previous, target.version, ...shared];
+  const dropped =
+    versions.length < serviceLimits.versions ? undefined : versions.find((each) => !needed.includes(each));
+  return [...versions.filter((each) => each !== dropped), added.version];
+}
+
+function firstState(name: string, target: Target, rollout: Rollout): ServiceState {
+  return {
+    ...{
+      format: 1 as const,
+      name,
+      stable: null,
+      previous: null,
+      target,
+      rollout,
+      versions: [],
+      failed: [],
+    },
+    ...{
+      nextSerial: 1,
+      homes: [],
+      evicted: [],
+      withdrawn: [],
+      moves: 0,
+      avoid: null,
+      lastTick: 0,
+      runs: [],
+      ranFor: null,
+      pulledFor: null,
+      removing: false,
+    },
+  };
+}

@@ -1,0 +1,135 @@
+/** What the store holds of a named project. See docs/internals/format-services.md. */
+import { type RecordKey, recordIn } from "../../../records/core/record.ts";
+import { remove } from "../../../units/core/registry-writes.ts";
+import type { Catalog } from "./catalog.ts";
+import {
+  isVersion,
+  type Provenance,
+  type ServiceState,
+  storeKey,
+  type Target,
+  type Version,
+} from "./records.ts";
+import type { Edit, Write } from "./writes.ts";
+
+export const deploysMax = 10;
+const prunedPrefix = "pruned/";
+
+/** The files of a deploy. */
+export interface Source {
+  /** On the client. Clients before 0.5.0 send only the last part of the directory. */
+  readonly path: string;
+  readonly profiles: readonly string[];
+  /** All that the files define, also in inactive profiles. */
+  readonly services: readonly string[];
+}
+
+/** How to undo a deploy's change to one service. What the deploy did not change is absent. */
+export interface Undo {
+  readonly name: string;
+  /** The time tells it from the same number of a later service with that name. */
+  readonly version?: Pick<Version, "version" | "createdAt">;
+  readonly replicas?: Target["replicas"];
+  readonly isNew?: true;
+  readonly isPruned?: true;
+}
+
+export interface DeployRecord {
+  /** The ID of its rollout. */
+  readonly id: number;
+  readonly time: number;
+  readonly cause: string;
+  readonly user?: string | undefined;
+  readonly source: Source | null;
+  /** Empty if there is nothing to return to. */
+  readonly undo: readonly Undo[];
+}
+
+export interface ProjectRecord {
+  readonly format: 1;
+  /** Of the last deploy that succeeded. */
+  readonly source: Source | null;
+  readonly stopped: boolean;
+  /** Those that succeeded and have not been rolled back, newest first. */
+  readonly deploys: readonly DeployRecord[];
+  /** The ID of the last rollout that the record accounts for. */
+  readonly latest: number;
+}
+
+/** The last version of a pruned service, kept while a rollback can return to it. */
+export interface PrunedService {
+  readonly version: Version;
+  readonly provenance?: Provenance | undefined;
+}
+
+export const emptyProject: ProjectRecord = {
+  format: 1,
+  source: null,
+  stopped: false,
+  deploys: [],
+  latest: 0,
+};
+
+function projectKey(project: string): RecordKey<ProjectRecord> {
+  return `projects/${project}`;
+}
+
+export function prunedKey(service: string): RecordKey<PrunedService> {
+  return prunedPrefix + service;
+}
+
+export function storedProject(project: string, { registry }: Catalog): ProjectRecord {
+  const { value } = recordIn(registry.records, projectKey(project));
+  const isValid = Array.isArray(value?.deploys) && value.deploys.every((each) => Array.isArray(each?.undo));
+  return isValid ? value : emptyProject;
+}
+
+export function prunedService(service: string, { registry }: Catalog): PrunedService | undefined {
+  const { value } = recordIn(registry.records, prunedKey(service));
+  return isVersion(value?.version) ? value : undefined;
+}
+
+/** Their images, files and secret values must be kept. */
+export function prunedVersions(catalog: Catalog): Version[] {
+  const keys = [...catalog.registry.records.keys()].filter((key) => key.startsWith(prunedPrefix));
+  return keys.flatMap((key) => prunedService(key.slice(prunedPrefix.length), catalog)?.version ?? []);
+}
+
+export function prunedIn({ deploys }: ProjectRecord): Set<string> {
+  return new Set(deploys.flatMap(({ undo }) => undo.flatMap(({ name, isPruned }) => (isPruned ? name : []))));
+}
+
+/** Null deletes the record. The pruned services that no deploy lists any more go with it. */
+export function putProject(
+  write: Write,
+  project: string,
+  next: ProjectRecord | null,
+  catalog: Catalog,
+): void {
+  const stored = storedProject(project, catalog);
+  if (JSON.stringify(stored) === JSON.stringify(next ?? emptyProject)) return;
+  const needed = prunedIn(next ?? emptyProject);
+  const expired = [...prunedIn(stored)].filter((name) => !needed.has(name));
+  write.record(projectKey(project), next).add(expired.map((name) => remove(storeKey(prunedKey(name)))));
+}
+
+/** The number of replicas that the service has while its project runs. */
+export function countOf({ stable, stoppedFrom }: ServiceState): Target["replicas"] {
+  return stable?.replicas || stoppedFrom || 0;
+}
+
+/** `rollouts` are the edits that start or join the deploy's rollout. */
+export function undoOf(rollouts: readonly Edit[], pruned: readonly string[], catalog: Catalog): Undo[] {
+  const targets = new Map(rollouts.map(({ state }) => [state.name, state.target]));
+  return [...new Set([...targets.keys(), ...pruned])].flatMap((name): Undo | [] => {
+    const [before, target] = [catalog.state(name), targets.get(name)];
+    const running = catalog.version(name, before?.stable?.version);
+    if (!before || !running) return pruned.includes(name) ? [] : { name, isNew: true };
+    const [version, replicas] = [{ version: running.version, createdAt: running.createdAt }, countOf(before)];
+    if (pruned.includes(name)) return { name, version, replicas, isPruned: true };
+    const [isUpdated, isScaled] = [target!.version !== running.version, target!.replicas !== replicas];
+    return isUpdated || isScaled
+      ? { name, ...(isUpdated && { version }), ...(isScaled && { replicas }) }
+      : [];
+  });
+}

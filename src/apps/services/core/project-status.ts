@@ -1,0 +1,66 @@
+/** The bodies of the project routes, and the one rule for a project's health. */
+import type { Source } from "./project-record.ts";
+import type { ServiceSummary } from "./views.ts";
+
+export interface ProjectHealth {
+  /** One word or a short phrase: the status of the service that most needs attention, or else that of the whole project. */
+  readonly health: string;
+  /** The same with the name of that service, such as `db.shop: down`. */
+  readonly status: string;
+}
+
+export interface ProjectSummary extends ProjectHealth {
+  readonly name: string;
+  readonly stopped: boolean;
+  readonly source: Source | null;
+  /** The ID of the newest operation that is changing it. */
+  readonly operation: number | null;
+  readonly services: readonly ServiceSummary[];
+  readonly volumes: readonly string[];
+}
+
+export interface DeployView {
+  readonly time: number;
+  readonly cause: string;
+  readonly user?: string | undefined;
+  readonly path: string | null;
+  /** What a rollback would undo. All are empty for the first deploy. */
+  readonly added: readonly string[];
+  readonly changed: readonly string[];
+  readonly pruned: readonly string[];
+}
+
+export interface ProjectStatus extends ProjectSummary {
+  /** Newest first. */
+  readonly deploys: readonly DeployView[];
+}
+
+const settled = /^(healthy|succeeded|completed|scheduled|running|stopped)$/;
+const activities: Readonly<Record<string, string>> = {
+  stop: "stopping",
+  start: "starting",
+  remove: "removing",
+};
+
+function urgencyOf({ status }: ServiceSummary): number {
+  if (/^(deploying|waiting|removing|last run cancelled)$/.test(status)) return 1;
+  return /^(degraded|paused|rolling back)$/.test(status) ? 2 : 3;
+}
+
+/** `operation` is the kind of the one that is changing the project. */
+export function healthOf(services: readonly ServiceSummary[], operation = ""): ProjectHealth {
+  const [worst] = services
+    .filter(({ status }) => !settled.test(status))
+    .sort((a, b) => urgencyOf(b) - urgencyOf(a));
+  if (worst && !activities[operation])
+    return { health: worst.status, status: `${worst.name}: ${worst.status}` };
+  const health = activities[operation] ?? settledHealth(services);
+  return { health, status: health };
+}
+
+function settledHealth(services: readonly ServiceSummary[]): string {
+  if (services.length === 0) return "no services";
+  const active = services.filter(({ status }) => status !== "succeeded" && status !== "completed");
+  if (active.length > 0 && active.every(({ status }) => status === "stopped")) return "stopped";
+  return services.some(({ stoppedWithProject }) => stoppedWithProject) ? "partly stopped" : "healthy";
+}

@@ -1,0 +1,167 @@
+/** Records the operation that finishes a deploy or a rollback, in the transaction that starts its rollouts. */
+import type { Grant } from "../../../api/core/access.ts";
+import type { Operation, OperationKind } from "../../operations/core/records.ts";
+import type { Application } from "../../spec/application.ts";
+import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
+import { projectRecord } from "../core/earlier-projects.ts";
+import { statesIn } from "../core/project-commands.ts";
+import {
+  type NamedTarget,
+  type RolloutOperation,
+  type RolloutRequest,
+  type RolloutResult,
+  stillRolling,
+} from "../core/project-operations.ts";
+import type { Outcome } from "../core/project-plan.ts";
+import { countOf, putProject, type Source, undoOf } from "../core/project-record.ts";
+import { isInProgress } from "../core/records.ts";
+import type { Write } from "../core/writes.ts";
+import type { Controller } from "./controller.ts";
+
+const recordingMsMax = 3000;
+
+export interface RolloutIntent {
+  readonly cause: string;
+  readonly user?: string | undefined;
+  readonly grant: Grant | undefined;
+  readonly application?: Application | undefined;
+  readonly pruned: readonly string[];
+  /** For a rollback. */
+  readonly undoes?: { readonly project: string; readonly deploy: number };
+}
+
+export function operationsOn(
+  project: string,
+  { operations }: Controller,
+  ...kinds: readonly OperationKind[]
+): Operation[] {
+  return operations.active(...kinds).filter((each) => each.project === project);
+}
+
+/** A client may see that rollouts have ended, and send its next command, a moment before their operation records it. */
+export async function awaitRecords(controller: Controller): Promise<void> {
+  const { operations, cluster } = controller;
+  const isBehind = ({ request, result }: RolloutOperation): boolean =>
+    (!result.isRecorded || result.pruning.length > 0) &&
+    stillRolling(request.targets, cluster.catalog).length === 0;
+  const behind = (): number[] =>
+    operations
+      .active<RolloutRequest, RolloutResult>("deploy", "rollback")
+      .filter(isBehind)
+      .map(({ id }) => id);
+  const awaited = behind();
+  if (awaited.length === 0) return;
+  await operations.changes
+    .until(
+      () =>
+        controller.cluster.now > cluster.now + recordingMsMax || !behind().some((id) => awaited.includes(id)),
+    )
+    // The command's own write reports a lost leadership, in a way that lets it be repeated.
+    .catch(() => {});
+}
+
+/** Returns the operation's ID, or undefined if there is nothing to finish. Throws ServiceError. */
+export function beginRollout(
+  outcome: Outcome,
+  intent: RolloutIntent,
+  write: Write,
+  controller: Controller,
+): number | undefined {
+  const { cluster, operations } = controller;
+  const { application, undoes, user, grant } = intent;
+  const names = outcome.changes.map(({ name }) => name);
+  const projects = undoes ? [undoes.project] : [...new Set(names.map(projectOf))];
+  const project = projects.length === 1 ? projects[0]! : null;
+  const isNamed = project !== null && project !== defaultProject;
+  const starts = intent.cause === "deploy" && !application?.only;
+  for (const other of starts
+    ? projects.flatMap((each) => operationsOn(each, controller, "stop", "start"))
+    : [])
+    operations.end(write, other, "cancelled", "a deploy replaced it");
+  const targets = targetsOf(outcome, controller);
+  const defined = application?.services.map((name) => fullName(name, project ?? defaultProject)) ?? [];
+  const wanted = [...names, ...defined].filter((name) => !intent.pruned.includes(name));
+  const pruning = [...new Set([...intent.pruned, ...takeOverPruning(targets, wanted, write, controller)])];
+  const isIdle = targets.length + pruning.length === 0 && !undoes;
+  const source = sourceOf(application);
+  if (isNamed) {
+    const record = projectRecord(project, cluster);
+    putProject(write, project, isIdle && source ? { ...record, source } : record, cluster.catalog);
+  }
+  if (isIdle) return undefined;
+  const adds =
+    isNamed && !undoes
+      ? deployRecordOf(project, outcome, { ...intent, pruned: pruning }, controller)
+      : undefined;
+  return operations.begin<RolloutRequest, RolloutResult>(write, {
+    kind: undoes ? "rollback" : "deploy",
+    subject: isNamed ? project : names.join(","),
+    project,
+    user,
+    grant,
+    request: {
+      targets,
+      rollout: cluster.catalog.registry.revision,
+      ...(isNamed && { source, adds, undoes: undoes?.deploy, starts }),
+    },
+    result: { isRecorded: false, pruning, removed: [] },
+  });
+}
+
+/** A service that is deployed only for `agent service run` is no part of a release. */
+function sourceOf(application: Application | undefined): Source | undefined {
+  if (!application || application.keepsCount) return undefined;
+  const { path = application.directory, profiles = [], services } = application;
+  return { path, profiles, services };
+}
+
+/** An unchanged service counts too while an earlier command's rollout of the same version is undecided. */
+function targetsOf({ changes, edits }: Outcome, { cluster }: Controller): NamedTarget[] {
+  const unchanged = changes.flatMap(({ name }) => cluster.catalog.state(name) ?? []);
+  const states = new Map(
+    [...unchanged, ...edits.map(({ state }) => state)].map((state) => [state.name, state]),
+  );
+  return [...states.values()]
+    .filter(({ rollout }) => isInProgress(rollout.phase) && rollout.failure === null)
+    .map(({ name, target }) => ({ name, ...target }));
+}
+
+/** No earlier operation may remove a `wanted` service. Returns the orphans of those whose rollout `targets` replace. */
+function takeOverPruning(
+  targets: readonly NamedTarget[],
+  wanted: readonly string[],
+  write: Write,
+  { operations, cluster }: Controller,
+): string[] {
+  return operations.active<RolloutRequest, RolloutResult>("deploy", "rollback").flatMap((operation) => {
+    const { request, result } = operation;
+    const pruning = result.pruning.filter((name) => !wanted.includes(name));
+    if (pruning.length < result.pruning.length)
+      operations.put(write, { ...operation, result: { ...result, pruning } });
+    const isReplaced = stillRolling(request.targets, cluster.catalog).some(({ name, target }) =>
+      targets.some((each) => each.name === name && each.version !== target.version),
+    );
+    return isReplaced && operation.state === "running" ? pruning : [];
+  });
+}
+
+function deployRecordOf(
+  project: string,
+  { edits }: Outcome,
+  intent: RolloutIntent,
+  { cluster }: Controller,
+): RolloutRequest["adds"] {
+  const { catalog, wallMs } = cluster;
+  const { cause, user, application, pruned } = intent;
+  const id = catalog.registry.revision;
+  const undo = undoOf(
+    edits.filter(({ state }) => state.rollout.id === `${id}`),
+    pruned,
+    catalog,
+  );
+  if (undo.length === 0 || application?.keepsCount) return undefined;
+  const isFirst =
+    projectRecord(project, cluster).deploys.length === 0 &&
+    statesIn(project, catalog).every((state) => countOf(state) === 0);
+  return { id, time: wallMs, cause, user, source: sourceOf(application) ?? null, undo: isFirst ? [] : undo };
+}

@@ -1,0 +1,297 @@
+/** Finishes the operations on projects. Each procedure may start again at any step (see operations/DESIGN.md). */
+import { SerialQueue } from "../../../base/serial-queue.ts";
+import { sleep } from "../../../base/sleep.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { conflict } from "../../spec/errors.ts";
+import { ingressFlagOfSecret } from "../../spec/ingress.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { secretNamesOf } from "../../spec/spec.ts";
+import { volumeId } from "../../spec/volumes.ts";
+import type { Catalog } from "../core/catalog.ts";
+import { decideRemove } from "../core/commands.ts";
+import { dependsOn } from "../core/dependencies.ts";
+import { type Cluster, stoppingProblem } from "../core/observe.ts";
+import { decideCancelAll, decideSwitch, leftToSwitch, runsOnce, statesIn } from "../core/project-commands.ts";
+import {
+  afterSuccess,
+  failureOf,
+  type RemovalRequest,
+  type RemovalResult,
+  type RolloutRequest,
+  type RolloutResult,
+  type SwitchRequest,
+  type SwitchResult,
+  stillRolling,
+} from "../core/project-operations.ts";
+import { prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
+import { isInProgress } from "../core/records.ts";
+import { healthText, isSettled } from "../core/verdict.ts";
+import type { ServiceStatus } from "../core/views.ts";
+import type { Edit, Write } from "../core/writes.ts";
+import { awaitService } from "./await-service.ts";
+import { type Controller, freesSpace } from "./controller.ts";
+import { DeployContents } from "./deploy-contents.ts";
+import type { OperationPorts } from "./deploys.ts";
+import { writeOutcome } from "./write-outcome.ts";
+
+type Rollouts = RunningOperation<RolloutRequest, RolloutResult>;
+type Switch = RunningOperation<SwitchRequest, SwitchResult>;
+type Removal = RunningOperation<RemovalRequest, RemovalResult>;
+
+/** Stopping many containers at once can keep a small host from responding. */
+const removalsMax = 10;
+/** A host saves the data of an image's VOLUME shortly after it has stopped the replica. */
+const savingMs = 2000;
+
+export class ProjectProcedures {
+  readonly #controller: Controller;
+  readonly #catalog: Catalog;
+  readonly #ports: OperationPorts;
+  /** The queue of the deploys, whose files a removal must not delete. */
+  readonly #queue: SerialQueue;
+
+  constructor(controller: Controller, ports: OperationPorts, queue: SerialQueue) {
+    this.#controller = controller;
+    this.#catalog = controller.cluster.catalog;
+    this.#ports = ports;
+    this.#queue = queue;
+  }
+
+  register(): void {
+    const { operations } = this.#controller;
+    for (const kind of ["deploy", "rollback"] as const)
+      operations.handle(kind, (each: Rollouts) => this.#finishRollouts(each));
+    for (const kind of ["stop", "start"] as const)
+      operations.handle(kind, (each: Switch) => this.#switchAll(each));
+    operations.handle("remove", (each: Removal) => this.#remove(each));
+  }
+
+  /** Once the rollouts have succeeded, it is too late to cancel. */
+  async #finishRollouts(operation: Rollouts): Promise<void> {
+    const { project, request } = operation.record;
+    const catalog = this.#catalog;
+    if (!operation.record.result.isRecorded) {
+      await this.#awaitRollouts(operation);
+      const isNamed = project !== null && project !== defaultProject;
+      if (!isNamed && operation.record.result.pruning.length === 0) return;
+      await this.#removing(
+        isNamed ? [...prunedIn(storedProject(project, catalog))] : [],
+        operation,
+        (_cluster, write) => {
+          if (isNamed)
+            putProject(write, project, afterSuccess(storedProject(project, catalog), request), catalog);
+          operation.save(write, { isRecorded: true });
+          return [];
+        },
+      );
+    }
+    while (operation.record.result.pruning.length > 0) await this.#pruneSome(operation);
+    const { removed } = operation.record.result;
+    if (removed.length === 0) return;
+    operation.show(`removing ${removed.join(", ")}`);
+    await operation.untilDone(() => !removed.some((name) => catalog.state(name)?.removing));
+    await operation.update({}, ...removed.map((name) => `${name}: removed`));
+  }
+
+  async #awaitRollouts(operation: Rollouts): Promise<void> {
+    const { targets } = operation.record.request;
+    const haveEnded = (): boolean => {
+      const rolling = stillRolling(targets, this.#catalog);
+      operation.show(rolling.map(({ name, rollout }) => `${name}: ${rollout.phase}`).join("; "));
+      return rolling.length === 0;
+    };
+    await operation.untilDone(() => haveEnded() || operation.signal.aborted);
+    if (operation.signal.aborted) {
+      await this.#write(operation, ({ catalog }, write) => {
+        operation.save(write, {});
+        return decideCancelAll(stillRolling(targets, catalog), catalog).edits;
+      });
+      await operation.untilDone(haveEnded);
+    }
+    const problem = failureOf(targets, this.#catalog);
+    if (problem === null) return;
+    operation.signal.throwIfAborted();
+    throw conflict(problem);
+  }
+
+  #pruneSome(operation: Rollouts): Promise<void> {
+    const batch = operation.record.result.pruning.slice(0, removalsMax);
+    return this.#removing(batch, operation, (cluster, write) => {
+      const { catalog } = cluster;
+      const { request, result } = operation.record;
+      const states = batch
+        .filter((name) => result.pruning.includes(name))
+        .flatMap((name) => catalog.state(name) ?? []);
+      for (const state of states) {
+        const { name, stable, provenance } = state;
+        const version = catalog.version(name, stable?.version);
+        const mayReturn =
+          request.adds?.undo.some((each) => each.name === name) &&
+          !state.removing &&
+          !runsOnce(state, cluster);
+        if (version && mayReturn) write.record(prunedKey(name), { version, provenance });
+      }
+      operation.save(write, {
+        pruning: result.pruning.filter((name) => !batch.includes(name)),
+        removed: [...result.removed, ...states.map(({ name }) => name)],
+      });
+      return states.map(({ name }) => decideRemove(name, catalog));
+    });
+  }
+
+  /** A service starts after its dependencies, and stops before them. One that cannot start holds up only those that need it. */
+  async #switchAll(operation: Switch): Promise<void> {
+    const { kind, request, result } = operation.record;
+    const states = request.services
+      .filter((name) => !result.done.includes(name))
+      .flatMap((name) => this.#catalog.state(name) ?? []);
+    const [writes, outcomes] = [
+      new SerialQueue(),
+      new Map(states.map((state) => [state, Promise.withResolvers<string | null>()])),
+    ];
+    const active = new Set<string>();
+    const showActive = (): void =>
+      operation.show(`${kind === "stop" ? "stopping" : "starting"} ${[...active].join(", ")}`);
+    for (const [state, { resolve, reject }] of outcomes) {
+      const earlier = states.filter((other) => {
+        const [dependent, dependency] = kind === "stop" ? [other, state] : [state, other];
+        // Versions from different deploys may depend on each other in a cycle.
+        return (
+          dependsOn(dependent, dependency, this.#catalog) && !dependsOn(dependency, dependent, this.#catalog)
+        );
+      });
+      const inTurn = async (): Promise<string | null> => {
+        const problems = await Promise.all(earlier.map((other) => outcomes.get(other)!.promise));
+        if (kind === "start" && problems.some(Boolean)) return `${state.name} stays stopped`;
+        active.add(state.name);
+        showActive();
+        const problem = await this.#switchOne(state.name, operation, writes);
+        if (active.delete(state.name) && active.size > 0) showActive();
+        return problem;
+      };
+      inTurn().then(resolve, reject);
+    }
+    const all = [...outcomes.values()].map(({ promise }) => promise);
+    await Promise.allSettled(all);
+    const problems = (await Promise.all(all)).filter(Boolean);
+    if (problems.length > 0) throw conflict(problems.join("; "));
+  }
+
+  /** Returns the problem if the service has missed its deadline. */
+  async #switchOne(name: string, operation: Switch, writes: SerialQueue): Promise<string | null> {
+    const catalog = this.#catalog;
+    const stops = operation.record.kind === "stop";
+    // A restart or a part of a file may have begun a rollout meanwhile.
+    await operation.until(() => {
+      const state = catalog.state(name);
+      return !state || !catalog.deployOf(state).some(({ rollout }) => isInProgress(rollout.phase));
+    });
+    await writes.run(() =>
+      this.#write(operation, (cluster, write) => {
+        operation.signal.throwIfAborted();
+        operation.save(write, {});
+        const left = leftToSwitch(projectOf(name), stops, cluster).filter((state) => state.name === name);
+        return decideSwitch(left, stops, cluster).edits;
+      }),
+    );
+    const isDone = (status: ServiceStatus): boolean =>
+      stops
+        ? status.replicas.length === 0 && !catalog.hasStopping(name)
+        : status.mode === "job" || isSettled(status);
+    const { status, problem } = await awaitService(name, isDone, operation, this.#controller);
+    if (problem && stops)
+      return `${name} has not stopped: ${stoppingProblem(name, this.#controller.cluster) ?? `see agent service status ${name}`}`;
+    if (problem || !status) return problem;
+    const line = `${name}: ${stops ? "stopped" : `version ${status.version} is deployed, ${healthText(status)}`}`;
+    await writes.run(() => operation.update({ done: [...operation.record.result.done, name] }, line));
+    return null;
+  }
+
+  async #remove(operation: Removal): Promise<void> {
+    const { subject: project, request } = operation.record;
+    const catalog = this.#catalog;
+    const hadImageData = statesIn(project, catalog).some((state) => "imageData" in state);
+    while (statesIn(project, catalog).length > 0) await this.#removeSome(operation);
+    await this.#removing([...prunedIn(storedProject(project, catalog))], operation, (_cluster, write) => {
+      putProject(write, project, null, catalog);
+      return [];
+    });
+    if (!request.deletesData) return;
+    if (hadImageData) {
+      await operation.until(() => !operation.record.result.removed.some((name) => catalog.hasStopping(name)));
+      await sleep(this.#ports.clock, savingMs, operation.signal);
+    }
+    await this.#ports.findVolumes?.();
+    await this.#deleteVolumes(operation);
+    await this.#deleteSecrets(operation);
+  }
+
+  async #removeSome(operation: Removal): Promise<void> {
+    const catalog = this.#catalog;
+    const names = statesIn(operation.record.subject, catalog)
+      .slice(0, removalsMax)
+      .map(({ name }) => name);
+    operation.show(`removing ${names.join(", ")}`);
+    await this.#removing(names, operation, (_cluster, write) => {
+      operation.signal.throwIfAborted();
+      operation.save(write, { removed: [...new Set([...operation.record.result.removed, ...names])] });
+      return names.flatMap((name) => (catalog.state(name) ? decideRemove(name, catalog) : []));
+    });
+    await operation.until(() => !names.some((name) => catalog.state(name)));
+    await operation.update({}, ...names.map((name) => `${name}: removed`));
+  }
+
+  /** A volume that has been imported since the user confirmed stays. */
+  async #deleteVolumes(operation: Removal): Promise<void> {
+    const { subject: project, request } = operation.record;
+    const saved = this.#catalog
+      .allVolumes()
+      .filter(({ owner, name }) => projectOf(owner) === project && /^image-\d+-\d+\./.test(name));
+    for (const id of new Set([...request.volumes, ...saved.map(volumeId)])) {
+      const { removedVolumes } = operation.record.result;
+      if (removedVolumes.includes(id)) continue;
+      if (this.#catalog.allVolumes().some((volume) => volumeId(volume) === id))
+        await this.#ports.removeVolume(operation, id, request.forget);
+      await operation.update({ removedVolumes: [...removedVolumes, id] });
+    }
+  }
+
+  async #deleteSecrets(operation: Removal): Promise<void> {
+    const [catalog, { secrets }] = [this.#catalog, this.#ports];
+    for (const name of operation.record.request.secrets) {
+      const { removedSecrets } = operation.record.result;
+      if (removedSecrets.includes(name)) continue;
+      operation.signal.throwIfAborted();
+      const isUsed = catalog
+        .states()
+        .flatMap((state) => catalog.specsInUse(state))
+        .some((spec) => secretNamesOf(spec).includes(name));
+      if (isUsed || ingressFlagOfSecret(name, catalog.registry.records))
+        throw conflict(
+          `the secret ${name} is used outside the project; agent secret remove ${name} says where`,
+        );
+      if ((await secrets.currentVersions([name])).has(name)) await secrets.remove(name);
+      await operation.update({ removedSecrets: [...removedSecrets, name] });
+    }
+  }
+
+  /** `#write`, after which the stored files that these services no longer need are deleted. */
+  #removing(services: readonly string[], operation: RunningOperation, decide: Decide): Promise<void> {
+    const write = (): Promise<void> => this.#write(operation, decide);
+    if (services.length === 0) return write();
+    return this.#queue.run(() =>
+      new DeployContents(this.#ports.secrets, this.#catalog).pruning(services, write),
+    );
+  }
+
+  async #write({ record }: RunningOperation, decide: Decide): Promise<void> {
+    await writeOutcome(
+      this.#controller,
+      record.grant,
+      (cluster, write) => ({ edits: decide(cluster, write) }),
+      freesSpace,
+    );
+  }
+}
+
+type Decide = (cluster: Cluster, write: Write) => readonly Edit[];

@@ -1,0 +1,291 @@
+/** The commands on a whole project. Each checks its whole plan, and stores an operation that project-procedures.ts finishes. */
+import type { Grant } from "../../../api/core/access.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { volumeId } from "../../spec/volumes.ts";
+import {
+  assertClaimsFree,
+  assertEditAllowed,
+  assertSecretUnprotected,
+  assertUnprotected,
+} from "../core/confinement.ts";
+import { summaryOf } from "../core/describe.ts";
+import { decideStep, projectRecord } from "../core/earlier-projects.ts";
+import type { Cluster } from "../core/observe.ts";
+import {
+  assertNamedProject,
+  decideCancelAll,
+  decideWholeSwitch,
+  earlierProject,
+  isStopped,
+  removalChanges,
+  servicesOf,
+  statesIn,
+} from "../core/project-commands.ts";
+import {
+  assertNoneOf,
+  projectKinds,
+  type RemovalRequest,
+  type RemovalResult,
+  type RolloutResult,
+  type SwitchRequest,
+  type SwitchResult,
+} from "../core/project-operations.ts";
+import { type Outcome, planRollout } from "../core/project-plan.ts";
+import {
+  type DeployRecord,
+  emptyProject,
+  type ProjectRecord,
+  putProject,
+  type Undo,
+} from "../core/project-record.ts";
+import {
+  type DeployView,
+  healthOf,
+  type ProjectStatus,
+  type ProjectSummary,
+} from "../core/project-status.ts";
+import type { Version } from "../core/records.ts";
+import type { DeployResponse, ServiceSummary } from "../core/views.ts";
+import type { Write } from "../core/writes.ts";
+import { type Controller, freesSpace } from "./controller.ts";
+import type { OperationPorts } from "./deploys.ts";
+import { awaitRecords, beginRollout, operationsOn } from "./project-intents.ts";
+import { writeOutcome } from "./write-outcome.ts";
+
+export interface RemovalOptions {
+  readonly volumes?: boolean;
+  /** With `volumes`, the project's name. */
+  readonly confirm?: string | undefined;
+  readonly forget?: boolean;
+}
+
+export class Projects {
+  readonly #controller: Controller;
+  readonly #ports: OperationPorts;
+  readonly #grant: Grant | undefined;
+
+  constructor(controller: Controller, ports: OperationPorts, grant: Grant | undefined) {
+    this.#controller = controller;
+    this.#ports = ports;
+    this.#grant = grant;
+  }
+
+  list(all: readonly ServiceSummary[]): ProjectSummary[] {
+    const [services, volumes] = [Map.groupBy(all, ({ name }) => projectOf(name)), this.#volumes()];
+    return [...new Set([...services.keys(), ...volumes.keys()])]
+      .filter((name) => hasProject(this.#grant, name))
+      .sort()
+      .map((name) => this.#summaryOf(name, services.get(name) ?? [], volumes.get(name) ?? []));
+  }
+
+  status(project: string): ProjectStatus {
+    const { cluster } = this.#controller;
+    const services = statesIn(project, cluster.catalog).map((state) => summaryOf(state, cluster));
+    const volumes = this.#volumes().get(project) ?? [];
+    if (!hasProject(this.#grant, project) || services.length + volumes.length === 0)
+      throw new ServiceError(
+        "services.not-found",
+        `project ${JSON.stringify(project)} not found; run agent project list`,
+      );
+    return {
+      ...this.#summaryOf(project, services, volumes),
+      deploys: this.#recordOf(project).deploys.map(viewOf),
+    };
+  }
+
+  async switch(project: string, stops: boolean, user: string | undefined): Promise<DeployResponse> {
+    const kind = stops ? "stop" : "start";
+    await this.#prepare(project);
+    return this.#controller.change(
+      (cluster, write) => {
+        const { catalog } = cluster;
+        const { changes } = this.#wantSwitch(project, stops, cluster, write);
+        const same = operationsOn(project, this.#controller, kind).find(({ state }) => state === "running");
+        const lingering = statesIn(project, catalog).filter(
+          (state) =>
+            stops &&
+            isStopped(state) &&
+            (catalog.replicasOf(state.name).length > 0 || catalog.hasStopping(state.name)),
+        );
+        const services = [...changes, ...lingering].map(({ name }) => name);
+        if (same || services.length === 0) return { changes, operation: same?.id };
+        const intent = { kind, subject: project, project, user, grant: this.#grant } as const;
+        const operation = this.#controller.operations.begin<SwitchRequest, SwitchResult>(write, {
+          ...intent,
+          request: { services },
+          result: { done: [] },
+        });
+        return { changes, operation };
+      },
+      stops ? freesSpace : {},
+    );
+  }
+
+  /** For the routes of 0.4.0, whose client repeats the request. */
+  async step(project: string, stops: boolean, inOrder: boolean): Promise<DeployResponse> {
+    await this.#prepare(project);
+    const decide = (cluster: Cluster, write: Write): Outcome => {
+      this.#wantSwitch(project, stops, cluster, write);
+      return decideStep(project, stops, inOrder, cluster);
+    };
+    const { changes } = await writeOutcome(this.#controller, this.#grant, decide, stops ? freesSpace : {});
+    return { changes };
+  }
+
+  async rollback(project: string, force: boolean, user: string | undefined): Promise<DeployResponse> {
+    const [controller, grant] = [this.#controller, this.#grant];
+    await this.#prepare(project);
+    const cancelled = await writeOutcome(
+      controller,
+      grant,
+      ({ catalog }) => decideCancelAll(servicesOf(project, catalog), catalog),
+      freesSpace,
+    );
+    if (cancelled.changes.length > 0) return { changes: cancelled.changes };
+    for (const { version } of earlierProject(project, this.#recordOf(project), controller.cluster).drafts)
+      await assertSecretsKept(version, this.#ports);
+    const decide = (cluster: Cluster, write: Write): Outcome & DeployResponse => {
+      assertNoneOf(
+        operationsOn(project, controller, ...projectKinds).filter(
+          ({ result }) => !(result as Partial<RolloutResult>).isRecorded,
+        ),
+      );
+      const { undoes, drafts, orphans, notes } = earlierProject(project, this.#recordOf(project), cluster);
+      for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, cluster.catalog);
+      for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
+      const { agentPorts, serverNames } = this.#ports;
+      const facts = {
+        cause: "rollback",
+        isRollback: true,
+        orphans,
+        agentPorts,
+        serverNames: serverNames(),
+        skipsDownMembers: force,
+      };
+      const outcome = planRollout(drafts, facts, cluster);
+      const intent = { cause: "rollback", user, grant, pruned: orphans, undoes: { project, deploy: undoes } };
+      return { ...outcome, orphans, notes, operation: beginRollout(outcome, intent, write, controller) };
+    };
+    const {
+      changes,
+      orphans = [],
+      notes = [],
+      operation,
+    } = await writeOutcome(controller, grant, decide, freesSpace);
+    // A client would follow an orphan that the rollout stops until after its removal.
+    return { changes: changes.filter(({ name }) => !orphans.includes(name)), orphans, notes, operation };
+  }
+
+  async remove(project: string, options: RemovalOptions, user: string | undefined): Promise<DeployResponse> {
+    const [controller, grant] = [this.#controller, this.#grant];
+    const { volumes: deletesData = false, forget = false } = options;
+    await this.#prepare(project);
+    if (deletesData && options.confirm !== project)
+      throw new ServiceError("services.invalid", `the confirmation must be ${project}; nothing was removed`);
+    const stored = deletesData && !this.#ports.lacksClusterKey ? await this.#ports.secrets.list() : [];
+    const secrets = stored.map(({ name }) => name).filter((name) => projectOfSecret(name) === project);
+    return controller.change((cluster, write) => {
+      const { services, volumes } = this.status(project);
+      if (deletesData && volumes.length + secrets.length > 0) assertDeletesData(grant);
+      for (const { name } of grant ? services : []) assertUnprotected(name, cluster.catalog);
+      for (const name of grant ? secrets : []) assertSecretUnprotected(name, project, cluster.catalog);
+      const request = {
+        deletesData: deletesData && (!grant || grant.deleteData === true),
+        forget,
+        volumes,
+        secrets,
+      };
+      const changes = removalChanges(project, cluster);
+      const removals = operationsOn(project, controller, "remove");
+      const same = removals.find(
+        (each) =>
+          each.state === "running" && (each.request as RemovalRequest).deletesData === request.deletesData,
+      );
+      if (same) return { changes, operation: same.id };
+      assertNoneOf(removals);
+      for (const other of operationsOn(project, controller, ...projectKinds))
+        controller.operations.end(write, other, "cancelled", "the project was removed");
+      const result: RemovalResult = { removed: [], removedVolumes: [], removedSecrets: [] };
+      return {
+        changes,
+        operation: controller.operations.begin(write, {
+          kind: "remove",
+          subject: project,
+          project,
+          user,
+          grant,
+          request,
+          result,
+        }),
+      };
+    }, freesSpace);
+  }
+
+  async #prepare(project: string): Promise<void> {
+    assertProject(this.#grant, project, project);
+    assertNamedProject(project);
+    await awaitRecords(this.#controller);
+  }
+
+  /** Records what is wanted. Returns the whole plan, which is checked now so that nothing is refused halfway. */
+  #wantSwitch(project: string, stops: boolean, cluster: Cluster, write: Write): Outcome {
+    assertNoneOf(operationsOn(project, this.#controller, "remove"));
+    const whole = decideWholeSwitch(project, stops, cluster);
+    for (const edit of whole.edits) if (this.#grant) assertEditAllowed(edit, this.#grant, cluster.catalog);
+    for (const other of operationsOn(project, this.#controller, stops ? "start" : "stop"))
+      this.#controller.operations.end(write, other, "cancelled", `a ${stops ? "stop" : "start"} replaced it`);
+    putProject(write, project, { ...this.#recordOf(project), stopped: stops }, cluster.catalog);
+    return whole;
+  }
+
+  #recordOf(project: string): ProjectRecord {
+    return project === defaultProject ? emptyProject : projectRecord(project, this.#controller.cluster);
+  }
+
+  #volumes(): Map<string, string[]> {
+    const groups = Map.groupBy(this.#controller.cluster.catalog.allVolumes(), ({ owner }) =>
+      projectOf(owner),
+    );
+    return new Map([...groups].map(([project, volumes]) => [project, volumes.map(volumeId).sort()]));
+  }
+
+  #summaryOf(name: string, services: readonly ServiceSummary[], volumes: readonly string[]): ProjectSummary {
+    const { stopped, source } = this.#recordOf(name);
+    const operation = operationsOn(name, this.#controller, ...projectKinds).at(-1);
+    return {
+      name,
+      ...healthOf(services, operation?.kind),
+      stopped,
+      source,
+      operation: operation?.id ?? null,
+      services,
+      volumes,
+    };
+  }
+}
+
+function viewOf({ time, cause, user, source, undo }: DeployRecord): DeployView {
+  const named = (matches: (each: Undo) => unknown): string[] => undo.filter(matches).map(({ name }) => name);
+  return {
+    time,
+    cause,
+    user,
+    path: source?.path ?? null,
+    added: named(({ isNew }) => isNew),
+    changed: named(({ isNew, isPruned }) => !isNew && !isPruned),
+    pruned: named(({ isPruned }) => isPruned),
+  };
+}
+
+export async function assertSecretsKept(
+  { spec, secretVersions }: Version,
+  { hasSecret }: OperationPorts,
+): Promise<void> {
+  for (const [secret, version] of Object.entries(secretVersions)) {
+    if (await hasSecret(secret, version)) continue;
+    const problem = `that version of ${spec.name} uses a value of the secret ${secret} that has been deleted`;
+    throw conflict(`${problem}; deploy its file again instead`);
+  }
+}
