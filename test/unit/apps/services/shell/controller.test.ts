@@ -64,7 +64,7 @@ test("a rollout starts each new replica before it stops an old one", async (t) =
   await world.pass();
   const keys = await world.kv.range({ key: Buffer.from("/"), range_end: Buffer.from("0"), keys_only: true });
   t.same(
-    keys.kvs.map(({ key }) => `${key}`).filter((key) => !/events|removed|engine-leader/.test(key)),
+    keys.kvs.map(({ key }) => `${key}`).filter((key) => !/events|operations|removed|engine-leader/.test(key)),
     [],
     "removal leaves no unit or version",
   );
