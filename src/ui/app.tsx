@@ -1,4 +1,5 @@
 /** The frame around the views: login state, navigation, theme and connection. */
+
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { problemOfText } from "../base/problem.ts";
@@ -13,6 +14,7 @@ import { Keys } from "./views/keys.tsx";
 import { Logs } from "./views/logs.tsx";
 import { Machine, Machines } from "./views/machines.tsx";
 import { Network } from "./views/network.tsx";
+import { Operation, Operations } from "./views/operations.tsx";
 import { Overview } from "./views/overview.tsx";
 import { Project } from "./views/project.tsx";
 import { Raft } from "./views/raft.tsx";
@@ -33,6 +35,7 @@ const applications: readonly Entry[] = [
   ["volumes", "Volumes", "volumes"],
   ["images", "Images", "images"],
   ["secrets", "Secrets", "secrets"],
+  ["operations", "Operations", "busy"],
   ["logs", "Logs", "logs"],
 ];
 const infrastructure: readonly Entry[] = [
@@ -157,6 +160,8 @@ function View({
       return name === null ? <Volumes /> : <Volume {...cluster} id={name} />;
     case "projects":
       return <Project {...cluster} name={name ?? ""} />;
+    case "operations":
+      return name === null ? <Operations {...cluster} /> : <Operation {...cluster} id={name} />;
     case "terminal":
       return <Terminal {...cluster} name={name ?? ""} />;
     case "images":

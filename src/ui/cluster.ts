@@ -15,6 +15,7 @@ export interface Cluster {
 
 export type Section =
   | "projects"
+  | "operations"
   | "services"
   | "routes"
   | "volumes"

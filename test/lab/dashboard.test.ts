@@ -223,6 +223,15 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await row("stripe-key").waitFor();
       t.notMatch(await page.content(), "hunter2");
       await check(t, "secrets");
+      await go("Operations");
+      await row("deploy shop", "succeeded").first().waitFor();
+      await check(t, "operations");
+      await page
+        .getByRole("link", { name: /deploy shop/ })
+        .first()
+        .click();
+      await see(/^Started /);
+      await check(t, "operation");
     },
   );
 
@@ -455,6 +464,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
         ["Volumes", "storefront.shop/uploads"],
         ["Images"],
         ["Secrets"],
+        ["Operations"],
         ["Raft"],
         ["Units", "picky.service"],
         ["Machines"],

@@ -1,21 +1,23 @@
-/** Groups services, routes and usage by project. A project has no record of its own. */
+/** Groups services, routes and usage by project. */
+
 import type { RouteView } from "../../apps/ingress/core/views.ts";
+import { healthOf, type ProjectSummary } from "../../apps/services/core/project-status.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { projectOf } from "../../apps/spec/names.ts";
 import { routeState, type State, serviceState, stateOf, worstFirst } from "./states.ts";
 
 export interface Project {
   readonly name: string;
-  /** That of the service or route that most needs attention. */
   readonly state: State;
   readonly services: readonly ServiceSummary[];
   /** Without redirects. */
   readonly routes: readonly RouteView[];
 }
 
-/** Those with problems first. */
+/** Those with problems first. `summaries` is undefined until the leader has sent them, which one before 0.5.0 never does. */
 export function projectsOf(
   services: readonly ServiceSummary[],
+  summaries: readonly ProjectSummary[] | undefined,
   routes: readonly RouteView[] = [],
 ): Project[] {
   const served = Map.groupBy(
@@ -24,9 +26,7 @@ export function projectsOf(
   );
   const projects = [...Map.groupBy(services, ({ name }) => projectOf(name))].map(([name, own]): Project => {
     const sorted = worstFirst(own, serviceState);
-    const failing = (served.get(name) ?? []).map(routeState).filter(({ tone }) => tone === "bad");
-    const worst = worstFirst([serviceState(sorted[0]!), ...failing], (state) => state)[0]!;
-    const state = worst.tone === "good" ? stateOf("healthy") : worst;
+    const state = stateOf((summaries?.find((each) => each.name === name) ?? healthOf(own)).health);
     return { name, state, services: sorted, routes: worstFirst(served.get(name) ?? [], routeState) };
   });
   return worstFirst(

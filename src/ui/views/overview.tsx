@@ -10,7 +10,7 @@ import { hostsOf } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
 import { type Finding, verdictOf } from "../model/verdict.ts";
 import { Events } from "./events.tsx";
-import { ProjectCard } from "./project.tsx";
+import { ProjectCard, useProjects } from "./project.tsx";
 import { useRoutes } from "./routes.tsx";
 import { UsageCharts, useUsage } from "./usage.tsx";
 
@@ -20,6 +20,7 @@ const projectsMax = 12;
 export function Overview({ status, services }: Cluster): JSX.Element {
   const problems = usePoll("problems", 2000, (signal) => call("GET /argosy/v1/problems", { signal }));
   const routes = useRoutes();
+  const summaries = useProjects();
   const usage = useUsage();
   // Without a leader these lists only time out, and the verdict must not wait for that.
   if (status.cluster.leader !== null && [services, problems].some(({ data, error }) => !data && !error))
@@ -29,7 +30,7 @@ export function Overview({ status, services }: Cluster): JSX.Element {
     services: listOf(services, services.data),
     routes: listOf(routes, routes.data?.routes),
   });
-  const projects = projectsOf(services.data ?? [], routes.data?.routes);
+  const projects = projectsOf(services.data ?? [], summaries, routes.data?.routes);
   const hosts = hostsOf(status);
   return (
     <Page

@@ -1,9 +1,13 @@
 /** A project: its card on the overview, and its own page. */
+
 import type { JSX } from "preact";
+import type { ProjectSummary } from "../../apps/services/core/project-status.ts";
 import { localName, projectOf } from "../../apps/spec/names.ts";
 import type { ServiceUsage, Usage } from "../../apps/usage/core/views.ts";
+import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Badge, Card, Empty, Loaded, Name, Page } from "../components/layout.tsx";
+import { usePoll } from "../live.ts";
 import { type Project as ProjectView, projectsOf, total } from "../model/projects.ts";
 import { routeState, serviceState } from "../model/states.ts";
 import { count, plural } from "../model/text.ts";
@@ -14,6 +18,11 @@ import { VolumesOf } from "./volumes.tsx";
 
 const servicesMax = 5;
 const urlsMax = 3;
+
+export function useProjects(): readonly ProjectSummary[] | undefined {
+  const { data, error } = usePoll("projects", 2000, (signal) => call("GET /argosy/v1/projects", { signal }));
+  return error ? undefined : data?.projects;
+}
 
 export function ProjectCard({
   project: { name, state, services, routes },
@@ -88,9 +97,18 @@ export function ProjectCard({
 export function Project({ name, services }: Cluster & { name: string }): JSX.Element {
   const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
   const usage = useUsage();
-  const project = projectsOf(services.data ?? []).find((each) => each.name === name);
+  const summaries = useProjects();
+  const { operation } = summaries?.find((each) => each.name === name) ?? {};
+  const project = projectsOf(services.data ?? [], summaries).find((each) => each.name === name);
   return (
-    <Page title={name} parent={["Overview", "#/"]} state={project?.state}>
+    <Page
+      title={name}
+      parent={["Overview", "#/"]}
+      state={project?.state}
+      actions={
+        operation && <a href={linkTo("operations", String(operation))}>Operation {operation} is running</a>
+      }
+    >
       <Loaded live={services}>
         {() =>
           project ? (

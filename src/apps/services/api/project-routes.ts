@@ -89,7 +89,6 @@ export const projectRoutes = {
     route("GET /argosy/v1/projects/:name", {
       summary: "Get a project and its earlier deploys",
       ...reading,
-      dashboard: {},
       response: view<ProjectStatus>("Project", { ...summary, deploys: list(deploy, "Newest first") }),
       errors: { 404: "Not found" },
       handle: ({ params }, { leader }) => leader.call("project", params.name),
