@@ -1,8 +1,10 @@
 /** Finishes the operations on projects. Each procedure may start again at any step (see operations/DESIGN.md). */
+
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { conflict } from "../../spec/errors.ts";
+import { savedPathOf } from "../../spec/image-data.ts";
 import { ingressFlagOfSecret } from "../../spec/ingress.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
 import { secretNamesOf } from "../../spec/spec.ts";
@@ -210,7 +212,7 @@ export class ProjectProcedures {
   async #remove(operation: Removal): Promise<void> {
     const { subject: project, request } = operation.record;
     const catalog = this.#catalog;
-    const hadImageData = statesIn(project, catalog).some((state) => "imageData" in state);
+    const hadImageData = statesIn(project, catalog).some(({ imageData }) => imageData?.length);
     while (statesIn(project, catalog).length > 0) await this.#removeSome(operation);
     await this.#removing([...prunedIn(storedProject(project, catalog))], operation, (_cluster, write) => {
       putProject(write, project, null, catalog);
@@ -246,7 +248,7 @@ export class ProjectProcedures {
     const { subject: project, request } = operation.record;
     const saved = this.#catalog
       .allVolumes()
-      .filter(({ owner, name }) => projectOf(owner) === project && /^image-\d+-\d+\./.test(name));
+      .filter(({ owner, name }) => projectOf(owner) === project && savedPathOf({ owner, name }));
     for (const id of new Set([...request.volumes, ...saved.map(volumeId)])) {
       const { removedVolumes } = operation.record.result;
       if (removedVolumes.includes(id)) continue;
