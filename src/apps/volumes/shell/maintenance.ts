@@ -3,6 +3,7 @@ import { AgentError, messageOf } from "../../../base/errors.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { within } from "../../../base/within.ts";
 import type { Cluster } from "../../services/core/observe.ts";
+import { recordKeys } from "../../services/core/records.ts";
 import { expiredVolumes } from "../../services/core/slots/image-data.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
@@ -47,20 +48,30 @@ export function maintain(leader: VolumeLeader): void {
 /** Lists the volumes that hosts save from an image's VOLUME, without waiting for the hourly survey, and deletes those that have expired. */
 function maintainImageData(leader: VolumeLeader): void {
   const watched = new Map<string, { owner: string; unit: string; machine: string; surveys: number }>();
+  const { catalog } = leader.cluster;
+  const watch = (owner: string): void => {
+    const recorded = catalog.state(owner)?.imageData;
+    if (!recorded) return;
+    // The replicas of a deploy that fails are never recorded.
+    const running = catalog.replicasOf(owner).map(({ name, target }) => ({ unit: name, machine: target }));
+    for (const { unit, machine } of [...recorded, ...running])
+      if (machine) watched.set(`${unit} ${machine}`, { owner, unit, machine, surveys: 0 });
+  };
+  const prefix = recordKeys.state("");
+  for (const service of catalog.names) watch(service);
+  leader.controller.onRecords((keys) => {
+    for (const key of keys) if (key.startsWith(prefix)) watch(key.slice(prefix.length));
+  });
   const step = async (): Promise<number> => {
-    const { catalog } = leader.cluster;
-    const recorded = new Set<string>();
-    for (const { name: owner, imageData = [] } of catalog.states())
-      for (const { unit, machine } of imageData) {
-        recorded.add(`${unit} ${machine}`);
-        watched.set(`${unit} ${machine}`, { owner, unit, machine, surveys: 0 });
-      }
     for (const [key, left] of watched) {
       const isUp = isLive(left.machine, leader.cluster) && followsRecords(left.machine, leader.cluster);
       const mayRun =
         catalog.registry.releases.has(left.unit) ||
         catalog.registry.units.get(left.unit)?.target === left.machine;
-      if (recorded.has(key) || (isUp && mayRun)) continue;
+      const isRecorded = catalog
+        .state(left.owner)
+        ?.imageData?.some(({ unit, machine }) => unit === left.unit && machine === left.machine);
+      if (isRecorded || (isUp && mayRun)) continue;
       // The first survey can come before the host has seen the record change.
       if (!isUp || ++left.surveys === 2) watched.delete(key);
       if (isUp) await survey(leader, left.machine, left.owner);

@@ -323,3 +323,15 @@ test("a deploy names a writer of an inactive profile", async (t) => {
   await apply([service("db", "data")], file);
   t.match(await apply([service("debug", "data")], file), [{ warnings: [/db is not part of this deploy/] }]);
 });
+
+test("the data that a host saves of a short-lived replica is listed within seconds", async (t) => {
+  const { apply, call, disks, pass, running, volume } = await open(t);
+  await pass(60_000);
+  await apply([service("db")]);
+  running.get("db@1.service").set({ health: "stable", imageVolumes: "/data" });
+  await pass(500);
+  await call("remove", "db");
+  disks.disk("h1", { owner: "db", name: "image-1-1798946482.data" }).active = { rows: ["row"] };
+  await pass(10_000);
+  t.match((await volume("list")).volumes, [{ state: "unused", host: "h1" }]);
+});
