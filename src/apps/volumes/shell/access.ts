@@ -22,6 +22,7 @@ export interface VolumeAccessModules {
 }
 
 const errorBytesMax = 4096;
+const statePrefix = recordKeys.state("");
 
 export function leadVolumes(
   services: LeaderAccess,
@@ -29,7 +30,9 @@ export function leadVolumes(
 ): LeaderCommands<VolumeOperations> {
   return services.addTask({
     name: "volumes",
-    isNeededFor: (key) => key.startsWith(recordKeys.volumes("")),
+    isNeededFor: (key, catalog) =>
+      key.startsWith(recordKeys.volumes("")) ||
+      (key.startsWith(statePrefix) && catalog.state(key.slice(statePrefix.length))?.imageData !== undefined),
     operationKinds: ["drain"],
     open,
   });
