@@ -218,6 +218,7 @@ for address in "old", "new":
     await cluster.shell(`agent init --from-backup ${access} --recovery-key-file ${sharedPath}/recovery.key`);
     for (const host of servers.slice(1)) await cluster.join(host);
     const output = await cluster.shell(`exec 2>&1\n${commandsOf("Restore a backup")}`);
+    t.match(output, /ERROR: .*already exists/, "the errors of psql are shown");
     t.notMatch(output, /ERROR: (?!.*already exists)/);
     await cluster.recovered();
     await cluster.checkRows(backedUp);

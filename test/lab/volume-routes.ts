@@ -73,6 +73,10 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   const { backups } = await job("POST /backup/run");
   const dump = backups.find(({ kind }) => kind === "dump");
   t.equal(await call(`GET /backup/dumps/${dump.snapshot}`), "PONG\n");
+  const load = { service: "dumper", command: ["sh", "-c", "cat >&2"] };
+  const { operation } = await call("POST /backup/restore-service", load);
+  await run(server, `agent operation follow ${operation}`);
+  t.strictSame(await call(`GET /backup/load-errors/${operation}`), { errors: "PONG\n" });
   await job("POST /backup/list", {});
   await job("POST /backup/verify", {});
   await job("POST /backup/restore", {});

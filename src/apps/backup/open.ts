@@ -60,6 +60,7 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
   const leader = services.addTask({
     name: "backups",
     isNeededFor: isSetUp,
+    operationKinds: ["backup", "restore"],
     async open(controller) {
       const { BackupOperations } = await import("./shell/operations.ts");
       // Opening cleans the run directory, so it must come before this agent's own restic uses that.

@@ -1,6 +1,5 @@
-/** The `agent backup` commands, `agent volume backup`, and `agent volume restore` from a backup. */
+/** The `agent backup` commands apart from `restore`, and `agent volume backup`. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { backupOf, isoTime } from "../../apps/backup/core/snapshots.ts";
 import type { BackupStatus, JobView } from "../../apps/backup/core/views.ts";
 import { calendarOf } from "../../apps/spec/cron.ts";
@@ -10,16 +9,15 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { CliError, failure, usageError } from "../errors.ts";
-import { type CommandContext, progressOf } from "../operation/follow.ts";
-import { forSteps, show, timeText, wantsJson } from "../output.ts";
-import { throughOutage } from "../response-errors.ts";
+import type { CommandContext } from "../operation/follow.ts";
+import { show, timeText, wantsJson } from "../output.ts";
 import { streamOutput } from "../stream-output.ts";
 import { columns } from "../table.ts";
 import { ofVolume } from "../volume/names.ts";
-import { completeTask, reportProblems, type TaskResult } from "../volume/task.ts";
+import { reportProblems } from "../volume/task.ts";
 import { atOf, credentialsOf } from "./flags.ts";
+import { followJob } from "./follow.ts";
 
-const pollMs = 200;
 const reminder = `
 Keep these outside the cluster. Without them, it cannot be restored after the loss of all hosts:
   - the repository's location, password and keys
@@ -47,7 +45,7 @@ export const handleSetup: Handler = async (given, terminal) => {
     credentials: await credentialsOf(repository, given, terminal),
   };
   const client = await connect(given, terminal);
-  const { problems } = await follow(await client.call("PUT /argosy/v1/backup", { body }), {
+  const { problems } = await followJob(await client.call("PUT /argosy/v1/backup", { body }), {
     client,
     given,
     terminal,
@@ -100,7 +98,7 @@ export const handleRun: Handler = async (given, terminal) => {
 export const handleVerify: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const job = await client.call("POST /argosy/v1/backup/verify", { body: { all: given.flag("all") } });
-  const { problems } = await follow(job, { client, given, terminal });
+  const { problems } = await followJob(job, { client, given, terminal });
   show(given, terminal, { problems }, () => "");
   return reportProblems(problems, terminal);
 };
@@ -143,57 +141,9 @@ export const handleDump: Handler = async (given, terminal) => {
   return 0;
 };
 
-export const handleRestore: Handler = async (given, terminal) => {
-  const [id, at, to, only] = [given.maybe("volume"), atOf(given), given.maybe("to"), given.flag("only")];
-  if (given.flag("all") === (id !== undefined)) throw usageError("name one volume, or pass --all");
-  if (id === undefined && (to !== undefined || only))
-    throw usageError("--all cannot be combined with --to or --only");
-  const client = await connect(given, terminal);
-  const context = { client, given, terminal };
-  const started = await (id === undefined
-    ? client.call("POST /argosy/v1/backup/restore", { body: { at } })
-    : client.call("POST /argosy/v1/volumes/:id/restore", { ...ofVolume(id), body: { at, to, only } }));
-  const job = await follow(started, context);
-  const problems = [...job.problems];
-  const tasks: TaskResult[] = [];
-  // Together, because a service may become healthy only when another one's volume is back.
-  const complete = async (task: JobView["tasks"][number]): Promise<void> => {
-    const result = await completeTask(task, `restored on ${task.host}`, context).catch((error: unknown) => {
-      if (!(error instanceof CliError)) throw error;
-      return { ...task, results: [], problems: [error.message] };
-    });
-    tasks.push(result);
-    problems.push(...result.problems);
-  };
-  await Promise.all(job.tasks.map(complete));
-  show(given, terminal, { backups: job.backups, tasks, problems }, () => "");
-  return reportProblems(problems, terminal);
-};
-
-/** Polls a job until it is done, and prints its progress and notes. */
-async function follow(
-  first: JobView,
-  { client, given, terminal }: CommandContext,
-  isQuiet = false,
-): Promise<JobView> {
-  const steps = forSteps(given, terminal);
-  const progress = progressOf(steps);
-  let printed = 0;
-  for (let job = first; ; ) {
-    for (const note of job.notes.slice(printed)) steps.out(escaping`${note}\n`);
-    printed = job.notes.length;
-    if (job.isDone) return job;
-    if (job !== first && (!isQuiet || terminal.progress)) progress(job.step, job.bytes);
-    await sleep(pollMs);
-    job = await throughOutage(() =>
-      client.call("GET /argosy/v1/backup/jobs/:id", { params: { id: first.id } }),
-    );
-  }
-}
-
 async function listBackups(context: CommandContext): Promise<JobView["backups"]> {
   const body = { volume: context.given.maybe("volume") };
-  const { problems, backups } = await follow(
+  const { problems, backups } = await followJob(
     await context.client.call("POST /argosy/v1/backup/list", { body }),
     context,
     true,
@@ -203,7 +153,7 @@ async function listBackups(context: CommandContext): Promise<JobView["backups"]>
 }
 
 async function reportBackups(job: JobView, context: CommandContext): Promise<number> {
-  const { backups, problems } = await follow(job, context);
+  const { backups, problems } = await followJob(job, context);
   const lines = backups.map(
     ({ volume, time, kind, snapshot }) =>
       escaping`${volume}: backed up as of ${timeText(time)} (snapshot ${snapshot.slice(0, 8)})${kind === "dump" ? ", as a dump" : ""}\n`,

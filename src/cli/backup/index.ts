@@ -132,6 +132,31 @@ export const backup: Group = {
       load: async () => (await handlers()).handleDump,
     },
     {
+      name: "restore",
+      summary:
+        "Restore all members of a database, loading its dump with the command after --; the previous data is kept",
+      positionals: "<service> [command..]",
+      needsDashes: true,
+      options: {
+        ...atOption,
+        stop: {
+          ...value("Stop this client meanwhile, besides the services that depend on the database"),
+          isRepeatable: true,
+        },
+        copies: flag("Return to the kept copies that were in use at the time of --at, instead of a backup"),
+        detach: flag("Return once the operation has started"),
+        ...common,
+      },
+      examples: [
+        [
+          "backup restore db.shop --stop web.shop -- psql --quiet",
+          "Replace the database with its newest dump",
+        ],
+        ["backup restore db.shop --copies --at 2h", "Undo the restores of the last two hours"],
+      ],
+      load: async () => (await import("./restore.ts")).handleServiceRestore,
+    },
+    {
       name: "disable",
       summary: "Stop scheduled backups; manual backups and restores remain possible",
       positionals: "",

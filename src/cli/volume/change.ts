@@ -26,7 +26,7 @@ export const handleMove: Handler = async (given, terminal) => {
 export const handleRestore: Handler = async (given, terminal) => {
   const [copy, isEmpty] = [copyOf(given), given.flag("empty")];
   if (copy === undefined && !isEmpty)
-    return (await import("../backup/handlers.ts")).handleRestore(given, terminal);
+    return (await import("../backup/restore.ts")).handleRestore(given, terminal);
   const id = given.maybe("volume");
   const hasOthers = given.flag("all") || (given.maybe("at") ?? given.maybe("only")) !== undefined;
   if (id === undefined || hasOthers || (isEmpty && copy !== undefined))

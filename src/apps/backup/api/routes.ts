@@ -1,8 +1,10 @@
-/** The routes of backups. Those that use the repository return a job, which the client polls. */
+/** The routes of backups. Those that use the repository return a job, which the client follows. */
 import type { Readable } from "node:stream";
+import { connectionUser } from "../../../api/connection-user.ts";
 import { admins, operators, readsUnits, viewers } from "../../../api/core/access.ts";
-import { flag, optional, text, time } from "../../../api/openapi/schema.ts";
+import { flag, list, nullable, object, optional, text, time, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { operationId, waitOf, waitQuery } from "../../operations/api/schemas.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
@@ -65,9 +67,13 @@ export const backupRoutes = {
       summary: "Get the progress and result of a backup job",
       ...reading,
       dashboard: {},
+      query: waitQuery,
       response: schemas.job,
       errors: { 404: "The leader has changed, or the job ended long ago" },
-      handle: ({ params }, { leader }) => leader.call("job", params.id),
+      handle: ({ params, query }, { leader }) =>
+        query.after === undefined
+          ? leader.call("job", params.id)
+          : leader.call("watch", params.id, waitOf(query)),
     }),
     route("POST /argosy/v1/backup/list", {
       summary: "Start listing the backups in the repository",
@@ -80,7 +86,7 @@ export const backupRoutes = {
     route("POST /argosy/v1/backup/run", {
       summary: "Start backing up all volumes and the store",
       ...starting,
-      handle: (_request, { leader }) => leader.call("run"),
+      handle: ({ raw }, { leader }) => leader.call("run", connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/backup/verify", {
       summary: "Start verifying the repository",
@@ -92,7 +98,38 @@ export const backupRoutes = {
       summary: "Start restoring every volume whose host is down or whose directory is missing",
       ...starting,
       body: closed({ at }, {}),
-      handle: ({ body }, { leader }) => leader.call("restoreAll", body),
+      handle: ({ body, raw }, { leader }) => leader.call("restoreAll", body, connectionUser(raw.socket)),
+    }),
+    route("POST /argosy/v1/backup/restore-service", {
+      summary: "Start restoring all members of a database together",
+      description:
+        "It stops the service and its clients, and deletes its keys in the store. The previous data is kept.",
+      roles: operators,
+      bodyLimit: 16 * 1024,
+      body: closed(
+        {
+          service: text("db.shop"),
+          at,
+          command: where(optional(list(text("psql"), "Reads the dump from its standard input")), {
+            minItems: 1,
+          }),
+          copies: optional(flag(false, "Use the kept copies that were in use at `at`, instead of a backup")),
+          stop: where(optional(list(text("web.shop"), "Clients that do not depend on the service")), {
+            maxItems: 32,
+          }),
+        },
+        { service: "db.shop", command: ["psql"] },
+      ),
+      response: object({ operation: operationId }),
+      errors,
+      handle: ({ body, raw }, { leader }) => leader.call("restoreService", body, connectionUser(raw.socket)),
+    }),
+    route("GET /argosy/v1/backup/load-errors/:id", {
+      summary: "Get the standard error of the command with which an operation loaded a dump",
+      description: "It may quote data, so it is not stored. It is null after a change of leader.",
+      roles: operators,
+      response: object({ errors: nullable(text('ERROR:  role "app" already exists')) }),
+      handle: ({ params }, { leader }) => leader.call("loadErrors", Number(params.id)),
     }),
     route("GET /argosy/v1/backup/dumps/:snapshot", {
       summary: "Read the output of a backup command",
@@ -115,7 +152,7 @@ export const backupRoutes = {
     route("POST /argosy/v1/volumes/:id/backup", {
       summary: "Start backing up a volume, with the other volumes of its replica",
       ...starting,
-      handle: ({ params }, { leader }) => leader.call("backUp", params.id),
+      handle: ({ params, raw }, { leader }) => leader.call("backUp", params.id, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/volumes/:id/restore", {
       summary: "Start restoring a volume, with the other volumes of its replica",
@@ -124,12 +161,13 @@ export const backupRoutes = {
       body: closed(
         {
           at,
-          to: optional(text("h2", "A host name or machine ID")),
+          to: where(optional(text("h2", "A host name or machine ID")), { maxLength: 256 }),
           only: optional(flag(false, "Leave out the other volumes of the replica")),
         },
         { to: "h2" },
       ),
-      handle: ({ params, body }, { leader }) => leader.call("restore", params.id, body),
+      handle: ({ params, body, raw }, { leader }) =>
+        leader.call("restore", params.id, body, connectionUser(raw.socket)),
     }),
     forwardingRoute("backups", {
       bodyLimit: 2 * bodyLimit,

@@ -11,6 +11,7 @@ import {
   view,
   where,
 } from "../../../api/openapi/schema.ts";
+import { cursor, operationId } from "../../operations/api/schemas.ts";
 import { closed, host } from "../../services/api/schemas.ts";
 import { taskStart } from "../../volumes/api/schemas.ts";
 import type { Retention } from "../core/records.ts";
@@ -52,6 +53,8 @@ export const status = view<views.BackupStatus>("BackupStatus", {
 
 export const job = view<views.JobView>("BackupJob", {
   id: text("0b0f6e0c-6f0e-4c55-9a43-0d6f2d5f8a11"),
+  operation: optional(operationId),
+  cursor: optional(cursor),
   isDone: flag(true),
   step: text("db/data: backing up"),
   bytes: integer(2 ** 20, "Processed in this step"),

@@ -3,6 +3,8 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
 import { isHostPath, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
+import type { Choice } from "../../volumes/core/commands.ts";
+import { viewOf } from "../../volumes/core/describe.ts";
 import {
   assertNotTied,
   findVolume,
@@ -12,13 +14,16 @@ import {
   mounts,
   placeFor,
   tiedByReaders,
+  writersOf,
   writtenWith,
 } from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
+import { keptCopyLines, type TaskStart } from "../../volumes/core/views.ts";
+import type { RestorePart } from "./operations.ts";
 import { type FoundBackup, listedId, underPresentIds } from "./renames.ts";
 import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
 import { policyOf } from "./status.ts";
-import type { RestoreRequest } from "./views.ts";
+import type { BackupView, RestoreRequest } from "./views.ts";
 
 export interface RestorePlan {
   /** All that the task replaces. Those without a backup in `backups` start empty. */
@@ -50,11 +55,11 @@ export function planRestore(
   const policy = policyOf(volume, cluster.catalog);
   if (newest.kind === "dump" && typeof policy === "object" && policy.onPrimary)
     throw conflict(
-      `the backup of ${id} is a dump of the primary of ${policy.service}; run agent volume restore ${id} --empty, and the other members fill it; if none has the data, start them all empty and load the output of agent backup dump ${id} --at ${isoTime(newest.time)} (see docs/guide/high-availability.md)`,
+      `the backup of ${id} is a dump of the primary of ${policy.service}; run agent volume restore ${id} --empty, and the other members fill it; if none has the data, run agent backup restore ${policy.service} --at ${isoTime(newest.time)} -- COMMAND (see docs/guide/high-availability.md)`,
     );
   if (newest.kind === "dump")
     throw conflict(
-      `the backup of ${id} from ${isoTime(newest.time)} is the output of a backup command; start empty with agent volume restore ${id} --empty, then load the output of agent backup dump ${id} --at ${isoTime(newest.time)}`,
+      `the backup of ${id} from ${isoTime(newest.time)} is the output of a backup command; load it with agent backup restore ${writersOf(volume, catalog)[0] ?? volume.owner} --at ${isoTime(newest.time)} -- COMMAND, or read it with agent backup dump ${id}`,
     );
   const files = all.filter(({ kind }) => kind === "files");
   const group = groupOf(volume, cluster.catalog);
@@ -92,7 +97,7 @@ export function planRestore(
 }
 
 /** `text` may be an ID that the volume had before it was removed and created again. Throws ServiceError. */
-export function volumeToRestore(text: string, backups: readonly FoundBackup[], cluster: Cluster): Volume {
+function volumeToRestore(text: string, backups: readonly FoundBackup[], cluster: Cluster): Volume {
   const known = matchingVolume(text, cluster.catalog);
   if (known) return known;
   const id = listedId(text, backups);
@@ -114,4 +119,47 @@ function assertNotRemoved(id: string | undefined, { catalog }: Cluster): void {
   throw conflict(
     `${id} has backups, but was removed; ${step}, which creates it empty, and then run agent volume restore ${id}`,
   );
+}
+
+/** A volume counts as lost, or not, by what the user saw. */
+export function assertHostUnchanged(volume: Volume, wasLive: boolean, cluster: Cluster): void {
+  if (isLive(volume.machine, cluster) === wasLive) return;
+  const id = volumeId(volume);
+  throw conflict(
+    `${id} was not restored, because ${volume.host} ${wasLive ? "stopped responding" : "responds again"}; see agent volume status ${id}`,
+  );
+}
+
+/** A further attempt replaces the same data on the same host as the first, or nothing. Throws ServiceError. */
+export function chooseAgain({ task, to, generations, wasLive }: RestorePart, cluster: Cluster): Choice {
+  const { catalog } = cluster;
+  const volumes = task!.volumes.map((id) => findVolume(id, catalog));
+  const moves = volumes[0]!.machine !== to;
+  const isReplaced = volumes.some(({ generation }, index) => generation !== generations[index]);
+  if (isReplaced || (moves && groupOf(volumes[0]!, catalog).length !== volumes.length))
+    throw conflict("the leader changed, and another command has changed the volumes; see agent volume list");
+  if (!wasLive) assertHostUnchanged(volumes[0]!, wasLive, cluster);
+  return { volumes, to };
+}
+
+export function usingText({ volume, time, snapshot }: BackupView): string {
+  return `${volume}: using the backup of ${isoTime(time)} (snapshot ${snapshot.slice(0, 8)})`;
+}
+
+export function planLines({ backups, others, volumes }: RestorePlan, host: string): string[] {
+  const fateOf = (other: Volume): string => {
+    if (!volumes.includes(other)) return "not restored, and left as it is";
+    return isHostPath(other) ? `is a host path; copy it to ${host} yourself` : "starts empty";
+  };
+  return [...backups.map(usingText), ...others.map((other) => `${volumeId(other)}: ${fateOf(other)}`)];
+}
+
+export function restoredLines({ volumes, host }: TaskStart, outcome: string, cluster: Cluster): string[] {
+  return cluster.catalog
+    .allVolumes()
+    .filter((each) => volumes.includes(volumeId(each)))
+    .flatMap((each) => [
+      `${volumeId(each)}: ${outcome} on ${host}`,
+      ...keptCopyLines(viewOf(each, null, cluster)),
+    ]);
 }

@@ -49,11 +49,25 @@ export interface RestoreRequest {
   readonly only?: boolean | undefined;
 }
 
+export interface ServiceRestoreRequest {
+  readonly service: string;
+  readonly at?: number | undefined;
+  /** Runs in the primary, and reads the dump from its standard input. */
+  readonly command?: readonly string[] | undefined;
+  /** Uses the kept copies that were in use at `at`, instead of a backup. */
+  readonly copies?: boolean | undefined;
+  /** Services to stop meanwhile, besides those that depend on this one. */
+  readonly stop?: readonly string[] | undefined;
+}
+
 export type BackupView = Pick<Backup, "volume" | "time" | "kind" | "snapshot" | "host">;
 
-/** Work that the leader does for a request. It is lost when the leader changes. */
+/** Work that the leader does for a request. Without an operation, it is lost when the leader changes. */
 export interface JobView {
   readonly id: string;
+  readonly operation?: number | undefined;
+  /** Absent in the response that starts the job, and in earlier releases. */
+  readonly cursor?: number | undefined;
   readonly isDone: boolean;
   /** The present step, and the bytes that it has processed. */
   readonly step: string;

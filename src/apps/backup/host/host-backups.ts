@@ -13,7 +13,7 @@ import { type Access, locationOf } from "../core/repository.ts";
 import { fileNames } from "../core/snapshots.ts";
 import type { Dump } from "../core/status.ts";
 import { Capture } from "./capture.ts";
-import { type DumpHost, dumpOf } from "./dump.ts";
+import { type DumpHost, dumpOf, type LoadResult, loadInto } from "./dump.ts";
 import { thawAll } from "./freezer.ts";
 import { Restic } from "./restic.ts";
 import type { ResticHost } from "./restic-process.ts";
@@ -41,6 +41,7 @@ export interface HostRequests {
     readonly volume: VolumeName;
     readonly tags: readonly string[];
   };
+  readonly load: Dump & { readonly volume: VolumeName; readonly snapshot: string };
   readonly restore: { readonly staged: Generation; readonly snapshot: string };
 }
 
@@ -69,7 +70,7 @@ export class HostBackups {
   }
 
   /** Rejects with ServiceError. */
-  async perform(call: HostCall, transfer: Transfer): Promise<Captured | null> {
+  async perform(call: HostCall, transfer: Transfer): Promise<Captured | LoadResult | null> {
     const restic = new Restic(call.access, this.#host, transfer.signal);
     try {
       // This also finds a dead repository sooner than a transfer would.
@@ -81,6 +82,7 @@ export class HostBackups {
         return await this.#captures.run(() => this.#files(call, restic, transfer));
       }
       if (call.type === "dump") return await this.#dump(call, restic, transfer);
+      if (call.type === "load") return await this.#load(call, restic, transfer);
       if (call.type === "restore") await this.#restore(call, restic, transfer);
       else if (call.type === "unlock") await restic.removeStaleLocks();
       else checkProbe(call.access, call.probe);
@@ -143,6 +145,26 @@ export class HostBackups {
     const options = { ...transfer, tags, time, host: this.#host.name };
     const snapshot = await restic.saveStream(output, fileNames.dump, options).finally(() => ended.abort());
     return { time, snapshots: [snapshot], method: "dump", pauseMs: 0 };
+  }
+
+  #load(
+    { service, command, volume, snapshot }: HostRequests["load"],
+    restic: Restic,
+    { signal, progress }: Transfer,
+  ): Promise<LoadResult> {
+    const replica = this.#host.replicas.usersOf(volume).find(({ unit }) => unit.settings.service === service);
+    if (!replica)
+      throw unavailable(
+        `no replica of ${service} is running to load the dump; see agent service status ${service}`,
+      );
+    const send = (write: (chunk: Uint8Array) => Promise<void>): Promise<void> =>
+      restic.dump(snapshot, fileNames.dump, async (output) => {
+        for await (const chunk of output) {
+          await write(chunk);
+          progress(chunk.length);
+        }
+      });
+    return loadInto(replica.unit, command, send, signal, this.#host);
   }
 
   async #restore(

@@ -43,13 +43,15 @@ interface Opened {
 export class BackupRun {
   readonly #leader: BackupLeader;
   readonly #job: Job;
+  readonly #signal: AbortSignal;
   #opened: Promise<Opened> | undefined;
   /** Once the repository has stayed locked, the remaining replicas are not paused in vain. */
   #lock: ServiceError | null = null;
   /** By service, the outcome of the one dump of its primary. */
   readonly #primaryDumps = new Map<string, Promise<string | null>>();
 
-  constructor(leader: BackupLeader, job: Job) {
+  constructor(leader: BackupLeader, job: Job, signal: AbortSignal = leader.volumes.signal) {
+    this.#signal = signal;
     this.#leader = leader;
     this.#job = job;
   }
@@ -111,7 +113,7 @@ export class BackupRun {
   async #verify(readsAll: boolean): Promise<void> {
     const leader = this.#leader;
     const verifyProblem = await this.#attempt("failed to verify the backups", async () => {
-      const restic = (await leader.open()).restic(leader.volumes.signal);
+      const restic = (await leader.open()).restic(this.#signal);
       this.#job.begin("verifying the repository");
       await findMissing(async () => backupsOf(await restic.snapshots()), leader);
       await this.#unlocking(() => findDamage(restic, readsAll, leader, this.#job));
@@ -129,7 +131,7 @@ export class BackupRun {
     await this.#group(volume);
     if (stateIn(this.#leader.registry).damage !== null) return this.#reportLosses();
     if (this.#job.backups.length === 0) return;
-    const restic = (await this.#open()).repository.restic(this.#leader.volumes.signal);
+    const restic = (await this.#open()).repository.restic(this.#signal);
     // Retention removes them otherwise.
     await this.#leader.jobs.attempt(async () => restic.forget(pendingIds(await restic.snapshots())));
   }
@@ -216,7 +218,7 @@ export class BackupRun {
       if (problem) changed.abort(problem);
     };
     const stopWatching = repeat(modules.clock, watchMs, watch);
-    const signal = AbortSignal.any([leader.signal, changed.signal]);
+    const signal = AbortSignal.any([this.#signal, changed.signal]);
     const progress = (bytes: number): void => {
       job.bytes += bytes;
     };
@@ -309,10 +311,10 @@ export class BackupRun {
   }
 
   async #images(wanted: readonly string[]): Promise<void> {
-    const { modules, volumes } = this.#leader;
+    const { modules } = this.#leader;
     const job = this.#job;
     await modules.withImages?.(wanted, async (directory, digests, bytes) => {
-      const restic = (await this.#open()).repository.restic(volumes.signal);
+      const restic = (await this.#open()).repository.restic(this.#signal);
       job.begin(`${imagesId}: backing up`);
       const time = Math.floor(modules.clock.wallMs());
       const progress = (saved: number): void => {
@@ -336,11 +338,12 @@ export class BackupRun {
     const noteImages = (): void => {
       for (const digest of runningPushedImages(volumes.cluster.catalog)) images.add(digest);
     };
+    const signal = this.#signal;
     async function* blobs(): AsyncIterable<Uint8Array> {
       // Before and after, because a rollout may begin or end while the snapshot is taken.
       noteImages();
       // A blob is valid only until the next one is read.
-      for await (const { blob } of modules.admin.snapshot({ signal: volumes.signal })) {
+      for await (const { blob } of modules.admin.snapshot({ signal })) {
         job.bytes += blob.length;
         yield Buffer.from(blob);
       }
@@ -348,7 +351,7 @@ export class BackupRun {
     }
     const tags = [kindTag("store"), `generation=${modules.storeId}`];
     const options = { tags, time, host: modules.host.name, progress: () => {} };
-    const restic = repository.restic(volumes.signal);
+    const restic = repository.restic(this.#signal);
     const snapshot = await this.#unlocking(() => restic.saveStream(blobs(), fileNames.store, options));
     const imagesProblem = await this.#attempt("the backup of pushed images failed", () =>
       this.#images([...images]),
@@ -368,7 +371,7 @@ export class BackupRun {
     tags: readonly string[] = [],
   ): Promise<void> {
     const { repository } = await this.#open();
-    const restic = repository.restic(this.#leader.volumes.signal);
+    const restic = repository.restic(this.#signal);
     await this.#unlocking(() =>
       restic.commit(snapshots, [...commitTags(repository.settings.cluster, time), ...tags]),
     );
@@ -383,7 +386,8 @@ export class BackupRun {
   async #retain(): Promise<void> {
     const { repository } = await this.#open();
     this.#job.begin("removing old backups");
-    await this.#leader.pruning(async (signal) => {
+    await this.#leader.pruning(async (pruning) => {
+      const signal = AbortSignal.any([pruning, this.#signal]);
       const restic = repository.restic(signal);
       const expired = snapshotsToForget(await restic.snapshots(), repository.settings.keep);
       await this.#unlocking(() => restic.forget(expired), signal);
@@ -392,10 +396,7 @@ export class BackupRun {
   }
 
   /** Only a lock's own host can tell that its process has ended, so every server and every host with a volume removes the stale ones. */
-  async #unlocking<Result>(
-    work: () => Promise<Result>,
-    signal = this.#leader.volumes.signal,
-  ): Promise<Result> {
+  async #unlocking<Result>(work: () => Promise<Result>, signal = this.#signal): Promise<Result> {
     const { volumes, modules, jobs } = this.#leader;
     const { repository } = await this.#open();
     if (this.#lock) throw this.#lock;
@@ -429,16 +430,16 @@ export class BackupRun {
       this.#job.begin("opening the repository");
       return {
         repository,
-        backups: backupsOf(await repository.restic(this.#leader.volumes.signal).snapshots()),
+        backups: backupsOf(await repository.restic(this.#signal).snapshots()),
       };
     });
     return this.#opened;
   }
 
   async #attempt(failure: string, work: () => Promise<void>): Promise<string | null> {
-    const { jobs, volumes, modules } = this.#leader;
+    const { jobs, modules } = this.#leader;
     const problem = await jobs.attempt(work);
-    volumes.signal.throwIfAborted();
+    this.#signal.throwIfAborted();
     if (problem === null) return null;
     this.#job.problems.push(`${failure}: ${problem}`);
     modules.logger.warn({ problem: `${failure}: ${problem}` }, "backup failed");

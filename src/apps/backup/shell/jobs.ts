@@ -1,13 +1,14 @@
-/** The work that the leader does for requests, which takes longer than a request may. Clients poll it by its ID. */
+/** Setup, listing and verification take longer than a request may. They are jobs in the leader's memory, which clients follow by ID. */
 import { randomUUID } from "node:crypto";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/ports.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import type { TaskStart } from "../../volumes/core/views.ts";
+import { backupView } from "../core/operations.ts";
 import type { BackupView, JobView } from "../core/views.ts";
 
 export const jobLimits = { running: 16, remembered: 64 } as const;
-const problemLengthMax = 600;
+export const problemLengthMax = 600;
 
 export class Job implements JobView {
   readonly id: string = randomUUID();
@@ -25,8 +26,7 @@ export class Job implements JobView {
   }
 
   add(backups: readonly BackupView[]): void {
-    for (const { volume, time, kind, snapshot, host } of backups)
-      this.backups.push({ volume, time, kind, snapshot, host });
+    for (const backup of backups) this.backups.push(backupView(backup));
   }
 }
 
@@ -34,8 +34,10 @@ export class Jobs {
   readonly #jobs = new Map<string, Job>();
   readonly #signal: AbortSignal;
   readonly #logger: Logger;
+  readonly #onDone: () => void;
 
-  constructor(signal: AbortSignal, logger: Logger) {
+  constructor(signal: AbortSignal, logger: Logger, onDone: () => void) {
+    this.#onDone = onDone;
     this.#signal = signal;
     this.#logger = logger;
   }
@@ -55,6 +57,7 @@ export class Jobs {
     void this.attempt(() => work(job)).then((problem) => {
       if (problem !== null) job.problems.push(problem);
       job.isDone = true;
+      this.#onDone();
     });
     return job;
   }

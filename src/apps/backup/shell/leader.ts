@@ -2,11 +2,19 @@
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { AdminClient } from "../../../store/admin.ts";
+import { mayBeLateForMs } from "../../../units/core/host-state.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import type { VolumeLeader } from "../../volumes/shell/leader.ts";
+import type { Intent } from "../../operations/core/records.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { ServiceError } from "../../spec/errors.ts";
+import { type Volume, volumeId } from "../../spec/volumes.ts";
+import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
-import { type Job, Jobs } from "./jobs.ts";
-import { openRepository, type Repository, type RepositoryModules } from "./repository.ts";
+import { damageIn } from "../core/repository.ts";
+import type { BackupView } from "../core/views.ts";
+import { type Job, Jobs, jobLimits } from "./jobs.ts";
+import { openRepository, type Repository, type RepositoryModules, requireSettings } from "./repository.ts";
 
 export interface BackupModules extends RepositoryModules {
   /** The images of restic that hosts may fetch although the settings do not name them yet. */
@@ -23,18 +31,28 @@ export interface BackupModules extends RepositoryModules {
   readonly logger: Logger;
 }
 
+const loadErrorsLengthMax = 8192;
+
 export class BackupLeader {
   readonly volumes: VolumeLeader;
   readonly modules: BackupModules;
   readonly jobs: Jobs;
+  /** By operation. */
+  readonly loadErrors: Map<number, string> = new Map();
   readonly #queue = new SerialQueue();
+  /** A host restores one replica's volumes at a time. */
+  readonly #fills = new SerialQueue();
+  /** Commands decide on the operations that are running, so they are recorded one at a time. */
+  readonly #begins = new SerialQueue();
   #readers = 0;
   #pruning: { readonly abort: AbortController; readonly ended: Promise<unknown> } | null = null;
 
   constructor(volumes: VolumeLeader, modules: BackupModules) {
     this.volumes = volumes;
     this.modules = modules;
-    this.jobs = new Jobs(volumes.signal, modules.logger);
+    this.jobs = new Jobs(volumes.signal, modules.logger, () =>
+      volumes.controller.operations.changes.notify(),
+    );
   }
 
   get registry(): Registry {
@@ -45,12 +63,74 @@ export class BackupLeader {
     return openRepository(this.registry, this.modules);
   }
 
-  exclusively<Result>(job: Job, work: () => Promise<Result>): Promise<Result> {
+  /** Records an operation, and returns its ID. Deployers do not see it, because they have no access to backups. */
+  begin(decide: (cluster: Cluster) => Omit<Intent, "project">): Promise<number> {
+    const { operations } = this.volumes.controller;
+    return this.#begins.run(() =>
+      this.volumes.step(({ cluster, write }) => {
+        const intent = decide(cluster);
+        requireSettings(this.registry);
+        const { length } = operations.active("backup", "restore");
+        if (length >= jobLimits.running)
+          throw new ServiceError("services.busy", `${length} backup operations are running; try again later`);
+        return operations.begin(write, { ...intent, project: null });
+      }),
+    );
+  }
+
+  /** `signal` ends the wait for its turn. */
+  exclusively<Result>(
+    job: Pick<Job, "begin">,
+    work: () => Promise<Result>,
+    signal: AbortSignal = this.volumes.signal,
+  ): Promise<Result> {
     job.begin("waiting for another backup");
-    return this.#queue.run(() => {
-      this.volumes.signal.throwIfAborted();
-      return work();
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const giveUp = (): void => reject(signal.reason);
+      signal.addEventListener("abort", giveUp);
+      const result = this.#queue.run(() => {
+        signal.removeEventListener("abort", giveUp);
+        signal.throwIfAborted();
+        return work();
+      });
+      result.then(resolve, reject);
     });
+  }
+
+  /** Restores those of the task's volumes that have one of `backups` into their staged directories, and returns them. */
+  fill(task: RunningTask, backups: readonly BackupView[]): Promise<Volume[]> {
+    const { to } = task.volumes[0]!.task!;
+    const restore = async (): Promise<Volume[]> => {
+      const repository = await this.open();
+      const filled: Volume[] = [];
+      for (const volume of task.volumes) {
+        const snapshot = backups.find((backup) => backup.volume === volumeId(volume))?.snapshot;
+        if (!snapshot) continue;
+        await repository.onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task);
+        filled.push(volume);
+      }
+      return filled;
+    };
+    return this.reading(() => this.#fills.run(restore, to)).catch(async (error: unknown) => {
+      const damage = damageIn(error);
+      if (damage !== null) await this.jobs.attempt(() => this.updateState(() => ({ damage })));
+      throw error;
+    });
+  }
+
+  /** Waits until each host with volumes has reported to this leader or counts as down. */
+  async awaitHosts({ until }: Pick<RunningOperation, "until">): Promise<void> {
+    await this.volumes.controller.awaitLateHosts();
+    await until(() => {
+      const { cluster } = this.volumes;
+      return cluster.catalog.allVolumes().every(({ machine }) => mayBeLateForMs(machine, cluster) <= 0);
+    });
+  }
+
+  keepLoadErrors(operation: number, errors: string): void {
+    this.loadErrors.set(operation, errors.slice(0, loadErrorsLengthMax));
+    for (const id of [...this.loadErrors.keys()].slice(0, -jobLimits.remembered)) this.loadErrors.delete(id);
   }
 
   /** For restores, which take no lock in the repository. They interrupt a prune, which restic allows at any time. */

@@ -1,42 +1,57 @@
-/** The backup commands as the leader performs them, and the schedule. The routes have checked the types of the arguments. */
-import { TaskLoop } from "../../../base/task-loop.ts";
+/** The backup commands as the leader performs them. The routes have checked the types of the arguments. */
+import { isActive, type Operation } from "../../operations/core/records.ts";
+import type { Wait } from "../../operations/shell/changes.ts";
+import type { OperationRunner, RunningOperation } from "../../operations/shell/runner.ts";
 import { conflict } from "../../spec/errors.ts";
+import { resolveName } from "../../spec/names.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
-import { findVolume, matchingVolume } from "../../volumes/core/groups.ts";
+import { findVolume, isLive, matchingVolume } from "../../volumes/core/groups.ts";
+import { noTask } from "../../volumes/core/views.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
-import { backupKeys, settingsIn, stateIn } from "../core/records.ts";
+import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
+import { backupKeys } from "../core/records.ts";
 import { listedId, projectAndName, underPresentIds } from "../core/renames.ts";
-import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
+import { type ServiceRestoreResult, serviceRestoreIntent } from "../core/service-restore.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
-import type { BackupStatus, JobView, RestoreRequest, SetupRequest } from "../core/views.ts";
+import type {
+  BackupStatus,
+  JobView,
+  RestoreRequest,
+  ServiceRestoreRequest,
+  SetupRequest,
+} from "../core/views.ts";
 import { BackupRun } from "./backup-run.ts";
-import { Job } from "./jobs.ts";
+import { Backups } from "./backups.ts";
+import type { Job } from "./jobs.ts";
 import { BackupLeader, type BackupModules } from "./leader.ts";
 import { requireSettings } from "./repository.ts";
-import { Restores } from "./restores.ts";
+import { type RestoreOperation, VolumeRestore } from "./restores.ts";
+import { ServiceRestore, type ServiceRestoreOperation } from "./service-restore.ts";
 import { checkSetup, setUp } from "./setup.ts";
-
-/** The schedule follows the wall clock, which may be set meanwhile. */
-const waitMs = { min: 1000, max: 60_000 } as const;
-/** After the store has rejected the state of a run. */
-const retryMs = { first: 60_000, max: 60_000 } as const;
 
 export class BackupOperations {
   readonly #leader: BackupLeader;
-  readonly #restores: Restores;
+  readonly #backups: Backups;
+  readonly #runner: OperationRunner;
 
-  /** Also starts the schedule, which runs until this agent stops leading. */
+  /** Also starts the schedule, and continues the operations of earlier leaders. */
   constructor(volumes: VolumeLeader, modules: BackupModules) {
-    this.#leader = new BackupLeader(volumes, modules);
-    this.#restores = new Restores(this.#leader);
-    const loop = new TaskLoop(
-      { action: "run the scheduled backup", gapMs: waitMs.min, retryMs, step: () => this.#runSchedule() },
-      { ...modules, signal: volumes.signal },
+    const leader = new BackupLeader(volumes, modules);
+    this.#leader = leader;
+    this.#runner = volumes.controller.operations;
+    const inherited = this.#runner.active("restore").map(({ id }) => id);
+    // Before the backups, which must wait for a database that is half restored.
+    this.#runner.handle("restore", (operation: RunningOperation<object>) =>
+      "service" in operation.record.request
+        ? new ServiceRestore(operation as ServiceRestoreOperation, leader).finish()
+        : new VolumeRestore(
+            operation as RestoreOperation,
+            inherited.includes(operation.record.id),
+            leader,
+          ).finish(),
     );
-    volumes.controller.onRecords((keys) => {
-      if (keys.has(backupKeys.settings) || keys.has(backupKeys.state)) loop.wake();
-    });
+    this.#backups = new Backups(leader);
   }
 
   async status(): Promise<BackupStatus> {
@@ -45,7 +60,15 @@ export class BackupOperations {
   }
 
   async job(id: string): Promise<JobView> {
-    return this.#leader.jobs.find(id);
+    return this.watch(id, {});
+  }
+
+  async watch(id: string, wait: Wait): Promise<JobView> {
+    return this.#runner.changes.next(() => this.#job(id), wait);
+  }
+
+  async loadErrors(operation: number): Promise<{ errors: string | null }> {
+    return { errors: this.#leader.loadErrors.get(operation) ?? null };
   }
 
   async setUp(request: SetupRequest): Promise<JobView> {
@@ -76,11 +99,8 @@ export class BackupOperations {
     });
   }
 
-  async run(): Promise<JobView> {
-    const leader = this.#leader;
-    return this.#start((job) =>
-      leader.exclusively(job, () => new BackupRun(leader, job).all(Number.POSITIVE_INFINITY)),
-    );
+  async run(user?: string): Promise<JobView> {
+    return this.#job(await this.#backups.begin({ volume: null }, user));
   }
 
   async verify(readsAll: boolean): Promise<JobView> {
@@ -88,7 +108,7 @@ export class BackupOperations {
     return this.#start((job) => leader.exclusively(job, () => new BackupRun(leader, job).verify(readsAll)));
   }
 
-  async backUp(text: string): Promise<JobView> {
+  async backUp(text: string, user?: string): Promise<JobView> {
     const leader = this.#leader;
     const { catalog } = leader.volumes.cluster;
     const volume = findVolume(text, catalog);
@@ -99,51 +119,73 @@ export class BackupOperations {
       throw conflict(
         `the services of ${id} have turned backups off; remove that setting, or use agent volume export ${id} PATH`,
       );
-    return this.#start((job) =>
-      leader.exclusively(job, () => new BackupRun(leader, job).one(findVolume(id, catalog))),
-    );
+    return this.#job(await this.#backups.begin({ volume: id }, user));
   }
 
-  async restore(text: string, request: RestoreRequest): Promise<JobView> {
+  async restore(text: string, request: RestoreRequest, user?: string): Promise<JobView> {
     const { catalog } = this.#leader.volumes.cluster;
     // Only the repository knows the earlier IDs of a volume.
     const mayBeEarlierId = catalog
       .allVolumes()
       .some((each) => projectAndName(volumeId(each)) === projectAndName(text));
     const id = mayBeEarlierId ? text : volumeId(findVolume(text, catalog));
-    return this.#start((job) => this.#restores.one(id, request, job));
+    return this.#beginRestore(id, request, user);
   }
 
-  async restoreAll({ at }: RestoreRequest): Promise<JobView> {
-    return this.#start((job) => this.#restores.all(at, job));
+  async restoreAll({ at }: RestoreRequest, user?: string): Promise<JobView> {
+    return this.#beginRestore(null, { at }, user);
+  }
+
+  async restoreService(given: ServiceRestoreRequest, user?: string): Promise<{ operation: number }> {
+    const at = given.at ?? Math.floor(this.#leader.modules.clock.wallMs());
+    const operation = await this.#leader.begin((cluster) => {
+      const service = resolveName(given.service, cluster.catalog.names);
+      const previous = this.#runner
+        .all()
+        .findLast(({ kind, subject }) => kind === "restore" && subject === service);
+      if (previous && isActive(previous))
+        throw conflict(`${service} is already being restored; see agent operation follow ${previous.id}`);
+      const stopped = (previous?.result as ServiceRestoreResult | undefined)?.stopped ?? {};
+      const request = serviceRestoreIntent({ ...given, service, at }, stopped, cluster);
+      const result: ServiceRestoreResult = {
+        ...noTask,
+        phase: "preparing",
+        replaced: 0,
+        loads: 0,
+        stopped,
+        backups: [],
+        problems: [],
+      };
+      return { kind: "restore", subject: service, user, request, result };
+    });
+    return { operation };
+  }
+
+  async #beginRestore(
+    volume: string | null,
+    given: RestoreRequest,
+    user: string | undefined,
+  ): Promise<JobView> {
+    const requestedAt = Math.floor(this.#leader.modules.clock.wallMs());
+    const id = await this.#leader.begin((cluster) => {
+      const machines = new Set(cluster.catalog.allVolumes().map(({ machine }) => machine));
+      const live = [...machines].filter((machine) => isLive(machine, cluster));
+      const request: RestoreIntent = { ...given, volume, requestedAt, live };
+      const result: RestoreResult = { backups: [], problems: [], parts: [], isPlanned: false };
+      return { kind: "restore", subject: volume ?? "all lost volumes", user, request, result };
+    });
+    return this.#job(id);
+  }
+
+  #job(id: string | number): JobView {
+    const operation = this.#runner.find(Number(id));
+    return operation?.kind === "backup" || operation?.kind === "restore"
+      ? jobOf(operation as Operation<unknown, Report>, this.#runner.progressOf(operation))
+      : this.#leader.jobs.find(String(id));
   }
 
   #start(work: (job: Job) => Promise<void>): Job {
     requireSettings(this.#leader.registry);
     return this.#leader.jobs.start(work);
-  }
-
-  async #runSchedule(): Promise<number> {
-    const leader = this.#leader;
-    const { clock, logger } = leader.modules;
-    const now = (): number => Math.floor(clock.wallMs());
-    const due = () => {
-      const settings = settingsIn(leader.registry);
-      return settings && dueRun(settings, stateIn(leader.registry).run, now());
-    };
-    const runIfDue = async (job: Job): Promise<void> => {
-      const run = due();
-      if (!run) return;
-      await leader.updateState(() => ({ run }));
-      await new BackupRun(leader, job).all(run.startedAt);
-      await leader.updateState(() => ({ run: afterAttempt(run, job.problems.length > 0, now()) }));
-      logger.info({ backups: job.backups.length, failures: job.problems.length }, "scheduled backup ended");
-    };
-    const job = due() && new Job();
-    const problem = job && (await leader.jobs.attempt(() => leader.exclusively(job, () => runIfDue(job))));
-    if (problem) throw conflict(problem);
-    const settings = settingsIn(leader.registry);
-    const dueAt = (settings && nextRunAt(settings, stateIn(leader.registry).run)) ?? Number.POSITIVE_INFINITY;
-    return Math.min(waitMs.max, dueAt - now());
   }
 }

@@ -1,75 +1,128 @@
-/** Starts the tasks that restore volumes. A job ends when they are recorded, and clients follow them like any other task. */
-
+/** Runs the operation that restores volumes. It records one task for each replica, together with its snapshots, and then follows them all. */
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import type { RecordWrite } from "../../../records/core/record.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
-import { conflict } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { isLive, writtenWith } from "../../volumes/core/groups.ts";
-import type { RunningTask } from "../../volumes/shell/leader.ts";
+import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
+import { finishTask } from "../../volumes/shell/task-operation.ts";
+import {
+  backupLimits,
+  backupView,
+  type RestoreIntent,
+  type RestorePart,
+  type RestoreResult,
+} from "../core/operations.ts";
 import { underPresentIds } from "../core/renames.ts";
-import { damageIn } from "../core/repository.ts";
-import { planRestore, type RestorePlan } from "../core/restore.ts";
-import { type Backup, backupsOf, isoTime } from "../core/snapshots.ts";
+import {
+  assertHostUnchanged,
+  chooseAgain,
+  planLines,
+  planRestore,
+  type RestorePlan,
+  restoredLines,
+} from "../core/restore.ts";
+import { type Backup, backupsOf } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
-import type { RestoreRequest } from "../core/views.ts";
-import type { Job } from "./jobs.ts";
+import { problemLengthMax } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
-import type { Repository } from "./repository.ts";
 
-export class Restores {
+export type RestoreOperation = RunningOperation<RestoreIntent, RestoreResult>;
+
+export class VolumeRestore {
+  readonly #operation: RestoreOperation;
   readonly #leader: BackupLeader;
-  /** A host restores one replica's volumes at a time. */
-  readonly #queue = new SerialQueue();
+  /** An earlier leader began it. That leader's host may be down now, and newer backups may exist. */
+  readonly #isInherited: boolean;
+  /** The parts share one record. */
+  readonly #writes = new SerialQueue();
+  readonly #notes: string[] = [];
+  readonly #problems: string[] = [];
 
-  constructor(leader: BackupLeader) {
+  constructor(operation: RestoreOperation, isInherited: boolean, leader: BackupLeader) {
+    this.#operation = operation;
+    this.#isInherited = isInherited;
     this.#leader = leader;
   }
 
-  one(id: string, request: RestoreRequest, job: Job): Promise<void> {
-    return this.#withBackups(job, (start, backups) =>
-      start((cluster) => planRestore(id, request, backups, cluster)),
-    );
+  finish(): Promise<void> {
+    const operation = this.#operation;
+    return this.#leader.reading(async () => {
+      if (!this.#result.isPlanned) {
+        const problem = await this.#problemOf(this.#plan());
+        const problems = [...this.#problems, problem ?? []].flat().slice(0, backupLimits.problems);
+        await operation.update({ isPlanned: true, problems }, ...this.#notes);
+      }
+      const outcomes = await Promise.allSettled(
+        this.#result.parts.map((_, index) => this.#finishPart(index)),
+      );
+      for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+      const problems = [
+        ...this.#result.problems,
+        ...this.#result.parts.flatMap(({ problem }) => problem ?? []),
+      ];
+      if (problems.length === 0) return;
+      operation.signal.throwIfAborted();
+      throw conflict(problems.join("; "));
+    });
+  }
+
+  get #result(): RestoreResult {
+    return this.#operation.record.result;
+  }
+
+  async #plan(): Promise<void> {
+    const { signal, show, record } = this.#operation;
+    const {
+      volume,
+      to,
+      only,
+      requestedAt,
+      at = this.#isInherited ? requestedAt : undefined,
+    } = record.request;
+    if (volume !== null && this.#result.parts.length > 0) return;
+    show("listing the backups");
+    const backups = backupsOf(await (await this.#leader.open()).restic(signal).snapshots());
+    if (this.#isInherited) await this.#leader.awaitHosts(this.#operation);
+    if (volume === null) await this.#planAll(at, backups);
+    else await this.#addPart((cluster) => planRestore(volume, { at, to, only }, backups, cluster));
   }
 
   /** Every volume whose host is not live, or whose directory is missing. */
-  all(at: number | undefined, job: Job): Promise<void> {
-    const { volumes: leader, jobs } = this.#leader;
-    const { catalog } = leader.cluster;
-    return this.#withBackups(job, async (start, backups) => {
-      const found = underPresentIds(backups, catalog.allVolumes());
-      const hasBackup = (volume: Volume): boolean => found.some((each) => each.volume === volumeId(volume));
-      const { lost, down } = await this.#lostVolumes((volume) => volume.hasData || hasBackup(volume));
-      const tried = new Set<string>();
-      // Those with a backup come first, because their tasks take the rest of their group along.
-      for (const volume of [...lost.filter(hasBackup), ...lost.filter((each) => !hasBackup(each))]) {
-        const id = volumeId(volume);
-        if (tried.has(id) || job.tasks.some(({ volumes }) => volumes.includes(id))) continue;
-        if (!hasBackup(volume) && policyOf(volume, catalog) === "off") {
-          const advice = isHostPath(volume)
-            ? waysOut(volume)
-            : `start empty with agent volume restore ${id} --empty`;
-          job.notes.push(`${id} is not backed up; ${advice}`);
-          continue;
-        }
-        // The other volumes of a replica may have their data, and must not go back in time unasked.
-        const isLost = (each: Volume): boolean =>
-          !each.hasData || lost.some((other) => volumeId(other) === volumeId(each));
-        const wasLive = !down.has(volume.machine);
-        const only = wasLive && !writtenWith(volume, catalog).every(isLost);
-        const plan = (cluster: Cluster): RestorePlan => {
-          if (isLive(volume.machine, cluster) !== wasLive)
-            throw conflict(
-              `${id} was not restored, because ${volume.host} ${wasLive ? "stopped responding" : "responds again"}; see agent volume status ${id}`,
-            );
-          return planRestore(id, { at, only, takesTied: true }, backups, cluster);
-        };
-        const problem = await jobs.attempt(() => start(plan));
-        if (problem !== null) job.problems.push(problem.includes(id) ? problem : `${id}: ${problem}`);
-        tried.add(id);
+  async #planAll(at: number | undefined, backups: readonly Backup[]): Promise<void> {
+    const { catalog } = this.#leader.volumes.cluster;
+    const found = underPresentIds(backups, catalog.allVolumes());
+    const hasBackup = (volume: Volume): boolean => found.some((each) => each.volume === volumeId(volume));
+    const { lost, down } = await this.#lostVolumes((volume) => volume.hasData || hasBackup(volume));
+    const isLost = (each: Volume): boolean =>
+      !each.hasData || lost.some((other) => volumeId(other) === volumeId(each));
+    // Those with a backup come first, because their tasks take the rest of their group along.
+    for (const volume of [...lost.filter(hasBackup), ...lost.filter((each) => !hasBackup(each))]) {
+      this.#operation.signal.throwIfAborted();
+      const id = volumeId(volume);
+      if (this.#result.parts.some(({ task }) => task!.volumes.includes(id))) continue;
+      if (!hasBackup(volume) && policyOf(volume, catalog) === "off") {
+        const advice = isHostPath(volume)
+          ? waysOut(volume)
+          : `start empty with agent volume restore ${id} --empty`;
+        this.#notes.push(`${id} is not backed up; ${advice}`);
+        continue;
       }
-      if (lost.length === 0) job.notes.push("Every volume is on a live host. Nothing was restored.");
-    });
+      const wasLive = !down.has(volume.machine);
+      // The other volumes of a replica may have their data, and must not go back in time unasked.
+      const only = wasLive && !writtenWith(volume, catalog).every(isLost);
+      const plan = (cluster: Cluster): RestorePlan => {
+        assertHostUnchanged(volume, wasLive, cluster);
+        return planRestore(id, { at, only, takesTied: true }, backups, cluster);
+      };
+      const problem = await this.#problemOf(this.#addPart(plan));
+      if (problem !== null) this.#problems.push(problem.includes(id) ? problem : `${id}: ${problem}`);
+    }
+    if (lost.length + this.#result.parts.length === 0)
+      this.#notes.push("Every volume is on a live host. Nothing was restored.");
   }
 
   /** `down` are the machines whose volumes count as lost without a search. */
@@ -102,58 +155,81 @@ export class Restores {
     return { lost, down };
   }
 
-  #withBackups(
-    job: Job,
-    work: (
-      start: (decide: (cluster: Cluster) => RestorePlan) => Promise<void>,
-      backups: readonly Backup[],
-    ) => Promise<void>,
-  ): Promise<void> {
-    const { volumes: leader } = this.#leader;
-    return this.#leader.reading(async () => {
-      job.begin("listing the backups");
-      const repository = await this.#leader.open();
-      const backups = backupsOf(await repository.restic(leader.signal).snapshots());
-      await work(async (decide) => {
-        let plan!: RestorePlan;
-        const task = await leader.replace(
-          { kind: "restore", choose: ({ cluster }) => (plan = decide(cluster)) },
-          (running) => this.#leader.reading(() => this.#fill(plan, repository, running)),
-        );
-        job.tasks.push(task);
-        job.add(plan.backups);
-        for (const { volume, time, snapshot } of plan.backups)
-          job.notes.push(
-            `${volume}: using the backup of ${isoTime(time)} (snapshot ${snapshot.slice(0, 8)})`,
-          );
-        for (const other of plan.others) {
-          const fate = isHostPath(other)
-            ? `is a host path; copy it to ${task.host} yourself`
-            : "starts empty";
-          job.notes.push(
-            `${volumeId(other)}: ${plan.volumes.includes(other) ? fate : "not restored, and left as it is"}`,
-          );
-        }
-      }, backups);
-    });
+  #addPart(decide: (cluster: Cluster) => RestorePlan): Promise<unknown> {
+    const operation = this.#operation;
+    let plan: RestorePlan;
+    const record: TaskRecorder = ({ cluster, write }, task) => {
+      operation.signal.throwIfAborted();
+      const first = plan.volumes[0]!;
+      if (this.#isInherited && operation.record.request.live.includes(first.machine))
+        assertHostUnchanged(first, true, cluster);
+      const part: RestorePart = {
+        task,
+        attempts: [task.task!],
+        to: plan.to,
+        wasLive: isLive(first.machine, cluster),
+        generations: plan.volumes.map(({ generation }) => generation),
+      };
+      const backups = [...this.#result.backups, ...plan.backups.map(backupView)];
+      operation.save(write, { parts: [...this.#result.parts, part], backups }, ...planLines(plan, task.host));
+    };
+    return this.#startTask(({ cluster }) => (plan = decide(cluster)), record);
   }
 
-  #fill({ to, backups }: RestorePlan, repository: Repository, task: RunningTask): Promise<Volume[]> {
-    return this.#queue.run(async () => {
-      const volumes = task.volumes.flatMap((volume) => {
-        const snapshot = backups.find((backup) => backup.volume === volumeId(volume))?.snapshot;
-        return snapshot ? { volume, snapshot } : [];
-      });
-      for (const { volume, snapshot } of volumes)
-        await repository
-          .onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task)
-          .catch(async (error: unknown) => {
-            const damage = damageIn(error);
-            if (damage !== null)
-              await this.#leader.jobs.attempt(() => this.#leader.updateState(() => ({ damage })));
-            throw error;
-          });
-      return volumes.map(({ volume }) => volume);
-    }, to);
+  #startTask(choose: TaskRequest["choose"], record: TaskRecorder): Promise<unknown> {
+    const leader = this.#leader;
+    return this.#writes.run(() =>
+      leader.volumes.replace({ kind: "restore", choose, record }, (task) =>
+        leader.fill(task, this.#result.backups),
+      ),
+    );
+  }
+
+  async #finishPart(index: number): Promise<void> {
+    const { volumes } = this.#leader;
+    const step = this.#stepOf(index);
+    const part = step.record.result;
+    if (part.problem !== undefined) return;
+    const startAgain = async (record: TaskRecorder): Promise<void> => {
+      await this.#leader.awaitHosts(this.#operation);
+      await this.#startTask(({ cluster }) => chooseAgain(part, cluster), record);
+    };
+    const problem = await this.#problemOf(finishTask(step, volumes, startAgain));
+    if (problem === null)
+      await step.update({ problem }, ...restoredLines(part.task!, "restored", volumes.cluster));
+    else await step.update({ problem: `the restore of ${part.task!.volumes[0]} failed: ${problem}` });
+  }
+
+  /** The operation, with one part as its result. Only the first unfinished part shows its progress. */
+  #stepOf(index: number): RunningOperation<RestoreIntent, RestorePart> {
+    const operation = this.#operation;
+    const save = (write: RecordWrite, changes: Partial<RestorePart>, ...lines: string[]): void => {
+      const { parts } = this.#result;
+      operation.save(write, { parts: parts.with(index, { ...parts[index]!, ...changes }) }, ...lines);
+    };
+    return {
+      ...operation,
+      get record() {
+        return { ...operation.record, result: operation.record.result.parts[index]! };
+      },
+      show: (...args) => {
+        if (this.#result.parts.findIndex(({ problem }) => problem === undefined) === index)
+          operation.show(...args);
+      },
+      save,
+      update: (...args) =>
+        this.#writes.run(() => this.#leader.volumes.step(({ write }) => save(write, ...args))),
+    };
+  }
+
+  /** Rejects if the store has failed or the leadership has ended, because the procedure then runs again. */
+  async #problemOf(work: Promise<unknown>): Promise<string | null> {
+    try {
+      await work;
+      return null;
+    } catch (error) {
+      if (!(error instanceof ServiceError) || this.#leader.volumes.signal.aborted) throw error;
+      return error.message.slice(0, problemLengthMax);
+    }
   }
 }

@@ -68,7 +68,7 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
   operations: ["list", "watch"],
   hosts: ["settings"],
   volumes: ["list", "status"],
-  backups: ["status", "job", "list"],
+  backups: ["status", "job", "watch", "list", "loadErrors"],
   routes: ["list", "settings"],
   certificates: ["list", "ca"],
   alerts: ["problems", "list"],

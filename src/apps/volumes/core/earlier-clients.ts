@@ -6,7 +6,8 @@ import { leaderChangedProblem, type TaskProgress, type VolumeView } from "./view
 export function withOneTask(view: VolumeView, operations: readonly Operation[]): VolumeView {
   const { task } = view;
   for (const operation of task ? operations : []) {
-    const progress = operation.result as Partial<TaskProgress> | null;
+    const result = operation.result as Partial<TaskProgress & { parts: TaskProgress[] }> | null;
+    const progress = result?.parts?.find((part) => part.task?.volumes.includes(view.id)) ?? result;
     if (progress?.task?.task !== task!.id || !progress.task.volumes.includes(view.id)) continue;
     const restarts = isActive(operation) && task!.problem === leaderChangedProblem;
     const id = progress.attempts![0]!;

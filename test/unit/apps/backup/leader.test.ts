@@ -19,7 +19,7 @@ import { until } from "../../../support/until.ts";
 import { initializedRestic, password, realRestic, skip } from "./real-restic.ts";
 
 const options = { skip, timeout: 240_000 };
-const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes", "operations", ...settingFeatures] };
 const mount = (source, more = {}) => ({ source, target: `/mnt/${source}`, readOnly: false, ...more });
 
 async function clusterOf(t, real = realRestic(t)) {
@@ -31,7 +31,9 @@ async function clusterOf(t, real = realRestic(t)) {
   );
   const hooks = { beforeResult: async () => {}, restored: [] };
   const callHost = async (machine, call, { signal, progress }) => {
+    if (call.type === "load") return hooks.load(machine, call, signal);
     if (call.type === "restore") {
+      await hooks.beforeRestore?.(call, signal);
       let saved = "";
       await real.restic.dump(call.snapshot, "rows", async (output) => {
         saved = await text(output);
@@ -54,23 +56,34 @@ async function clusterOf(t, real = realRestic(t)) {
       snapshots.push(
         await real.restic.saveStream([Buffer.from(name)], "rows", { tags, time, host: machine, progress }),
       );
-    await hooks.beforeResult();
+    await hooks.beforeResult(signal);
     return { time, snapshots, method: "freeze", pauseMs: 5 };
   };
   const admin = { snapshot: () => [{ blob: Buffer.from("store") }] };
-  const lead = (storeId = "first") =>
-    new BackupOperations(world.volumes().leader, {
+  let current: BackupOperations;
+  const lead = (storeId = "first") => {
+    current = new BackupOperations(world.volumes().leader, {
       ...{ clock: systemClock, logger: silent },
       ...{ secrets, callHost, admin, storeId, host: real.host },
     });
-  /** Waits for a job while the cluster's time passes. */
+    return current;
+  };
+  /** Waits while the cluster's time passes. */
+  const reach = (what, check) => until(what, () => world.pass(200).then(check));
+  const started = async (starting) => (await Promise.all([starting, world.pass(50)]))[0];
   const done = async (starting) => {
-    const job = await starting;
-    await until("the job is done", () => world.pass(50).then(() => job.isDone));
-    return job;
+    const { id } = await started(starting);
+    await until("the job is done", () => world.pass(50).then(async () => (await current.job(id)).isDone));
+    return current.job(id);
+  };
+  const ended = async (starting) => {
+    const { operation } = await started(starting);
+    const record = () => world.controller().operations.find(operation);
+    await reach("the operation has ended", () => record().finishedAt !== null);
+    return record();
   };
   const setup = { repository: real.access.repository, credentials: { password } };
-  return { ...real, world, secrets, hooks, lead, done, setup };
+  return { ...real, world, secrets, hooks, lead, done, setup, reach, started, ended };
 }
 
 test("setup", options, async (t) => {
@@ -184,10 +197,10 @@ test("a backup waits for a host that is late for a new leader", options, async (
   // restic takes real time, so the cluster's clock stands still until the backup has reached the host's turn.
   const controller = world.controller();
   const waits = t.capture(controller, "awaitLateHosts", controller.awaitLateHosts);
-  const job = await lead().backUp("db/a");
-  await until("the backup waits or ends", () => waits().length > 0 || job.isDone);
+  const first = await lead().backUp("db/a");
+  await until("the backup waits", () => waits().length > 0);
   world.muted.clear();
-  await done(job);
+  const job = await done(first);
   t.strictSame([job.problems, job.backups.map(({ volume }) => volume)], [[], ["db/a"]]);
 });
 
@@ -321,4 +334,166 @@ test("a backup command runs once, on the primary", options, async (t) => {
   t.match((await done(backups.restore("db/data@2", {}))).problems, [
     /--empty, and the other members fill it/,
   ]);
+});
+
+async function hang(signal) {
+  await once(signal, "abort");
+  throw signal.reason;
+}
+
+test("backups and restores outlast their leader, and can be cancelled", options, async (t) => {
+  const { world, lead, done, setup, hooks, reach, started, ended } = await clusterOf(
+    t,
+    await initializedRestic(t),
+  );
+  await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+  let backups = lead();
+  await done(backups.setUp(setup));
+  const calls = [];
+  const hanging = async (hook, start) => {
+    hooks[hook] = (...args) => {
+      calls.push(args[0]);
+      hooks[hook] = (call) => calls.push(call);
+      return hang(args.at(-1));
+    };
+    calls.length = 0;
+    const job = await started(start());
+    await reach("the host is at work", () => calls.length > 0);
+    return job;
+  };
+  const replaceLeader = async () => {
+    await world.replaceLeader();
+    backups = lead();
+  };
+  const cancel = (job) =>
+    ended(
+      world
+        .controller()
+        .operations.cancel(job.operation)
+        .then(() => job),
+    );
+  const copies = async () => (await world.volume("status", "db/a", false)).copies.length;
+
+  let job = await hanging("beforeResult", () => backups.backUp("db/a"));
+  t.match(await cancel(await started(backups.run())), { state: "cancelled" }, "while it waits for its turn");
+  await replaceLeader();
+  t.match(await done(job), { problems: { length: 0 }, backups: [{ volume: "db/a" }] });
+  t.match(await cancel(await hanging("beforeResult", () => backups.backUp("db/a"))), { state: "cancelled" });
+  t.equal(await statesOf(backups), "ok,waiting");
+
+  t.match(await cancel(await hanging("beforeRestore", () => backups.restore("db/a", {}))), {
+    state: "cancelled",
+  });
+  t.equal(await copies(), 0);
+
+  job = await done(await hanging("beforeRestore", () => backups.restore("db/a", {})));
+  await replaceLeader();
+  t.match(await ended(job), { state: "succeeded" });
+  t.strictSame(
+    calls.map(({ snapshot }) => snapshot),
+    Array(2).fill(job.backups[0].snapshot),
+  );
+  t.match(
+    (await world.volume("status", "db/a", false)).task,
+    { id: job.tasks[0].task, phase: "done" },
+    "for a released client",
+  );
+
+  // This leader never learns that the task has committed.
+  world.controller().operations.changes.until = () => new Promise(() => {});
+  job = await started(backups.restore("db/a", {}));
+  await reach("it has committed", async () => (await copies()) === 2);
+  await replaceLeader();
+  t.match(await ended(job), { state: "succeeded" });
+  t.equal(await copies(), 2, "it does not run again");
+
+  job = await hanging("beforeRestore", () => backups.restore("db/a", {}));
+  await world.replaceLeader();
+  await world.volume("reset", "db/a", {});
+  backups = lead();
+  t.match(await ended(job), { state: "failed" }, "it does not undo a later command");
+
+  // This leader ends before it has looked for lost volumes.
+  world.controller().operations.handle("restore", ({ signal }) => hang(signal));
+  job = await started(backups.restoreAll({}));
+  world.powerOff("h1");
+  await replaceLeader();
+  t.match(
+    await ended(job),
+    { problem: /h1 stopped responding/ },
+    "the host was up at the time of the request",
+  );
+});
+
+test("one operation restores all members of a database", options, async (t) => {
+  const { world, lead, done, setup, hooks, reach, started, ended } = await clusterOf(
+    t,
+    await initializedRestic(t),
+  );
+  const primary = { type: "tcp", port: 8008 };
+  await world.deploy(
+    spec("db", "good", { replicas: 2, volumes: [mount("data")], backupCommand: ["dump"], primary }),
+    spec("web", "good", { dependsOn: ["db"] }),
+  );
+  const { pass } = world;
+  world.pass = (ms) => {
+    for (const [unit, { host, setPrimary }] of world.running)
+      if (unit.startsWith("db")) setPrimary(host === "h2");
+    return pass(ms);
+  };
+  await world.pass(15_000);
+  const keys = ["db", "db2"].map((name) => Buffer.from(`/_argosy/store/${name}/leader`));
+  for (const key of keys) await started(world.kv.put({ key, value: key }));
+  let backups = lead();
+  await done(backups.setUp(setup));
+  await done(backups.backUp("db/data"));
+  const restore = (more) => backups.restoreService({ service: "db", ...more });
+  const load = { command: ["load"] };
+  const running = () =>
+    [...world.running.keys()]
+      .map((unit) => unit.split("@")[0])
+      .sort()
+      .join();
+  for (const rows of world.rowsOf("db")) rows.push("old");
+  const hasOldRows = () => world.rowsOf("db").map((rows) => rows.includes("old"));
+
+  t.match(await ended(restore({})), { problem: /is a dump; add the command/ });
+  t.equal(running(), "db,db,web");
+
+  hooks.load = () => ({ problem: "exited with status 1", errors: "a secret row" });
+  const failed = await ended(restore(load));
+  t.match(failed.problem, /exited with status 1.*again with --at/);
+  t.equal(running(), "db,db", "the client does not get half a database");
+  t.notMatch(JSON.stringify(failed), "secret");
+  t.strictSame(await backups.loadErrors(failed.id), { errors: "a secret row" });
+  t.strictSame(
+    await Promise.all(keys.map(async (key) => (await world.kv.range({ key })).kvs.length)),
+    [0, 1],
+  );
+
+  const loads = [];
+  hooks.load = (machine, { volume }, signal) => {
+    loads.push({ machine, generation: volume.generation, running: running() });
+    return loads.length === 1 ? hang(signal) : { problem: null, errors: "" };
+  };
+  const second = await started(restore(load));
+  await reach("the dump is being loaded", () => loads.length > 0);
+  await t.rejects(restore(load), /already being restored/);
+  await world.replaceLeader();
+  backups = lead();
+  t.match(await ended(second), { state: "succeeded", problem: null });
+  t.match(loads, Array(2).fill({ machine: "h2", running: /^db,db$/ }));
+  t.not(loads[1].generation, loads[0].generation, "the second attempt starts empty");
+  t.equal(running(), "db,db,web");
+  t.strictSame(hasOldRows(), [false, false]);
+
+  t.match(await ended(restore({ copies: true, at: failed.startedAt })), { problem: null });
+  t.strictSame(hasOldRows(), [true, true]);
+
+  await world.call("scale", "db", 0);
+  await world.pass(30_000);
+  for (const id of ["db/data", "db/data@2"]) await done(backups.backUp(id));
+  t.match(await ended(restore({})), { problem: null }, "the backup of a stopped database");
+  t.strictSame(hooks.restored, ["data on h1", "data on h2"]);
+  t.equal(running(), "db,db,web");
 });

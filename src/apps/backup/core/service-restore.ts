@@ -1,0 +1,148 @@
+/**
+ * Decides how all members of a database are restored together, or why that is refused. Each function throws ServiceError.
+ *
+ *     preparing ─► replacing ─► starting ─► loading ─► resuming
+ *                      ▲                       │
+ *                      └── the leader changed ─┘
+ */
+import { decideScale, deployedSpec, stateOf } from "../../services/core/commands.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { conflict } from "../../spec/errors.ts";
+import { resolveName } from "../../spec/names.ts";
+import { isHostPath, type KeptCopy, type Volume, volumeId } from "../../spec/volumes.ts";
+import type { Choice } from "../../volumes/core/commands.ts";
+import {
+  assertNotTied,
+  assertReachable,
+  groupOf,
+  placeFor,
+  tiedByReaders,
+  writersOf,
+} from "../../volumes/core/groups.ts";
+import type { TaskProgress } from "../../volumes/core/views.ts";
+import type { Report } from "./operations.ts";
+import { underPresentIds } from "./renames.ts";
+import { planRestore } from "./restore.ts";
+import { type Backup, backupOf, isoTime } from "./snapshots.ts";
+import type { ServiceRestoreRequest } from "./views.ts";
+
+type Counts = Readonly<Record<string, number>>;
+
+export interface ServiceRestoreIntent extends ServiceRestoreRequest {
+  readonly at: number;
+  /** The number of replicas that the service and each of its clients get back. */
+  readonly replicas: Counts;
+  /** The previous restore left services stopped, so the present data may be incomplete. */
+  readonly followsFailure: boolean;
+  /** The volume IDs of each member. */
+  readonly members: readonly (readonly string[])[];
+}
+
+export interface ServiceRestoreResult extends Report, TaskProgress {
+  readonly phase: "preparing" | "replacing" | "starting" | "loading" | "resuming";
+  /** The number of members whose volumes have been replaced. */
+  readonly replaced: number;
+  readonly loads: number;
+  /** The services that it has stopped and not started again, with their numbers of replicas before. */
+  readonly stopped: Counts;
+}
+
+/** `leftStopped` are the services that the previous restore of this one did not start again. */
+export function serviceRestoreIntent(
+  request: ServiceRestoreRequest & { readonly at: number },
+  leftStopped: Counts,
+  cluster: Cluster,
+): ServiceRestoreIntent {
+  const { catalog } = cluster;
+  const { service, command, copies, stop = [] } = request;
+  if (command && copies)
+    throw conflict("kept copies need no command to load them; leave out the command or --copies");
+  const countOf = (name: string): number => {
+    decideScale(name, 0, cluster);
+    return Number(deployedSpec(name, cluster).replicas) || Number(leftStopped[name]) || 0;
+  };
+  const written = catalog
+    .allVolumes()
+    .filter((each) => !isHostPath(each) && writersOf(each, catalog).includes(service));
+  const count =
+    countOf(service) ||
+    Number(stateOf(service, catalog).stoppedFrom) ||
+    Math.max(...written.map(({ slot }) => slot));
+  const volumes = written.filter(({ slot }) => slot <= count).sort((a, b) => a.slot - b.slot);
+  if (volumes.length === 0) throw conflict(`${service} writes to no named volume; see agent volume list`);
+  const shared = volumes.find((each) => writersOf(each, catalog).length > 1);
+  if (shared && command)
+    throw conflict(
+      `other services write to ${volumeId(shared)} too; use agent volume restore ${volumeId(shared)}`,
+    );
+  if (command && count > 1 && !deployedSpec(service, cluster).primary)
+    throw conflict(
+      `${service} has no Primary=, so each replica has its own dump; load each from agent backup dump VOLUME`,
+    );
+  const dependents = catalog.states().flatMap((state) => {
+    const spec = catalog.goalVersion(state)?.spec;
+    return spec?.mode === "service" && spec.replicas !== "all" && spec.dependsOn.includes(service)
+      ? state.name
+      : [];
+  });
+  const clients = [
+    ...dependents,
+    ...stop.map((name) => resolveName(name, catalog.names)),
+    ...Object.keys(leftStopped).filter((name) => catalog.state(name)),
+  ];
+  const running = clients.map((name) => [name, countOf(name)] as const).filter(([, each]) => each > 0);
+  return {
+    ...request,
+    followsFailure: Object.keys(leftStopped).some((name) => catalog.state(name)?.target.replicas === 0),
+    replicas: { ...Object.fromEntries(running), [service]: count },
+    members: [...Map.groupBy(volumes, ({ slot }) => slot).values()].map((own) => own.map(volumeId)),
+  };
+}
+
+/** The one dump, or the files of each member. */
+export function chooseServiceBackups(
+  { service, members, command, at }: ServiceRestoreIntent,
+  listed: readonly Backup[],
+  cluster: Cluster,
+): Backup[] {
+  const all = underPresentIds(listed, cluster.catalog.allVolumes()).filter(({ isExtra }) => !isExtra);
+  const newest = backupOf(members[0]![0]!, all, at);
+  const subject = `the backup of ${service} from ${isoTime(newest.time)}`;
+  if (newest.kind === "dump" && !command)
+    throw conflict(
+      `${subject} is a dump; add the command that loads it, as in agent backup restore ${service} -- psql`,
+    );
+  if (newest.kind !== "dump" && command)
+    throw conflict(
+      `${subject} holds files; leave out the command, or choose a dump from agent backup list with --at`,
+    );
+  return command ? [newest] : members.flatMap(([id]) => planRestore(id!, { at }, listed, cluster).backups);
+}
+
+/** The directory that the volume used at that time, unless it still does. */
+export function copyAt(volume: Volume, at: number): KeptCopy | undefined {
+  return volume.copies.find(({ keptAt }) => keptAt >= at);
+}
+
+/** What one member's task replaces. It is empty if the member still has the wanted data. */
+export function chooseMember(
+  ids: readonly string[],
+  { at, copies, command }: ServiceRestoreIntent,
+  { backups }: Pick<Report, "backups">,
+  cluster: Cluster,
+): Choice {
+  const { catalog } = cluster;
+  const volume = catalog.allVolumes().find((each) => volumeId(each) === ids[0]);
+  if (!volume) throw conflict(`${ids[0]} was removed meanwhile; see agent volume list`);
+  const group = groupOf(volume, catalog);
+  const replaced = group.filter((each) => {
+    if (!copies && !command) return backups.some((backup) => backup.volume === volumeId(each));
+    return ids.includes(volumeId(each)) && (!copies || copyAt(each, at));
+  });
+  for (const { machine, host } of copies ? replaced.map((each) => copyAt(each, at)!) : [])
+    assertReachable(machine, host, cluster);
+  const to = placeFor(group, undefined, cluster);
+  if (to === volume.machine || replaced.length === 0) return { volumes: replaced, to };
+  assertNotTied(volume, tiedByReaders(volume, catalog), cluster, false);
+  return { volumes: group, to };
+}

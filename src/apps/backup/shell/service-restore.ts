@@ -1,0 +1,285 @@
+/** Runs the operation that restores all members of a database together. Its phases are in core/service-restore.ts. */
+import { prefixEnd, utf8 } from "../../../base/bytes.ts";
+import { servicePrefixOf } from "../../../trust/core/service-access.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { decideScale } from "../../services/core/commands.ts";
+import { hostName } from "../../services/core/observe.ts";
+import type { ServiceStatus } from "../../services/core/views.ts";
+import { awaitService } from "../../services/shell/await-service.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { operationsFeature } from "../../spec/replica-unit.ts";
+import { type Volume, volumeId } from "../../spec/volumes.ts";
+import type { Choice } from "../../volumes/core/commands.ts";
+import { findVolume } from "../../volumes/core/groups.ts";
+import { assertNoTask, type Change, directoryAt } from "../../volumes/core/tasks.ts";
+import { noTask } from "../../volumes/core/views.ts";
+import type { RunningTask } from "../../volumes/shell/leader.ts";
+import { finishTask } from "../../volumes/shell/task-operation.ts";
+import { backupLimits, backupView } from "../core/operations.ts";
+import { restoredLines, usingText } from "../core/restore.ts";
+import {
+  chooseMember,
+  chooseServiceBackups,
+  copyAt,
+  type ServiceRestoreIntent,
+  type ServiceRestoreResult,
+} from "../core/service-restore.ts";
+import { backupsOf, fileNames, isoTime } from "../core/snapshots.ts";
+import type { LoadResult } from "../host/dump.ts";
+import type { BackupLeader } from "./leader.ts";
+
+export type ServiceRestoreOperation = RunningOperation<ServiceRestoreIntent, ServiceRestoreResult>;
+
+export class ServiceRestore {
+  readonly #operation: ServiceRestoreOperation;
+  readonly #request: ServiceRestoreIntent;
+  readonly #leader: BackupLeader;
+
+  constructor(operation: ServiceRestoreOperation, leader: BackupLeader) {
+    this.#operation = operation;
+    this.#request = operation.record.request;
+    this.#leader = leader;
+  }
+
+  /** Backups wait meanwhile, because they would save an empty or half-loaded database. */
+  async finish(): Promise<void> {
+    const leader = this.#leader;
+    const { show, signal } = this.#operation;
+    try {
+      await leader.exclusively({ begin: show }, () => this.#runPhases(), signal);
+    } catch (error) {
+      if (!(error instanceof ServiceError) || leader.volumes.signal.aborted) throw error;
+      throw await this.#giveUp(error);
+    }
+  }
+
+  get #result(): ServiceRestoreResult {
+    return this.#operation.record.result;
+  }
+
+  async #runPhases(): Promise<void> {
+    const { service, replicas, command } = this.#request;
+    if (this.#result.phase === "preparing") await this.#prepare();
+    if (this.#result.phase === "loading") await this.#discardLoad();
+    if (this.#result.phase === "replacing") await this.#replaceMembers();
+    if (this.#result.phase === "starting") {
+      await this.#awaitHealthy(service);
+      if (command) await this.#load(command);
+      await this.#operation.update({ phase: "resuming" }, `${service}: restored`, this.#wayBack());
+    }
+    await this.#startStopped();
+    for (const name of Object.keys(replicas)) await this.#awaitHealthy(name);
+  }
+
+  /** Checks what it can before anything stops. */
+  async #prepare(): Promise<void> {
+    const { volumes } = this.#leader;
+    const { service, members, command, copies, at, replicas } = this.#request;
+    const { signal, show } = this.#operation;
+    show("listing the backups");
+    const restic = copies ? null : (await this.#leader.open()).restic(signal);
+    const listed = restic && backupsOf(await restic.snapshots());
+    await this.#leader.awaitHosts(this.#operation);
+    const { cluster } = volumes;
+    const backups = listed ? chooseServiceBackups(this.#request, listed, cluster).map(backupView) : [];
+    const choices = members.map((ids) => chooseMember(ids, this.#request, { backups }, cluster));
+    if (choices.every((choice) => choice.volumes.length === 0))
+      throw conflict(
+        `${service} has no copies that were kept after ${isoTime(at)}; choose an earlier time with --at`,
+      );
+    for (const choice of choices) {
+      assertNoTask(choice.volumes, "restore");
+      if (
+        command &&
+        !cluster.table.machines.get(choice.to)?.report.machine.offer?.features.includes(operationsFeature)
+      )
+        throw conflict(`${hostName(choice.to, cluster)} runs a release that cannot load a dump; upgrade it`);
+    }
+    if (command) {
+      const progress = this.#progress("verifying the dump");
+      await restic!.dump(backups[0]!.snapshot, fileNames.dump, async (output) => {
+        for await (const chunk of output) progress(chunk.length);
+      });
+    }
+    await volumes.step((change) => {
+      signal.throwIfAborted();
+      const names = Object.keys(replicas);
+      for (const name of names) scale(change, name, 0);
+      this.#operation.save(
+        change.write,
+        { phase: "replacing", backups, stopped: replicas },
+        ...backups.map(usingText),
+        `stopping ${names.join(", ")}`,
+      );
+    });
+  }
+
+  /** Nothing tells how much of the dump was loaded, so the members start empty again. */
+  #discardLoad(): Promise<void> {
+    const { service, replicas } = this.#request;
+    if (this.#result.loads >= backupLimits.attempts)
+      throw conflict("the leader changed during each attempt to load the dump");
+    return this.#leader.volumes.step((change) => {
+      this.#assertStopped(Object.keys(this.#result.stopped));
+      scale(change, service, 0);
+      this.#operation.save(
+        change.write,
+        { phase: "replacing", replaced: 0, stopped: replicas },
+        `${service}: the leader changed; starting again`,
+      );
+    });
+  }
+
+  async #replaceMembers(): Promise<void> {
+    const { service, members, replicas } = this.#request;
+    for (const name of Object.keys(replicas))
+      await this.#await(name, "stopping", (status) => status.replicas.length === 0);
+    for (const ids of members.slice(this.#result.replaced)) await this.#replace(ids);
+    await this.#leader.volumes.step((change) => {
+      this.#assertStopped([service]);
+      // The keys describe the replaced data. With them, Patroni would wait for a member that has it.
+      const key = utf8.encode(servicePrefixOf(service));
+      change.write.add([{ request_delete_range: { key, range_end: prefixEnd(key) } }]);
+      const { [service]: count, ...stopped } = replicas;
+      scale(change, service, count!);
+      this.#operation.save(change.write, { phase: "starting", stopped });
+    });
+  }
+
+  async #replace(ids: readonly string[]): Promise<void> {
+    const { volumes } = this.#leader;
+    const { service, command } = this.#request;
+    const choose = (): Choice => {
+      this.#assertStopped([service]);
+      return chooseMember(ids, this.#request, this.#result, volumes.cluster);
+    };
+    await this.#leader.awaitHosts(this.#operation);
+    const lines: string[] = [];
+    if (this.#result.task || choose().volumes.length > 0) {
+      const task = await finishTask(this.#operation, volumes, (record) =>
+        volumes.replace({ kind: command ? "reset" : "restore", choose, record }, (running) =>
+          this.#fill(running),
+        ),
+      );
+      lines.push(...restoredLines(task, command ? "starts empty" : "restored", volumes.cluster));
+    }
+    await this.#operation.update({ ...noTask, replaced: this.#result.replaced + 1 }, ...lines);
+  }
+
+  async #fill(task: RunningTask): Promise<Volume[]> {
+    const { command, copies, at } = this.#request;
+    if (!copies) return command ? [] : this.#leader.fill(task, this.#result.backups);
+    const { hosts } = this.#leader.volumes.modules;
+    const volumes = task.volumes.filter((volume) => copyAt(volume, at));
+    for (const volume of volumes)
+      for (const isFinal of [false, true])
+        await hosts.copy(directoryAt(volume, copyAt(volume, at)!), task.staged(volume), { ...task, isFinal });
+    return volumes;
+  }
+
+  async #load(command: readonly string[]): Promise<void> {
+    const leader = this.#leader;
+    const { service } = this.#request;
+    const { signal, record } = this.#operation;
+    const repository = await leader.open();
+    const volume = this.#volumeToLoad();
+    await this.#operation.update({ phase: "loading", loads: this.#result.loads + 1 });
+    const { snapshot } = this.#result.backups[0]!;
+    const progress = this.#progress(`${service}: loading the dump on ${volume.host}`);
+    const response = await repository.onHost(
+      volume.machine,
+      { type: "load", service, command, volume, snapshot },
+      { signal, progress },
+    );
+    const { problem, errors } = (response ?? {}) as Partial<LoadResult>;
+    // An earlier release responds to an unknown request with null.
+    if (typeof errors !== "string")
+      throw conflict(`${volume.host} runs a release that cannot load a dump; upgrade it`);
+    leader.keepLoadErrors(record.id, errors);
+    if (problem !== null) throw conflict(`the command that loads the dump ${String(problem).slice(0, 100)}`);
+    if (volumeId(this.#volumeToLoad()) !== volumeId(volume))
+      throw conflict("the primary changed while the dump was loaded");
+  }
+
+  #volumeToLoad(): Volume {
+    const { service, members } = this.#request;
+    const { catalog } = this.#leader.volumes.cluster;
+    const volumes = members.map(([id]) => findVolume(id!, catalog));
+    const machine = catalog.endpoints(service)?.replicas[0]?.machine;
+    const volume = volumes.length === 1 ? volumes[0] : volumes.find((each) => each.machine === machine);
+    if (volume) return volume;
+    throw conflict(`${service} has no primary; see agent service status ${service}`);
+  }
+
+  /** The clients start again only if the database is untouched or complete. Returns the operation's error. */
+  async #giveUp(error: ServiceError): Promise<ServiceError> {
+    const { phase, replaced, loads, stopped, backups, task } = this.#result;
+    if (phase === "preparing") return error;
+    const hasCommitted = this.#leader.volumes.cluster.catalog
+      .allVolumes()
+      .some((each) => each.generation === task?.task);
+    const isUntouched = replaced + loads === 0 && !hasCommitted && !this.#request.followsFailure;
+    if (phase === "resuming" || isUntouched) {
+      await this.#startStopped();
+      return error;
+    }
+    const names = Object.keys(stopped).join(", ");
+    const at =
+      backups.length > 0 ? ` with --at ${isoTime(Math.max(...backups.map(({ time }) => time)))}` : "";
+    await this.#operation.update({}, ...(names ? [`left stopped: ${names}`] : []), this.#wayBack());
+    return conflict(
+      `${error.message}; the data of ${this.#request.service} may be incomplete, so run the command again${at}`,
+    );
+  }
+
+  #wayBack(): string {
+    const time = new Date(this.#operation.record.startedAt).toISOString();
+    return `To return to the previous data, run agent backup restore ${this.#request.service} --copies --at ${time}`;
+  }
+
+  /** Leaves out a service that the user has scaled or removed meanwhile. */
+  #startStopped(): Promise<void> {
+    return this.#leader.volumes.step((change) => {
+      const stopped = Object.entries(this.#result.stopped).filter(([name]) => this.#isStopped(name));
+      for (const [name, count] of stopped) scale(change, name, count);
+      this.#operation.save(change.write, { stopped: {} }, ...stopped.map(([name]) => `starting ${name}`));
+    });
+  }
+
+  #isStopped(name: string): boolean {
+    const state = this.#leader.volumes.cluster.catalog.state(name);
+    return state?.target.replicas === 0 && !state.removing;
+  }
+
+  #assertStopped(names: readonly string[]): void {
+    const changed = names.find((name) => !this.#isStopped(name));
+    if (changed) throw conflict(`${changed} was started or removed during the restore`);
+  }
+
+  #awaitHealthy(name: string): Promise<void> {
+    const { catalog } = this.#leader.volumes.cluster;
+    return this.#await(name, "waiting for its replicas", ({ healthy, wanted }) => {
+      const endpoints = catalog.endpoints(name);
+      return healthy >= wanted && !(endpoints?.primaryOnly && endpoints.replicas.length === 0);
+    });
+  }
+
+  async #await(name: string, step: string, isDone: (status: ServiceStatus) => boolean): Promise<void> {
+    this.#operation.show(`${name}: ${step}`);
+    const { problem } = await awaitService(name, isDone, this.#operation, this.#leader.volumes.controller);
+    if (problem) throw conflict(problem);
+  }
+
+  #progress(step: string): (bytes: number) => void {
+    let total = 0;
+    this.#operation.show(step);
+    return (bytes) => {
+      total += bytes;
+      this.#operation.show(step, total);
+    };
+  }
+}
+
+function scale({ cluster, write }: Change, name: string, replicas: number): void {
+  for (const edit of decideScale(name, replicas, cluster).edits) write.edit(edit);
+}

@@ -1,0 +1,116 @@
+/** `agent volume restore` from a backup, and `agent backup restore`. */
+import {
+  problemsOf,
+  type Report,
+  type RestorePart,
+  type RestoreResult,
+} from "../../apps/backup/core/operations.ts";
+import type { ServiceRestoreResult } from "../../apps/backup/core/service-restore.ts";
+import type { JobView } from "../../apps/backup/core/views.ts";
+import type { Handler } from "../command.ts";
+import { connect } from "../connect.ts";
+import { completeRestores } from "../earlier-servers/backups.ts";
+import { usageError } from "../errors.ts";
+import {
+  type CommandContext,
+  continuesText,
+  explainingInterrupt,
+  followOperation,
+  resultOf,
+  watchOperation,
+} from "../operation/follow.ts";
+import { show } from "../output.ts";
+import { throughOutage } from "../response-errors.ts";
+import { ofVolume } from "../volume/names.ts";
+import { awaitServices, reportProblems, type TaskResult } from "../volume/task.ts";
+import { atOf } from "./flags.ts";
+import { followJob } from "./follow.ts";
+
+interface RestoreOutput extends Report {
+  readonly tasks: readonly TaskResult[];
+}
+
+export const handleRestore: Handler = async (given, terminal) => {
+  const [id, at, to, only] = [given.maybe("volume"), atOf(given), given.maybe("to"), given.flag("only")];
+  if (given.flag("all") === (id !== undefined)) throw usageError("name one volume, or pass --all");
+  if (id === undefined && (to !== undefined || only))
+    throw usageError("--all cannot be combined with --to or --only");
+  const client = await connect(given, terminal);
+  const context = { client, given, terminal };
+  const job = await (id === undefined
+    ? client.call("POST /argosy/v1/backup/restore", { body: { at } })
+    : client.call("POST /argosy/v1/volumes/:id/restore", { ...ofVolume(id), body: { at, to, only } }));
+  const {
+    backups,
+    tasks,
+    problems: own,
+  } = (await outputOfOperation(job, context)) ?? (await outputOfJob(job, context));
+  const problems = [...new Set([...own, ...tasks.flatMap((task) => task.problems)])];
+  show(given, terminal, { operation: job.operation, backups, tasks, problems }, () => "");
+  return reportProblems(problems, terminal);
+};
+
+export const handleServiceRestore: Handler = async (given, terminal) => {
+  const [at, copies, command] = [atOf(given), given.flag("copies"), given.list("command")];
+  if (copies && (at === undefined || command.length > 0))
+    throw usageError("--copies needs --at, and takes no command");
+  const body = {
+    service: given.text("service"),
+    at,
+    copies,
+    stop: given.list("stop"),
+    ...(command.length > 0 && { command }),
+  };
+  const client = await connect(given, terminal);
+  const started = await client.call("POST /argosy/v1/backup/restore-service", { body });
+  const { operation } = started;
+  if (given.flag("detach"))
+    return show(
+      given,
+      terminal,
+      started,
+      () => `Started; follow it with agent operation follow ${operation}\n`,
+    );
+  const view = await followOperation<ServiceRestoreResult>(operation, { client, given, terminal });
+  if (view.result.loads > 0) {
+    const params = { id: String(operation) };
+    const { errors } = await throughOutage(() =>
+      client.call("GET /argosy/v1/backup/load-errors/:id", { params }),
+    );
+    if (errors) terminal.complain(`${command[0]} printed:`, ...errors.trimEnd().split("\n"));
+    else if (errors === null)
+      terminal.complain(`Any errors of ${command[0]} are in the agent's log on the primary's host.`);
+  }
+  return show(given, terminal, { operation, backups: resultOf(view).backups }, () => "");
+};
+
+/** Null with --detach, and if a server has no operations. */
+async function outputOfOperation(
+  { operation }: JobView,
+  context: CommandContext,
+): Promise<RestoreOutput | null> {
+  if (!operation || context.given.flag("detach")) return null;
+  const view = await explainingInterrupt(continuesText(operation), context.terminal, () =>
+    watchOperation<RestoreResult>(operation, context),
+  );
+  if (!view) return null;
+  const tasks: TaskResult[] = [];
+  for (const part of view.result.parts) tasks.push(await resultOfPart(part, context));
+  return { backups: view.result.backups, tasks, problems: problemsOf(view) };
+}
+
+async function resultOfPart({ task, problem }: RestorePart, context: CommandContext): Promise<TaskResult> {
+  if (problem !== null) return { ...task!, results: [], problems: problem ? [problem] : [] };
+  const { volumes, services, host, warnings = [] } = task!;
+  for (const warning of warnings) context.terminal.complain(`agent: warning: ${warning}`);
+  const views = await Promise.all(
+    volumes.map((id) => throughOutage(() => context.client.find("GET /argosy/v1/volumes/:id", ofVolume(id)))),
+  );
+  const results = views.filter((view) => view !== null);
+  return { ...task!, results, problems: await awaitServices(services, context, host) };
+}
+
+async function outputOfJob(started: JobView, context: CommandContext): Promise<RestoreOutput> {
+  const job = await followJob(started, context);
+  return { ...job, tasks: await completeRestores(job, context) };
+}
