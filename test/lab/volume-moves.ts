@@ -116,7 +116,7 @@ export function addMoveSteps(lab: Lab, cluster: VolumeCluster): void {
   cluster.step("the leader is killed during the last pass of a move", async (t) => {
     const victim = await leader();
     const outcome = await interruptMove("finishing", () => killAgent(victim));
-    t.match(outcome, { code: 0, stderr: "starting the move of db/data again", host: "h3" }, outcome.stderr);
+    t.match(outcome, { code: 0, stdout: "the leader changed; starting again", host: "h3" }, outcome.stderr);
     await cluster.allAreUp();
   });
 

@@ -56,6 +56,11 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
     return ended;
   }
 
+  const { machines } = await call("GET /status");
+  const { id: machine } = machines.find(({ name }) => name === server.name);
+  const drain = await call(`POST /machines/${machine}/drain`, {});
+  await run(server, `agent operation follow ${drain.operation} && agent machine undrain ${server.name}`);
+
   const { task } = await call(`POST ${volume}/import`, {});
   await call(`PUT /volume-uploads/${task}`, {});
   await taskEnds();
