@@ -24,7 +24,8 @@ function reading<Body extends object>(
 }
 
 export const handleStatus: Handler = reading(
-  (client, given) => client.call("GET /argosy/v1/services/:name", ofService(serviceOf(given))),
+  (client, given) =>
+    client.call("GET /argosy/v1/services/:name", { ...ofService(serviceOf(given)), query: { spares: true } }),
   (service) => {
     const { name, mode, status, version, image, healthy, wanted, rollout, replicas, runs, nextRunAt } =
       service;

@@ -41,7 +41,9 @@ function abort(name: string, version: number): Promise<unknown> {
 
 export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.Element {
   const params = { name };
-  const live = usePoll(name, 1000, (signal) => call("GET /argosy/v1/services/:name", { params, signal }));
+  const live = usePoll(name, 1000, (signal) =>
+    call("GET /argosy/v1/services/:name", { params, query: { spares: true }, signal }),
+  );
   const usage = useUsage();
   const current = live.error?.status === 404 ? undefined : live.data;
   const isWaiting = current?.replicas.some(({ host }) => host === null);

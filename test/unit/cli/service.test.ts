@@ -1,7 +1,9 @@
 /** The service commands against scripted responses: the sequences that a real cluster produces only by chance. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
+import { withoutSurplusSpares } from "../../../src/apps/services/core/earlier-releases.ts";
 import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
 import { type Reply, scripted } from "./scripted.ts";
 
@@ -226,4 +228,29 @@ old: stopping, because another service takes over its data
     });
     t.has(await agent(`deploy ${file}${flag}`), { code: 0, out: text + end });
   }
+});
+
+test("a released client is not shown a spare beside a working replica, which it would wait for", async (t) => {
+  const listed = (health) =>
+    withoutSurplusSpares({
+      replicas: [
+        { unit: "a", health },
+        { unit: "b", health: "stable", spareFor: "a" },
+      ],
+    }).replicas.length;
+  t.same(["stable", "unknown"].map(listed), [1, 2]);
+});
+
+test("a rollout is followed with requests that wait for a change", async (t) => {
+  const cursors = [];
+  const reply = (phase, cursor) => (request, response) => {
+    cursors.push(new URL(request.url, "http://agent").searchParams.get("after"));
+    response.end(JSON.stringify({ services: [status(phase)], cursor }));
+  };
+  const agent = await scripted(t, {
+    "/services/web/restart": [[200, { changes: [change("update")] }]],
+    "/rollouts": [reply("rolling", 7), reply("deployed", 8)],
+  });
+  t.match(await agent("service restart web"), { code: 0 });
+  t.same(cursors, [null, "7"]);
 });

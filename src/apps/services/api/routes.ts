@@ -33,6 +33,7 @@ import {
   readApplication,
 } from "../../spec/application.ts";
 import { serviceLimits } from "../../spec/spec.ts";
+import { withoutSurplusSpares } from "../core/earlier-releases.ts";
 import type { EventFeed } from "../shell/event-feed.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
 import { serviceErrors } from "./errors.ts";
@@ -114,10 +115,14 @@ export const serviceRoutes = {
     route("GET /argosy/v1/services/:name", {
       summary: "Get a service and its replicas",
       ...reading,
-      dashboard: {},
+      dashboard: { fields: ["spares"] },
+      query: { spares: optional(flag(false, "Also list the spares of replicas that still work")) },
       response: schemas.status,
       errors: missing,
-      handle: ({ params }, { leader }) => leader.call("status", params.name),
+      async handle({ params, query }, { leader }) {
+        const status = await leader.call("status", params.name);
+        return query.spares === "true" ? status : withoutSurplusSpares(status);
+      },
     }),
     route("GET /argosy/v1/rollouts", {
       summary: "Get the status of several services, or wait for one of them to change",

@@ -24,7 +24,7 @@ import {
 } from "../core/commands.ts";
 import { assertClaimsFree, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
-import { wasJustPruned } from "../core/earlier-projects.ts";
+import { wasJustPruned } from "../core/earlier-releases.ts";
 import { assertPortsFree } from "../core/guards.ts";
 import { runJobNow } from "../core/job.ts";
 import { forceDrain, isDrainedHost } from "../core/member-stops.ts";

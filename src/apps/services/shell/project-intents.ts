@@ -3,7 +3,7 @@ import type { Grant } from "../../../api/core/access.ts";
 import type { Operation, OperationKind } from "../../operations/core/records.ts";
 import type { Application } from "../../spec/application.ts";
 import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
-import { projectRecord } from "../core/earlier-projects.ts";
+import { projectRecord } from "../core/earlier-releases.ts";
 import { statesIn } from "../core/project-commands.ts";
 import {
   type NamedTarget,

@@ -11,7 +11,7 @@ import {
   assertUnprotected,
 } from "../core/confinement.ts";
 import { summaryOf } from "../core/describe.ts";
-import { decideStep, projectRecord } from "../core/earlier-projects.ts";
+import { decideStep, projectRecord } from "../core/earlier-releases.ts";
 import type { Cluster } from "../core/observe.ts";
 import {
   assertNamedProject,

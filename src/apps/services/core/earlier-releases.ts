@@ -1,4 +1,5 @@
 /** What only the leaders and clients of releases before 0.5.0 make necessary. Those keep no record of a project. */
+
 import type { Operation } from "../../operations/core/records.ts";
 import type { Catalog } from "./catalog.ts";
 import { dependsOn } from "./dependencies.ts";
@@ -15,6 +16,7 @@ import {
   type Undo,
 } from "./project-record.ts";
 import type { ServiceState } from "./records.ts";
+import type { ServiceStatus } from "./views.ts";
 
 /** A client follows unchanged services for up to their deadline before it prunes. */
 const pruneWindowMs = 15 * 60_000;
@@ -92,4 +94,13 @@ export function wasJustPruned(
     wallMs - (finishedAt ?? wallMs) < pruneWindowMs &&
     (result as RolloutResult).removed.includes(service);
   return !catalog.state(service) && operations.some(hasPruned);
+}
+
+/** A client waits until no more replicas are listed than are wanted. On an evicted host, a replica keeps working beside its spare. */
+export function withoutSurplusSpares(status: ServiceStatus): ServiceStatus {
+  const working = status.replicas.filter(({ health }) => health === "healthy" || health === "stable");
+  return {
+    ...status,
+    replicas: status.replicas.filter(({ spareFor }) => !working.some(({ unit }) => unit === spareFor)),
+  };
 }
