@@ -152,7 +152,7 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
       if (command.startsWith("agent token")) tokens.push(outputs.at(-1));
     }
     t.match(outputs[3], "Welcome to nginx!", "one host serves the fourth command");
-    t.match(outputs.at(-2), /^web: https:\/\/shop\.example\.com, certificate /m);
+    t.match(outputs.at(-2), /^web\.shop: https:\/\/shop\.example\.com, certificate /m);
     t.match(outputs.at(-1), "Welcome to nginx!");
     t.equal(pebbleCount(/Issued certificate/g), 1, "the cluster orders once");
     t.match(await agent("ingress status"), /h1 +serving +haproxy 2\.6.*\nh2 +serving +haproxy 3\./);

@@ -184,8 +184,8 @@ test("services", { skip }, async (t) => {
   steps.add("a removed service leaves nothing behind", { needs: [secret] }, async () => {
     for (const host of [h1, h2])
       await until(`${host.name} has no trace of web`, async () => {
-        const traces = `podman ps -aq; find /run/argosy-replicas ${dataDir}/replicas -name 'web@*'
-          grep -rl argosy-web /var/lib/cni; grep argosy-replicas/web@ /proc/mounts; pgrep -x httpd; true`;
+        const traces = `podman ps -aq; find /run/argosy-replicas ${dataDir}/replicas -name 'web.shop@*'
+          grep -rl argosy-web /var/lib/cni; grep argosy-replicas/web.shop@ /proc/mounts; pgrep -x httpd; true`;
         return (await run(host, `set +e; ${traces}`)) === "";
       });
   });

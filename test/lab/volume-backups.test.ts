@@ -37,11 +37,11 @@ test("volume backups", { skip: skip || (s3SkipReason() ?? false) }, async (t) =>
   cluster.step(
     "a lost host returns, and its old copy is neither used nor deleted",
     async (t) => {
-      const control = h2.read(`${volumesDir}/db/data/global/pg_control`);
+      const control = h2.read(`${volumesDir}/db.shop/data/global/pg_control`);
       await h2.boot();
       await cluster.allAreUp();
       const { id } = (await cluster.volume()).copies.findLast(({ host }) => host === "h2");
-      await cluster.agent(`volume export db/data old --copy ${id}`);
+      await cluster.agent(`volume export db.shop/data old --copy ${id}`);
       t.ok(h1.read("/root/old/global/pg_control") === control, "PostgreSQL has not started on it");
     },
     { needs: [recovered] },

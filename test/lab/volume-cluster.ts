@@ -103,7 +103,7 @@ export class VolumeCluster {
   async createWithDatabase(): Promise<void> {
     await this.prepare();
     await this.create();
-    await this.agent("volume import db/data /srv/postgres --to h2");
+    await this.agent("volume import db.shop/data /srv/postgres --to h2");
     await this.agent("secret create db-password --file password.txt");
     await this.agent("deploy compose.yaml");
     this.rows.start(this.hosts);
@@ -169,7 +169,7 @@ export class VolumeCluster {
     });
   }
 
-  volume(id = "db/data"): Promise<VolumeView> {
+  volume(id = "db.shop/data"): Promise<VolumeView> {
     return call(this.server, `/argosy/v1/volumes/${encodeURIComponent(id)}`);
   }
 
@@ -210,7 +210,8 @@ export class VolumeCluster {
   }
 
   async place(host: Host): Promise<void> {
-    if ((await this.volume()).host !== host.name) await this.agent(`volume move db/data --to ${host.name}`);
+    if ((await this.volume()).host !== host.name)
+      await this.agent(`volume move db.shop/data --to ${host.name}`);
   }
 
   /** Switches the hosts off after a few more rows. If the cluster survives, waits until it notices. */
@@ -249,7 +250,7 @@ export class VolumeCluster {
       case "mark":
         return this.rows.mark();
       case "back":
-        return this.agent(words.includes("all") ? "backup run" : "volume backup db/data");
+        return this.agent(words.includes("all") ? "backup run" : "volume backup db.shop/data");
       case "pause":
         return this.rows.expectRestore();
       case "place":

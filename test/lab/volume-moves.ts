@@ -16,12 +16,12 @@ export function addMoveSteps(lab: Lab, cluster: VolumeCluster): void {
   /** Moves db from h2 to h3 over a slow link, with `fault` in the middle of the live or the last pass. */
   async function interruptMove(phase: "copying" | "finishing", fault: () => Promise<unknown>) {
     const slowDown = "tc qdisc add dev eth0 root tbf rate 8mbit burst 32k latency 20ms";
-    const ballast = `${volumesDir}/db/data/ballast`;
+    const ballast = `${volumesDir}/db.shop/data/ballast`;
     await cluster.place(h2);
     // A stopped checkpointer holds the shutdown, during which a large file is added for the last pass.
     await h2.must(phase === "copying" ? slowDown : "pkill -STOP -f '^postgres: .*checkpointer'");
     let ended: object | undefined;
-    const move = attempt(h1, "agent volume move db/data --to h3").then((outcome) => (ended = outcome));
+    const move = attempt(h1, "agent volume move db.shop/data --to h3").then((outcome) => (ended = outcome));
     const reaches = (wanted: string, bytes: number) =>
       until(`the move is ${wanted}`, async () => {
         if (ended) throw new Error(`the move ended before it was ${wanted}: ${JSON.stringify(ended)}`);
@@ -40,7 +40,7 @@ export function addMoveSteps(lab: Lab, cluster: VolumeCluster): void {
     if (h2.on) await h2.must(`rm -f ${ballast}; tc qdisc del dev eth0 root`);
     return { ...(await move), host: (await cluster.volume()).host };
   }
-  const failed = { code: 1, stderr: "the move of db/data failed", host: "h2" };
+  const failed = { code: 1, stderr: "the move of db.shop/data failed", host: "h2" };
 
   steps.setup("a second worker and a second server join", async () => {
     await cluster.join(h3, "worker");
@@ -70,11 +70,11 @@ export function addMoveSteps(lab: Lab, cluster: VolumeCluster): void {
       t.equal(await run(h1, describe), `70:71 4750 2\n${2 ** 30} 0\n/etc/passwd\ntext\nkept`);
       const truncated = await attempt(
         h1,
-        "tar -C /srv/postgres -c . | head -c 1000000 | agent volume import db/data -",
+        "tar -C /srv/postgres -c . | head -c 1000000 | agent volume import db.shop/data -",
       );
-      t.match(truncated, { code: 1, stderr: "the import of db/data failed" });
+      t.match(truncated, { code: 1, stderr: "the import of db.shop/data failed" });
       t.match(
-        await attempt(h1, "agent volume remove db/data --confirm db/data"),
+        await attempt(h1, "agent volume remove db.shop/data --confirm db.shop/data"),
         { code: 1 },
         "it is in use",
       );
@@ -101,7 +101,7 @@ export function addMoveSteps(lab: Lab, cluster: VolumeCluster): void {
   cluster.step("the target's disk is full", async (t) => {
     await cluster.place(h2);
     await h3.must(`mkdir -p ${volumesDir}; mount -t tmpfs -o size=8m small ${volumesDir}`);
-    t.match(await attempt(h1, "agent volume move db/data --to h3"), {
+    t.match(await attempt(h1, "agent volume move db.shop/data --to h3"), {
       code: 1,
       stderr: /h3.*space|space.*h3/i,
     });

@@ -63,12 +63,12 @@ test("volumes", { skip }, async (t) => {
 
   cluster.step("scaling up, down and to zero keeps the first volume", async (t) => {
     await cluster.agent("service scale db 2");
-    t.not((await cluster.volume("db/data@2")).host, "h2");
+    t.not((await cluster.volume("db.shop/data@2")).host, "h2");
     await cluster.agent("service scale db 1");
     await cluster.checkRows();
     await cluster.agent("service scale db 0");
     await cluster.agent("service scale db 1");
-    await cluster.agent("volume remove db/data@2 --confirm db/data@2");
+    await cluster.agent("volume remove db.shop/data@2 --confirm db.shop/data@2");
   });
 
   cluster.step("a partition, with an update meanwhile", async (t) => {
@@ -90,7 +90,7 @@ test("volumes", { skip }, async (t) => {
     await rows.awaitMore();
     await cluster.allAreUp();
     await cluster.agent("machine undrain h2");
-    t.match(await run(h2, "agent leave"), "This host's instances of db/data stay in");
+    t.match(await run(h2, "agent leave"), "This host's instances of db.shop/data stay in");
     await h2.must("systemctl restart argosy");
     await cluster.allAreUp();
   });

@@ -162,7 +162,7 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
   });
 
   steps.add("an update under load fails no request", async (t) => {
-    const units = async () => (await guest.run("ps -o unit= -C nginx")).match(/^web@.*/gm) ?? [];
+    const units = async () => (await guest.run("ps -o unit= -C nginx")).match(/^web\.shop@.*/gm) ?? [];
     const before = await units();
     t.equal(new Set(before).size, 3);
     await withoutFailures(t, async () => {
@@ -227,7 +227,7 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
       await guest.run(`cd /usr/lib/x86_64-linux-gnu; cp -a libc.so.6 libc.new; mv libc.new libc.so.6
       needrestart -l -r a 2>&1`);
     t.match(output, /systemctl restart .*ssh\.service/, "it restarts other services");
-    t.match(output, /deferred:.*argosy-ingress.*web@/s);
+    t.match(output, /deferred:.*argosy-ingress.*web\.shop@/s);
     await eventually(
       "the restarted agent has its replicas",
       async () => (await guest.exec("agent exec -n web -- sh -c :")).code === 0,
