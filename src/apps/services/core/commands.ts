@@ -151,7 +151,10 @@ export function decideRollback(
   const spec = { ...version.spec, replicas };
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
   assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
-  const data = compareData({ ...version, spec }, { placement, specs: [spec], isRollback: true });
+  const data = compareData(
+    { ...version, spec },
+    { placement, specs: [spec], isRollback: true, skipsDownMembers: force },
+  );
   const report = { ...data, warnings: [...data.warnings, ...protectionWarnings(running, version)] };
   assertRoutesFree([version], cluster.catalog);
   const replaces = !running || unitVersionOf(running) !== unitVersionOf(version);

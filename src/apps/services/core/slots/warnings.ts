@@ -1,5 +1,6 @@
 /** The results of compare.ts with which a replica may not find the data that the user expects. */
 import { isGone, isReporting } from "../../../../units/core/host-state.ts";
+import { savedPathOf } from "../../../spec/image-data.ts";
 import { dataMountsOf, failsOver, isData, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
 import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
@@ -125,7 +126,7 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
   const others = records
     .instances(entry)
     .flatMap((each) => (each === directory ? [] : `${volumeId(each)} on ${each.host}`));
-  if (directory.hasData && directory.services.length === 0 && !directory.task)
+  if (directory.hasData && directory.services.length === 0 && !directory.task && !savedPathOf(directory))
     yield `it uses ${entry.id}, which was found on ${directory.host} without a record${others.length > 0 ? `; other data of that name is in ${listText(others)}` : ""}; check agent volume list`;
   const former = directory.services.findLast((name) =>
     specs.some((spec) => spec.name === name && spec.replicas === 0),
