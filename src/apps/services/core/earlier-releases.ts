@@ -15,7 +15,7 @@ import {
   storedProject,
   type Undo,
 } from "./project-record.ts";
-import type { ServiceState } from "./records.ts";
+import { recordKeys, type ServiceState } from "./records.ts";
 import type { ServiceStatus } from "./views.ts";
 
 /** A client follows unchanged services for up to their deadline before it prunes. */
@@ -50,10 +50,10 @@ export function projectRecord(project: string, cluster: Cluster): ProjectRecord 
 function isDeployed(state: ServiceState, { latest }: ProjectRecord, catalog: Catalog): boolean {
   const version = catalog.version(state.name, state.stable?.version);
   if (!version || countOf(state) === 0) return false;
-  return (
-    latest === 0 ||
-    (version.version > (state.previous ?? 0) && ["deploy", "auto-update"].includes(version.cause))
-  );
+  // A rollback returns to a version that was stored before its rollout began.
+  const { revision } = catalog.registry.records.get(recordKeys.version(state.name, version.version))!;
+  const isNew = version.version > (state.previous ?? 0) && revision > Number(state.changedBy);
+  return latest === 0 || (isNew && ["deploy", "auto-update"].includes(version.cause));
 }
 
 function undoToPrevious(state: ServiceState, catalog: Catalog): Undo | [] {
