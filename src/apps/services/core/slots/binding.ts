@@ -19,6 +19,7 @@ import { invalid } from "../guards.ts";
 import type { Cluster } from "../observe.ts";
 import { hasSource } from "../records.ts";
 import { hostPortsOf } from "../template.ts";
+
 import { recordsSlots } from "./migration.ts";
 import { areKeptApart, fits, latestSpec } from "./placement.ts";
 
@@ -64,6 +65,7 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
   const bound = new Map<VolumeSpec | undefined, VolumeSpec>();
   for (const binding of bindings) {
     const sharing = isReadDatabase(binding, catalog) ? "per-replica" : sharingFor(binding, catalog);
+    if (sharing === "shared") assertPathNotCommon(binding, catalog);
     for (const use of binding.uses) bound.set(use.mount, storedMount(use, binding.owner, sharing));
   }
   for (const use of uses.filter(isBorrowed)) {
@@ -284,6 +286,28 @@ function isReadDatabase({ uses, owner }: Binding, catalog: Catalog): boolean {
   // Replicas that already run on one directory would lose their files.
   const count = latestSpec(spec.name, catalog)?.replicas || catalog.state(spec.name)?.stoppedFrom;
   return !(Number(count) > 1 && isShared);
+}
+
+/** members.ts checks named volumes. For a host path, only the file shows whether its sharing is intended. */
+function assertPathNotCommon({ uses }: Binding, catalog: Catalog): void {
+  if (uses.some(({ mount }) => isNamedVolume(mount) || mount.sharing)) return;
+  for (const { spec, mount } of uses) {
+    if (!isReplicated(spec) || Number(spec.replicas) <= 1 || mount.readOnly) continue;
+    const running = latestSpec(spec.name, catalog);
+    const present = presentMount(spec.name, mount.source, catalog);
+    const count = Number(running?.replicas || catalog.state(spec.name)?.stoppedFrom);
+    const sharesAlready =
+      count > 1 && isReplicated(running!) && present?.sharing === "shared" && !present.readOnly;
+    if (!sharesAlready) throw commonDirectoryError(spec, mount);
+  }
+}
+
+export function commonDirectoryError(spec: ServiceSpec, mount: VolumeSpec): Error {
+  return invalid(
+    spec,
+    "volumes",
+    `the members of ${spec.name} would all write to one directory, because the volume ${mount.source} is shared; deploy them with the mount option sharing=per-replica for one each, or with sharing=shared if you intend that`,
+  );
 }
 
 /** What the file says, else what the volume has, else the default. Undefined for a host path that only one service writes to. */

@@ -1,5 +1,5 @@
 /** The controller's steps for replicas with data: creating and launching them in their slots, and keeping the records current. */
-import { keepsData, sharingOf } from "../../../spec/mounts.ts";
+import { isReplicated, keepsData, sharingOf, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { avoidedHosts } from "../moves.ts";
@@ -29,7 +29,14 @@ export function positionOf(
   const data = plan.state.imageData?.find((each) => each.slot === slot);
   const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
   const prefer = isInUse ? undefined : data?.machine;
-  if (!keepsData(spec)) return { slot, avoid, prefer };
+  if (!keepsData(spec)) {
+    const beside = hostsOfMembers(plan, spec, slot);
+    return {
+      slot,
+      avoid: [...new Set([...beside, ...avoid])],
+      prefer: beside.includes(prefer!) ? undefined : prefer,
+    };
+  }
   const taken = hostsOfSiblings(plan);
   if (!taken) return null;
   const unsuitable = plan.placement.unsuitableHosts(spec, slot);
@@ -52,6 +59,13 @@ function hostsOfSiblings(plan: Plan): string[] | null {
   }
   plan.dependOn(siblings);
   return siblingHosts(siblings, catalog);
+}
+
+/** The hosts on which a member would write to the plain host path of another. Slot 1 may be about to return to its own. */
+function hostsOfMembers({ replicas, placement }: Plan, spec: ServiceSpec, slot: number): string[] {
+  if (!isReplicated(spec) || writtenVolumesOf(spec).length === 0) return [];
+  const others = replicas.filter((each) => each.slot !== slot).map(({ machine }) => machine);
+  return [placement.hostOf(spec, 1), ...others].flatMap((machine) => machine ?? []);
 }
 
 /** Launches a placed replica, and records its directories in the same transaction. False if its host cannot have them. */

@@ -4,11 +4,12 @@ import { isReplicated, keepsData, sharesVolume, sharingOf } from "../../../spec/
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
-import { invalid } from "../guards.ts";
 import { replicasOf } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import { listedPrimary } from "../primary.ts";
+import type { Version } from "../records.ts";
 import { areSiblings } from "../replica-set.ts";
+import { commonDirectoryError } from "./binding.ts";
 import type { Command, Comparison } from "./comparison.ts";
 import { writesTo } from "./handover.ts";
 import { slotsUpTo } from "./placement.ts";
@@ -72,6 +73,7 @@ function commonMounts(spec: ServiceSpec): VolumeSpec[] {
 function impliedCommonMounts(
   { before, after }: Comparison,
   { placement, onlyScales }: Command,
+  wasSingle = false,
 ): VolumeSpec[] {
   const stoppedFrom = placement.cluster.catalog.state(after.name)?.stoppedFrom ?? 0;
   const isSameKind = before && isReplicated(before) === isReplicated(after);
@@ -80,19 +82,20 @@ function impliedCommonMounts(
     commonMounts(after)
       .filter(({ source }) => !earlier.some((each) => each.source === source))
       // The stored mount of a host path names its sharing even if the file does not.
-      .filter((mount) => (isNamedVolume(mount) ? !mount.sharing : onlyScales && before?.replicas === 1))
+      .filter((mount) =>
+        isNamedVolume(mount) ? !mount.sharing : wasSingle || (onlyScales && before?.replicas === 1),
+      )
   );
 }
 
-export function assertMembersApart(comparison: Comparison, command: Command): void {
+export function assertMembersApart({ version }: Version, comparison: Comparison, command: Command): void {
   const { after } = comparison;
-  const [mount] = isReplicated(after) ? impliedCommonMounts(comparison, command) : [];
-  if (mount)
-    throw invalid(
-      after,
-      "volumes",
-      `the members of ${after.name} would all write to one directory, because the volume ${mount.source} is shared; deploy them with the mount option sharing=per-replica for one each, or with sharing=shared if you intend that`,
-    );
+  const { placement, onlyScales, isRollback } = command;
+  // binding.ts has checked the host paths of a version that was deployed with several members.
+  const deployed = placement.cluster.catalog.version(after.name, version)?.spec.replicas;
+  const wasSingle = Boolean(onlyScales || isRollback) && Number(deployed) <= 1;
+  const [mount] = isReplicated(after) ? impliedCommonMounts(comparison, command, wasSingle) : [];
+  if (mount) throw commonDirectoryError(after, mount);
 }
 
 export function* memberWarnings(comparison: Comparison, command: Command): Generator<string> {

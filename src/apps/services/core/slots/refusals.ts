@@ -30,7 +30,7 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
     const sharing = sharingProblem(spec, spec.replicas);
     if (sharing) throw invalid(spec, "replicas", `${spec.name}: ${sharing}`);
   }
-  assertMembersApart(comparison, command);
+  assertMembersApart(version, comparison, command);
   assertPrimaryKept(comparison, command);
   if (!command.onlyScales) assertNoTask(after, command);
   const slots = after.replicas === "all" || after.volumes.length === 0 ? [] : slotsUpTo(after.replicas);
