@@ -165,7 +165,12 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     ...(local?.builds && { builds: local.builds }),
     ...(staysUnpinned && { pull: "never" }),
   };
-  const change = { before, diff, warnings, replicas };
+  const staysOff =
+    replicas === 0 &&
+    before?.stoppedFrom !== undefined &&
+    facts.cause === "deploy" &&
+    !facts.application?.keepsCount;
+  const change = { before, diff, warnings, replicas, ...(staysOff && { stoppedFrom: 0 }) };
   if (!running) return { ...change, version, action: "create" };
   diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   if (
@@ -177,7 +182,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   )
     return { ...change, version: withUnitsOf(running, version), action: "update" };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
-  return { ...change, version: running, action: goal!.replicas === replicas ? "none" : "scale" };
+  return { ...change, version: running, action: goal!.replicas === replicas && !staysOff ? "none" : "scale" };
 }
 
 /** Versions that share units must agree on `confined`, or a replica could fail its check long after the rollout. */

@@ -148,13 +148,14 @@ function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft
   const version = undo.version ? cluster.catalog.version(name, undo.version.version) : running;
   if (!version || (undo.version && !isVersionOf(undo, version))) throw notKept(undo);
   const count = undo.replicas ?? countOf(state);
-  const before = isStopped(state) ? { ...state, stoppedFrom: count || undefined } : state;
+
   const replicas = isStopped(state) ? 0 : count;
   const unlessUpdated = count === countOf(state) ? "none" : "scale";
   return {
-    before,
+    before: state,
     version,
     replicas,
+    ...(isStopped(state) && { stoppedFrom: count }),
     action: version === running ? unlessUpdated : "update",
     diff: [
       ...diffOf(deployed, { ...version.spec, replicas }),

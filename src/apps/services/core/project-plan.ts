@@ -72,6 +72,8 @@ export interface Draft {
   readonly diff: readonly string[];
   readonly warnings: readonly string[];
   readonly replicas: Target["replicas"];
+  /** For a stopped service, the number of replicas that a start gives it afterwards. */
+  readonly stoppedFrom?: Target["replicas"];
   /** For the state of a pruned service that returns. */
   readonly restores?: Pick<ServiceState, "provenance" | "stoppedFrom">;
 }
@@ -288,7 +290,7 @@ function stoppedOrphans(
 }
 
 function editOf(draft: Draft, names: readonly string[], cause: string, cluster: Cluster): Edit {
-  const { before, version, action, replicas } = draft;
+  const { before, version, action, replicas, stoppedFrom } = draft;
   const { name } = version.spec;
   const target = { version: version.version, replicas };
   const peers = names.filter((other) => other !== name);
@@ -299,7 +301,11 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
       prerequisitesOf(version.spec, cluster.catalog).some((other) => peers.includes(other))) ||
       (action !== "scale" && cause !== "rollback" && outagesOf(version, peers, cluster).length > 0),
   );
-  const rollout = { ...fresh, ...(before && startingPoint(before, version, cluster)) };
+  const rollout = {
+    ...fresh,
+    ...(before && startingPoint(before, version, cluster)),
+    ...(stoppedFrom !== undefined && { stoppedFrom }),
+  };
   const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
   const base = { ...(before ?? { ...firstState(name, target, rollout), nextSerial }), ...draft.restores };
   if (action === "scale")

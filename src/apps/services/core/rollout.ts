@@ -178,7 +178,9 @@ function followPeers(plan: Plan): void {
     recordChangedSharing(plan);
     plan.set({
       stable: target,
-      ...(plan.state.stoppedFrom && target.replicas !== 0 && { stoppedFrom: undefined }),
+      ...(plan.state.stoppedFrom && {
+        stoppedFrom: (target.replicas === 0 && (rollout.stoppedFrom ?? plan.state.stoppedFrom)) || undefined,
+      }),
       ...(stable?.version !== target.version && { changedBy: rollout.id }),
       previous: stable && stable.version !== target.version ? stable.version : previous,
       failed: plan.state.failed.filter((version) => version !== target.version),
