@@ -1,6 +1,6 @@
 /** A few sequences of test/simulation/edits on real hosts, through the CLI and against the same model. */
 import tap, { test } from "tap";
-import type { ProcessEvent, Result } from "../simulation/edits/model.ts";
+import type { ProcessEvent, Result } from "../simulation/edits/events.ts";
 import { type Driver, Sequence } from "../simulation/edits/sequence.ts";
 import {
   type Command,

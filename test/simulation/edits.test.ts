@@ -8,7 +8,7 @@ import { exemptions } from "./edits/exemptions.ts";
 import { nextFault } from "./edits/generator.ts";
 import { Model } from "./edits/model.ts";
 import { simulate } from "./edits/simulate.ts";
-import type { Command, ComposeFile, Service } from "./edits/steps.ts";
+import type { Command, ComposeFile, Service, Step } from "./edits/steps.ts";
 
 function service(name: string, volumes: string[], more: Partial<Service> = {}): Service {
   const mounts = volumes
@@ -31,6 +31,11 @@ const scale = (name: string, replicas: number): Command => ({
   service: `${name}.shop`,
   replicas,
 });
+const project = (verb: "stop" | "start" | "rollback"): Command => ({
+  type: `project ${verb}`,
+  project: "shop",
+});
+const withImageVolume = service("web", [], { hasImageVolume: true });
 const drain: Command = { type: "drain", host: "h1" };
 const db = service("db", ["/srv/db:/a"]);
 const migrate = service("migrate", ["/srv/db:/a"], { isJob: true });
@@ -38,7 +43,53 @@ const web = service("web", ["uploads:/a"]);
 const twoWebs = { ...web, replicas: 2 };
 const cron = service("cron", ["uploads:/a"]);
 
-const regressions: Record<string, Command[]> = {
+const regressions: Record<string, (Command | Step)[]> = {
+  "a stop and a start keep the data in an image's VOLUME": [
+    deploy(service("cron", []), withImageVolume),
+    deploy(service("cron", [], { replicas: 3 }), withImageVolume),
+    project("stop"),
+    project("start"),
+  ],
+  "a reader adds no volume to a restore": [
+    deploy(web, service("db", ["data:/a"]), service("worker", ["data:/a:ro", "uploads:/b:ro"])),
+    { type: "backup", volume: "web.shop/uploads" },
+    { type: "restore", volume: "web.shop/uploads", copy: "backup" },
+  ],
+  "a reader does not make members share a directory": [
+    deploy({ ...twoWebs, hasPrimary: true }, service("worker", ["uploads:/a:ro"])),
+  ],
+  "a prune frees the port without its client": [
+    deploy({ ...db, port: 9000 }),
+    { command: deploy({ ...db, name: "postgres", port: 9000 }), interruption: { afterMs: 100 } },
+  ],
+
+  "a start leaves out a service that the file has scaled to 0": [
+    deploy(web, db),
+    project("stop"),
+    deploy({ ...web, replicas: 0 }, db),
+    project("start"),
+    project("rollback"),
+  ],
+  "a service's rollback is no deploy to undo": [
+    deploy(web),
+    deploy({ ...web, port: 9000 }),
+    project("rollback"),
+    { type: "rollback", service: "web.shop" },
+    project("rollback"),
+  ],
+  "a job does not make members share a host path": [
+    deploy({ ...db, replicas: 2, hasPrimary: true }, migrate),
+  ],
+  "members that start from 0 do not share a host path": [
+    deploy(db, migrate),
+    deploy({ ...db, replicas: 0, hasPrimary: true }, migrate),
+    scale("db", 2),
+  ],
+  "a member avoids the host path of slot 1": [
+    deploy({ ...db, replicas: 2, hasPrimary: true }),
+    { type: "drain", host: "h2" },
+    deploy({ ...db, isBroken: true }),
+  ],
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),
@@ -128,7 +179,7 @@ test("sequences that have found bugs", async (t) => {
   const root = t.testdir();
   for (const [title, commands] of Object.entries(regressions)) {
     const { violation, sequence } = await simulate(
-      commands.map((command) => ({ command })),
+      commands.map((each) => ("command" in each ? each : { command: each })),
       root,
     );
     t.equal(violation?.message, undefined, title, { transcript: sequence.transcript });

@@ -1,25 +1,27 @@
-/** Performs commands on the simulated cluster as the CLI does: it reads the file, sends it, follows the rollout, and prunes. */
+/** Performs commands on the simulated cluster as the CLI does: it reads the file, sends it, and follows the operation. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { ServiceFileError } from "../../../src/apps/formats/problems.ts";
 import { readServiceFiles } from "../../../src/apps/formats/read.ts";
+import { isActive, type Operation } from "../../../src/apps/operations/core/records.ts";
 import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
 import type { DeployResponse, ServiceChange } from "../../../src/apps/services/core/views.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
-import type { TaskStart } from "../../../src/apps/volumes/core/views.ts";
+
 import { sleep } from "../../../src/base/sleep.ts";
 import { writeMetadata } from "../../../src/units/core/registry-writes.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
-import type { Result } from "./model.ts";
+import type { Result } from "./events.ts";
+import { allFeatures } from "./generator.ts";
 import type { Driver } from "./sequence.ts";
-import { type Command, composeText, exact, type Program } from "./steps.ts";
+import { type Command, composeText, exact, type Interruption, type Program } from "./steps.ts";
 import { World } from "./world.ts";
 
 const pollMs = 500;
 const convergeMsMax = 120_000;
 
 const program: Program = {
-  keys: ({ release, isBroken, isOneShot }) =>
-    `image: box:${isBroken ? "broken" : release}${isOneShot ? "-once" : ""}`,
+  keys: ({ release, isBroken, isOneShot, hasImageVolume }) =>
+    `image: box:${hasImageVolume ? "volume-" : ""}${isBroken ? "broken" : release}${isOneShot ? "-once" : ""}`,
   settings: [],
   mounts: [],
 };
@@ -31,22 +33,33 @@ export async function simulatedDriver(root: string): Promise<Driver> {
   world.electLeader();
   await null;
   await world.run(sleep(clock, 1000));
+  await world.run(world.restic.setUp());
   return {
     hosts: hosts.map(({ name }) => name),
     program,
-    async perform(command) {
+    features: allFeatures,
+    async perform(command, interruption) {
       try {
         const files = command.type === "deploy" ? await read(command.file, root) : null;
-        return await world.run(send(command, files, world).finally(() => world.settled()));
+        return await world.run(send(command, files, world, interruption).finally(() => world.settled()));
       } catch (error) {
         if (!(error instanceof ServiceError || error instanceof ServiceFileError)) throw error;
         return { outcome: "refused", problem: error.message };
       }
     },
     events: async () => world.events.splice(0),
-    volumes: async () => (await world.volumes.list()).volumes,
+    volumes: async () =>
+      (await world.volumes.list()).volumes.filter(({ name }) => !name.startsWith("image-")),
     tokens: async () =>
       [...disks.all(), ...hosts.flatMap(({ paths }) => [...paths.values()])].flatMap(({ rows }) => rows),
+    ports() {
+      const { catalog } = world.controller.cluster;
+      return catalog
+        .states()
+        .flatMap(
+          ({ name }) => catalog.endpoints(name)?.published.map(({ hostPort }) => `${hostPort} ${name}`) ?? [],
+        );
+    },
     faults: {
       isActive: () => clock.now() < world.recoveredAt,
       inject: (fault) => world.run(world.inject(fault)),
@@ -60,38 +73,95 @@ function read(file, root: string) {
   const path = `${root}/${file.directory}/compose.yaml`;
   mkdirSync(`${root}/${file.directory}`, { recursive: true });
   writeFileSync(path, composeText(file, program));
-  return readServiceFiles([path], { environment: {} });
+  return readServiceFiles([path], { environment: {}, profiles: file.profile ? [file.profile] : [] });
 }
 
-async function send(command: Command, files, world: World): Promise<Result> {
-  await world.controller.ready;
-  const { services, volumes } = world;
+/** The client only watches after its request, so its loss matters through what the user does next. */
+async function send(command: Command, files, world: World, interruption?: Interruption): Promise<Result> {
+  const submit = async (): Promise<Partial<DeployResponse>> => {
+    await world.controller.ready;
+    world.requests++;
+    return request(command, files, world).finally(() => world.requests--);
+  };
+  const { changes, notes, orphans, operation: id } = await submit();
+  const { type } = command;
+  const isNeverUndone = ["project stop", "project start", "project remove"].includes(type);
+  const repeat = async (): Promise<Operation | undefined> =>
+    awaitEnd((await submit().catch(ignoreRefusal))?.operation, world);
+  if (id && interruption?.next) {
+    await sleep(world.clock, interruption.afterMs);
+    const { operations } = world.controller;
+    if (interruption.next === "cancel") await operations.cancel(id).catch(ignoreRefusal);
+    else if (isActive(operations.find(id)!) && (isNeverUndone || type === "deploy" || type === "drain"))
+      await repeat();
+  }
+  let operation = await awaitEnd(id, world);
+  if (operation?.state === "cancelled" && isNeverUndone) operation = await repeat();
+  const problems = operation && operation.state !== "succeeded" ? [operation.problem ?? operation.state] : [];
+  if (!id) await nextPoll(world);
+  for (const change of id || isNeverUndone ? [] : (changes ?? []))
+    problems.push(...(await problemsOf(change, world)));
+  return {
+    outcome: problems.length > 0 ? "failed" : "done",
+    problem: problems.join("; "),
+    isCancelled: operation?.state === "cancelled" && interruption?.next === "cancel",
+    changes,
+    notes,
+    orphans,
+    volumes: operation && changedVolumes(operation),
+  };
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof ServiceError)) throw error;
+}
+
+function changedVolumes({ kind, state, result }): string[] {
+  if (kind === "drain")
+    return [
+      ...result.volumes.flatMap(({ volume, host }) => (host ? volume : [])),
+      ...(result.task?.volumes ?? []),
+    ];
+  return state === "succeeded" ? (result.parts ?? [result]).flatMap(({ task }) => task?.volumes ?? []) : [];
+}
+
+async function request(command: Command, files, world: World): Promise<Partial<DeployResponse>> {
+  const { services, volumes, backups } = world;
   switch (command.type) {
-    case "deploy": {
-      const { prune } = command;
-      const response = await services.deploy(files.specs, false, {}, { ...files.application, prune });
-      const result = await follow(response, world);
-      return prune && result.outcome === "done"
-        ? { ...result, ...(await remove(response.orphans ?? [], world)) }
-        : result;
-    }
+    case "deploy":
+      return services.deploy(files.specs, false, {}, { ...files.application, prune: command.prune });
     case "scale":
-      return follow(await services.scale(exact(command.service), command.replicas), world);
+      return services.scale(exact(command.service), command.replicas);
     case "rollback":
     case "restart":
-      return follow(await services[command.type](exact(command.service), undefined), world);
+      return services[command.type](exact(command.service), undefined);
     case "remove":
-      return remove(command.services, world);
+      await Promise.all(command.services.map((name) => services.remove(exact(name))));
+      while (command.services.some((name) => world.controller.cluster.catalog.state(name)))
+        await nextPoll(world);
+      return {};
+    case "project stop":
+    case "project start":
+      return services.switchProject(command.project, command.type === "project stop");
+    case "project rollback":
+      return services.rollbackProject(command.project, false);
+    case "project remove":
+      return services.removeProject(command.project, {
+        volumes: command.deletesVolumes,
+        confirm: command.project,
+      });
+    case "backup":
+      return backups.backUp(command.volume);
     case "move":
-      return followTask(await volumes.move(command.volume, { to: command.to }), world);
+      return volumes.move(command.volume, { to: command.to });
     case "restore": {
       const { volume, copy } = command;
-      return followTask(
-        await (copy === null ? volumes.reset(volume, {}) : volumes.revert(volume, copy, {})),
-        world,
-      );
+      if (copy === "backup") return backups.restore(volume, {});
+      return copy === null ? volumes.reset(volume, {}) : volumes.revert(volume, copy, {});
     }
     default:
+      world.host(command.host).wake();
+      if (command.movesVolumes) return volumes.drain(world.host(command.host).id, false);
       await world.store.txn(
         writeMetadata([
           {
@@ -101,8 +171,7 @@ async function send(command: Command, files, world: World): Promise<Result> {
           },
         ]),
       );
-      world.host(command.host).wake();
-      return { outcome: "done" };
+      return {};
   }
 }
 
@@ -114,11 +183,10 @@ async function nextPoll(world: World): Promise<void> {
   await world.controller.ready;
 }
 
-async function follow({ changes, notes }: DeployResponse, world: World): Promise<Result> {
-  const problems: string[] = [];
-  await nextPoll(world);
-  for (const change of changes) problems.push(...(await problemsOf(change, world)));
-  return { outcome: problems.length > 0 ? "failed" : "done", problem: problems.join("; "), changes, notes };
+async function awaitEnd(id: number | undefined, world: World): Promise<Operation | undefined> {
+  if (id === undefined) return undefined;
+  while (isActive(world.controller.operations.find(id)!)) await sleep(world.clock, pollMs);
+  return world.controller.operations.find(id);
 }
 
 async function problemsOf(change: ServiceChange, world: World): Promise<string[]> {
@@ -132,18 +200,4 @@ async function problemsOf(change: ServiceChange, world: World): Promise<string[]
         `${change.name} is ${status.status}: ${status.replicas.flatMap(({ problem }) => problem ?? [])}`,
       ];
   }
-}
-
-async function followTask({ volumes }: TaskStart, world: World): Promise<Result> {
-  for (;;) {
-    await nextPoll(world);
-    const { phase, problem } = (await world.volumes.status(volumes[0]!, false)).task!;
-    if (phase === "done" || phase === "failed") return { outcome: phase, problem: problem ?? "", volumes };
-  }
-}
-
-async function remove(names: readonly string[], world: World): Promise<Result> {
-  await Promise.all(names.map((name) => world.services.remove(exact(name))));
-  while (names.some((name) => world.controller.cluster.catalog.state(name))) await nextPoll(world);
-  return { outcome: "done", removed: names };
 }

@@ -3,7 +3,7 @@
  * and edits.test.ts checks the quotations. The conditions use only files, commands, whether those succeeded, and the injected faults.
  * They never use a message of the product: a warning does not excuse the loss of data.
  */
-import { type Command, isPath, type Service, writes } from "./steps.ts";
+import { type Command, type ComposeFile, isPath, type Service, scales, writes } from "./steps.ts";
 
 interface Exemption {
   /** By page, relative to docs/. */
@@ -101,14 +101,15 @@ export const exemptions = {
       [reference]: ["shows the kind, which changes only when a file states it"],
       "guide/services.md": ["Cancel a rollout, or return to a version"],
     },
-    applies: ({ type }: Command) => type === "rollback" || type === "scale" || type === "restart",
+    applies: ({ type }: Command) =>
+      type === "rollback" || type === "scale" || type === "restart" || type.startsWith("project"),
   },
   /** A restore may replace the data of this volume. */
   restoredVolume: {
     quotes: {
       [guide]: ["add `--empty` to start without data"],
       [reference]: ["`agent volume restore --copy` returns to one"],
-      "reference/backups.md": ["A restore takes all volumes of a replica", lostHost],
+      "reference/backups.md": ["A restore takes all volumes that a replica writes to", lostHost],
     },
     applies: (
       id: string,
@@ -125,5 +126,49 @@ export const exemptions = {
     },
     applies: (sources: readonly string[], { hasFault }: { hasFault: boolean }) =>
       hasFault && sources.some(isPath),
+  },
+  /** After the command, a replica may start without the data in the VOLUME of its image. */
+  imageVolume: {
+    quotes: {
+      [reference]: ["Any other update, a change of host, or the removal of the service | Is saved."],
+    },
+    applies: (
+      { type }: Command,
+      { isUpdated, getsNewVolume }: { isUpdated: boolean; getsNewVolume: boolean },
+    ) => type === "move" || (isUpdated && !getsNewVolume && !scales(type)),
+  },
+  /** A replica may leave this host, and the data in the VOLUME of its image. */
+  imageVolumeHost: {
+    quotes: { [reference]: ["return to their hosts if those can take them"] },
+    applies: (host: string, { hasFault, drained }: { hasFault: boolean; drained: string | null }) =>
+      hasFault || host === drained,
+  },
+  /** A running writer that the file keeps in an inactive profile may write beside the file's other services. */
+  inactiveProfile: {
+    quotes: { "reference/projects.md": ["Services in inactive profiles stay."] },
+    applies: (running: Service, source: string, file: ComposeFile) =>
+      writes(running, source) &&
+      file.services.some(({ name, profile }) => name === running.name && profile && profile !== file.profile),
+  },
+  /** A volume that several services mount may have a directory for each slot. */
+  readMembers: {
+    quotes: {
+      [reference]: [
+        "each get a directory, also of a volume or host path that other services mount read-only",
+      ],
+    },
+    applies: (source: string, { services, sharing }: ComposeFile) => {
+      const writers = services.filter((each) => writes(each, source));
+      return !sharing[source] && writers.length === 1 && writers[0]!.hasPrimary === true;
+    },
+  },
+  /** One replica of the service need not run. */
+  drainedMember: {
+    quotes: {
+      "reference/clustered-services.md": [
+        "With `Primary=`, stops the host's member until you undrain the host or move the volume",
+      ],
+    },
+    applies: ({ hasPrimary }: Service, drained: string | null) => hasPrimary === true && drained !== null,
   },
 } satisfies Record<string, Exemption>;

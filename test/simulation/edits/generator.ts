@@ -1,11 +1,16 @@
 /** Draws a user's next step from the file that was last deployed, and from the lists that the cluster shows. */
+import { isDeepStrictEqual } from "node:util";
 import type { SeededRandom } from "../../support/random.ts";
 import {
+  activePart,
   type Command,
   type ComposeFile,
   type Fault,
+  type Interruption,
+  imageVolumePath,
   isPath,
   type Mount,
+  projectOf,
   type Service,
   sourcesOf,
   withoutService,
@@ -15,10 +20,29 @@ export interface ListedVolume {
   readonly id: string;
   readonly name: string;
   readonly host: string;
+  readonly lastBackupAt: number | null;
   readonly copies: readonly { readonly id: number }[];
 }
 
+/** A sequence uses only some of these, so that it uses them often enough to combine them. */
+export const allFeatures = [
+  "projects",
+  "profiles",
+  "readers",
+  "primaries",
+  "image volumes",
+  "ports",
+  "backups",
+  "drains",
+  "interruptions",
+] as const;
+export type Feature = (typeof allFeatures)[number];
+
 export interface Situation {
+  readonly features: readonly Feature[];
+  /** Those that have a deploy to undo. */
+  readonly updatedProjects: readonly string[];
+  readonly stoppedProjects: readonly string[];
   readonly file: ComposeFile | null;
   /** By full name. */
   readonly services: ReadonlyMap<string, Service>;
@@ -36,6 +60,8 @@ const sources = ["data", "data", "uploads", "uploads", "cache", "/srv/db", "/srv
 const targets = ["/a", "/b"];
 const projects = ["shop", "store", null];
 const directories = ["one/app", "two/app", "two/site"];
+const profiles = ["debug", "tools", undefined];
+const ports = [9000, 9000, 9001, undefined];
 const servicesMax = 4;
 
 interface Draft {
@@ -71,6 +97,38 @@ const edits: Record<string, [number, (draft: Draft) => ComposeFile | undefined]>
   moveFile: [1, ({ file, random }) => ({ ...file, directory: random.pick(directories) })],
 };
 const weightedEdits = Object.values(edits).flatMap(([weight, edit]) => Array(weight).fill(edit));
+
+const featureEdits: Partial<Record<Feature, (draft: Draft) => ComposeFile | undefined>> = {
+  profiles: ({ file, service, random }) => ({
+    ...(random.chance(0.5) ? changed(file, service, { profile: random.pick(profiles) }) : file),
+    profile: random.pick(profiles),
+  }),
+  readers: addReader,
+  primaries: ({ file, service, replicas, random }) =>
+    changed(file, service, { hasPrimary: !service.hasPrimary, ...(random.chance(0.5) && { replicas }) }),
+  "image volumes": ({ file, service, random }) =>
+    service.hasImageVolume
+      ? withMount(file, service, { source: random.pick(sources), target: imageVolumePath, readOnly: false })
+      : changed(file, service, { hasImageVolume: true, mounts: random.pick([service.mounts, []]) }),
+  ports: ({ file, service, random }) => changed(file, service, { port: random.pick(ports) }),
+};
+
+/** Like an exporter or a backup tool, it reads up to two of the file's volumes. */
+function addReader({ file, random }: Draft): ComposeFile {
+  const mounts = sourcesOf(file.services)
+    .slice(0, targets.length)
+    .map((source, index) => ({ source, target: targets[index]!, readOnly: true }));
+  const reader = {
+    name: random.pick(names),
+    isJob: false,
+    replicas: 1,
+    mounts,
+    dependsOn: [],
+    release: 1,
+    isBroken: false,
+  };
+  return { ...file, services: [...file.services, reader] };
+}
 
 function changed(file: ComposeFile, { name }: Service, change: Partial<Service>): ComposeFile {
   return {
@@ -148,17 +206,23 @@ function setSharing({ file, mount, random }: Draft): ComposeFile | undefined {
   return { ...file, sharing: kind ? { ...others, [mount.source]: kind } : others };
 }
 
-function isValid({ services }: ComposeFile): boolean {
+function isValid(file: ComposeFile): boolean {
+  const { services } = file;
   const areDistinct = (texts: string[]): boolean => new Set(texts).size === texts.length;
   const hasCycle = ({ dependsOn }: Service, depth: number): boolean =>
     depth > services.length ||
     services.some((each) => dependsOn.includes(each.name) && hasCycle(each, depth + 1));
   const isValidService = (service: Service): boolean =>
     areDistinct(service.mounts.flatMap(({ source, target }) => [source, target])) &&
-    (!service.isJob || service.replicas === 1) &&
+    (!service.isJob ||
+      (service.replicas === 1 && !service.hasPrimary && !service.port && !service.hasImageVolume)) &&
+    services.every(
+      ({ name, profile }) => !profile || profile === service.profile || !service.dependsOn.includes(name),
+    ) &&
     !hasCycle(service, 0);
   return (
-    services.length > 0 &&
+    activePart(file).services.length > 0 &&
+    areDistinct(services.flatMap(({ port }) => (port ? `${port}` : []))) &&
     services.length <= servicesMax &&
     areDistinct(services.map(({ name }) => name)) &&
     services.every(isValidService)
@@ -180,7 +244,9 @@ function edited(file: ComposeFile, situation: Situation, random: SeededRandom): 
       mount: random.pick(service.mounts),
       replicas: replicaCount(situation, random),
     };
-    const next = random.pick(weightedEdits)(draft);
+    const special = situation.features.flatMap((feature) => featureEdits[feature] ?? []);
+    const isSpecial = special.length > 0 && random.chance(situation.file ? 0.25 : 0.8);
+    const next = random.pick(isSpecial ? special : weightedEdits)(draft);
     if (next && isValid(next)) return next;
   }
 }
@@ -194,7 +260,10 @@ function isAnotherApplication({ directory, services }: ComposeFile, situation: S
   const kept = file.services.filter(({ name }) => names.includes(name));
   const isDeployed = ({ name }: Service): boolean =>
     situation.services.values().some((each) => each.name === name);
-  return kept.length < file.services.length && !kept.some(isDeployed);
+  const mountsOf = (all: readonly Service[]) => all.map(({ mounts }) => mounts);
+  const isEdited =
+    kept.length < file.services.length || !isDeepStrictEqual(mountsOf(kept), mountsOf(services));
+  return isEdited && !kept.some(isDeployed);
 }
 
 function deploy(situation: Situation, random: SeededRandom): Command {
@@ -206,16 +275,55 @@ function deploy(situation: Situation, random: SeededRandom): Command {
     );
   const larger = !situation.file && random.chance(0.5) && withNewService(file, random);
   if (larger && isValid(larger)) file = larger;
-  const count = random.pick(situation.services.size > 0 ? [1, 1, 1, 1, 2, 3] : [0, 0, 1]);
+  const firstCounts = situation.features.some((feature) => featureEdits[feature]) ? [1, 2, 3] : [0, 0, 1];
+  const count = random.pick(situation.services.size > 0 ? [1, 1, 1, 1, 2, 3] : firstCounts);
   for (let i = 0; i < count; i++) file = edited(file, situation, random);
   if (isAnotherApplication(file, situation)) return deploy(situation, random);
-  const victim = random.pick(file.services);
+  const victim = random.pick(activePart(file).services);
   if (victim.replicas > 0 && random.chance(0.08)) file = changed(file, victim, { isBroken: true });
   return { type: "deploy", file, prune: random.chance(0.7) };
 }
 
+/** A command appears once for each unit of its weight. */
+function featureCommands(feature: Feature, situation: Situation, random: SeededRandom): Command[] {
+  const { services, stoppedProjects, updatedProjects, drained } = situation;
+  const volumes = situation.volumes.filter(({ name }) => !isPath(name));
+  if (feature === "projects") {
+    const project = projectOf(random.pick([...services.keys()]));
+    const verbs = stoppedProjects.includes(project)
+      ? ["start", "start", "start", "start", "start", "start", "stop"]
+      : ["stop", "stop", "stop"];
+    verbs.push("remove", "rollback", ...(updatedProjects.includes(project) ? Array(9).fill("rollback") : []));
+    return project === "default"
+      ? []
+      : verbs.map((verb) => ({
+          type: `project ${verb}`,
+          project,
+          ...(verb === "remove" && { deletesVolumes: random.chance(0.5) }),
+        }));
+  }
+  if (volumes.length === 0) return [];
+  const { id: volume, host, lastBackupAt } = random.pick(volumes);
+  if (feature === "drains")
+    return Array(2).fill(
+      drained ? { type: "undrain", host: drained } : { type: "drain", host, movesVolumes: true },
+    );
+  if (feature !== "backups") return [];
+  return Array(6).fill(
+    lastBackupAt && random.chance(0.8)
+      ? { type: "restore", volume, copy: "backup" }
+      : { type: "backup", volume },
+  );
+}
+
 export function nextCommand(situation: Situation, random: SeededRandom): Command {
   const { services, updated, volumes, hosts, drained } = situation;
+  const special =
+    services.size > 0
+      ? situation.features.flatMap((feature) => featureCommands(feature, situation, random))
+      : [];
+  if (special.length > 0 && random.chance(special.length / (special.length + 12)))
+    return random.pick(special);
   if (services.size === 0 || random.chance(0.5)) return deploy(situation, random);
   const [service, { isJob }] = random.pick([...services]);
   const named = volumes.filter(({ name }) => !isPath(name));
@@ -241,6 +349,23 @@ export function nextCommand(situation: Situation, random: SeededRandom): Command
   }
   if (copied) offer(3, { type: "restore", volume: copied.id, copy: random.pick(copied.copies).id });
   return random.pick(choices);
+}
+
+export function nextInterruption(random: SeededRandom): Interruption {
+  return {
+    next: random.pick([undefined, "repeat", "cancel", "cancel"] as const),
+    afterMs: Math.round(random.fraction() * random.pick([100, 500, 1500])),
+  };
+}
+
+export function nextLeaderChange({ hosts }: Situation, random: SeededRandom): Fault {
+  return {
+    type: "leader change",
+    host: hosts[0]!,
+    afterMs: 0,
+    forMs: 0,
+    afterWrites: 1 + random.below(random.pick([4, 12, 24])),
+  };
 }
 
 /** Most faults hit a host with data, and some outlast several commands. */

@@ -6,7 +6,8 @@ import type { Registry, Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { UnitOption } from "../../../src/units/core/unit-file.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
-import { isPath } from "./steps.ts";
+import { ImageVolumes, seedPrefix } from "./image-volumes.ts";
+import { imageVolumePath, isPath } from "./steps.ts";
 import { clusterView, features, slotOf } from "./wiring.ts";
 import type { World } from "./world.ts";
 
@@ -29,6 +30,10 @@ export class Host {
   readonly id: string;
   readonly name: string;
   readonly paths = new Map<string, Files>();
+  readonly imageVolumes = new ImageVolumes(
+    () => clusterView(this.id, this.registry),
+    (unit) => this.#replicas.has(unit),
+  );
   isOn = true;
   stopsSlowly = false;
   /** The registry as it was when the host was cut off. */
@@ -59,8 +64,22 @@ export class Host {
     return this.#replicas.values().some(({ phase }) => phase === "waiting");
   }
 
+  /** The running replicas with Primary=. */
+  get members(): Replica[] {
+    return [...this.#replicas.values()].filter(
+      ({ settings, phase }) => settings.primary && phase === "running",
+    );
+  }
+
   uses(files: Files | undefined): boolean {
     return this.#replicas.values().some(({ process }) => process?.directories.includes(files!));
+  }
+
+  collectImageVolumes(): void {
+    const { clock, disks } = this.#world;
+    this.imageVolumes.collect(Math.floor(clock.wallMs() / 1000), (volume, files) => {
+      disks.disk(this.id, volume).active = files;
+    });
   }
 
   powerOff(): void {
@@ -100,6 +119,8 @@ export class Host {
       const replica = this.#replicas.get(name)!;
       if (unit.desired === "launched" && ["loaded", "waiting"].includes(replica.phase)) this.#launch(replica);
     }
+    this.collectImageVolumes();
+    this.#world.electPrimaries();
     if (this.isReachable) this.#report();
   }
 
@@ -113,6 +134,8 @@ export class Host {
     if (result) return set("ended", result);
     const directories = this.#mount(replica);
     if (typeof directories === "string") return set("waiting", { health: "starting", problem: directories });
+    const problem = this.imageVolumes.prepare(replica, directories);
+    if (problem) return set("waiting", { health: "starting", problem });
     const failed = {
       health: isJob ? "failed" : "unhealthy",
       restarts: 3,
@@ -128,8 +151,11 @@ export class Host {
       source,
       target,
       readOnly,
-      found: [...directories[index]!.rows],
+      found: directories[index]!.rows.filter((row) => !row.startsWith(seedPrefix)),
     }));
+    const own = this.imageVolumes.of(name)?.rows;
+    const covering = directories[mounts.findIndex(({ target }) => target === imageVolumePath)]?.rows;
+    const seeded = covering?.flatMap((row) => row.split(seedPrefix)[1] ?? []);
     this.#world.events.push({
       type: "start",
       id,
@@ -137,7 +163,10 @@ export class Host {
       slot: slotOf(unit, this.registry),
       host: this.name,
       mounts,
+      isMember: Boolean(settings.primary),
+      imageData: { found: [...(own ?? seeded ?? [])], isMounted: !own },
     });
+    own?.push(id);
     replica.process = { id, directories };
     this.#write(replica, id);
     const exits = isJob || settings.container!.image.endsWith("once");
@@ -202,7 +231,7 @@ export class Host {
   #report(): void {
     const { id, name } = this;
     const draining = this.registry.metadataOf({ id, metadata: {} })[drainingKey] === "true";
-    const units = [...this.#replicas.values()].map(({ name, unit, phase, state }) => ({
+    const units = [...this.#replicas.values()].map(({ name, unit, phase, state, settings }) => ({
       name,
       hash: unit.content.hash,
       launched: phase !== "loaded",
@@ -210,6 +239,9 @@ export class Host {
       active: phase === "loaded" ? "inactive" : "active",
       sub: phase === "loaded" ? "dead" : "running",
       ...state,
+      ...(this.imageVolumes.of(name) && { imageVolumes: imageVolumePath }),
+      ...(settings.primary && { primary: this.#world.primaries.get(settings.service) === name }),
+      ...((settings.primary || settings.publish.length > 0) && { address: this.#world.addressOf(name) }),
     }));
     const offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features };
     void this.#world.engine.report({

@@ -3,54 +3,25 @@
  * the tokens that each process found in its directories. A process appends its ID to each writable mount when it starts, and `ID.end`
  * when it stops. All exceptions to the promises are in exemptions.ts.
  */
+import { type ProcessEvent, type Result, type Start, Violation } from "./events.ts";
 import { exemptions } from "./exemptions.ts";
+import { ImageModel } from "./image-model.ts";
+import { ProjectModel } from "./project-model.ts";
 import {
+  activePart,
   type Command,
   type ComposeFile,
+  imageVolumePath,
   isPath,
   type Mount,
   mountText,
+  projectOf,
   type Service,
   type Sharing,
+  scales,
   sourcesOf,
   writes,
 } from "./steps.ts";
-
-export interface Start {
-  readonly type: "start";
-  readonly id: string;
-  readonly service: string;
-  readonly slot: number;
-  readonly host: string;
-  readonly mounts: readonly (Mount & { readonly found: readonly string[] })[];
-}
-
-/** A process that is killed writes no last token. */
-export type ProcessEvent = Start | { readonly type: "stop" | "kill"; readonly id: string };
-
-export interface Result {
-  /** A refused command has changed nothing. A failed one was accepted first. */
-  readonly outcome: "done" | "failed" | "refused";
-  readonly problem?: string;
-  readonly changes?: readonly {
-    readonly name: string;
-    readonly version: number;
-    readonly warnings?: readonly string[];
-  }[];
-  readonly notes?: readonly string[];
-  readonly removed?: readonly string[];
-  /** The IDs of the volumes that a task has changed. */
-  readonly volumes?: readonly string[];
-}
-
-export class Violation extends Error {
-  readonly rule: string;
-
-  constructor(rule: string, detail: string) {
-    super(`${rule}: ${detail}`);
-    this.rule = rule;
-  }
-}
 
 interface Directory {
   /** What the next process must find. A restore replaces the array, so a writer on a lost host no longer adds to it. */
@@ -59,6 +30,10 @@ interface Directory {
   readonly copies: string[][];
   /** What a restore may have put there, until a process has looked. */
   restored: string[][] | null;
+  /** Its contents at each backup. */
+  readonly backups: string[][];
+  /** Nothing was written while the backups in `restored` ran. */
+  isExact?: boolean;
 }
 
 interface Volume {
@@ -77,7 +52,6 @@ interface Volume {
   readonly spread: Set<string>;
 }
 
-const projectOf = (service: string): string => service.split(".")[1] ?? "default";
 const hasData = ({ directories }: Volume): boolean =>
   directories
     .values()
@@ -97,11 +71,14 @@ export class Model {
   /** What should run, by full name. */
   readonly services = new Map<string, Service>();
   readonly previous = new Map<string, Service>();
+  readonly projects = new ProjectModel(this.services);
   drained: string | null = null;
-  /** A restore has left a host path on a lost host, and only the user can copy it. */
+  /** A lost host has left a restore or a removal unfinished, and the user has to act. */
   needsUser = false;
   /** By the mounts of a version. A rollback undoes a change of Sharing, and an orphan does not get it. */
   readonly #kindsWhenDeployed = new Map<Service["mounts"], (readonly [Volume, Sharing])[]>();
+  #hadFault = false;
+  readonly #images = new ImageModel();
   readonly #versions = new Map<string, number>();
   readonly #volumes = new Map<string, Volume>();
   readonly #running = new Map<string, Start & { readonly outputs: string[][] }>();
@@ -128,14 +105,83 @@ export class Model {
   /** `events` are those since the command began. */
   apply(command: Command, result: Result, events: readonly ProcessEvent[], hasFault = false): void {
     if (command.type === "restore") this.#checkRestore(command, result.volumes ?? [], hasFault);
+    this.#hadFault ||= hasFault;
+    const removed = this.#removedBy(command, result);
+    const mayLose = this.#imageLosses(command, result);
     const finish = result.outcome === "refused" ? undefined : this.#begin(command, result);
-    this.observe(events);
+    this.observe(events, hasFault, mayLose);
     finish?.();
-    for (const name of result.removed ?? [])
+    for (const name of removed) {
       for (const map of [this.services, this.previous, this.#versions]) map.delete(name);
+      this.projects.recordRemoval(name);
+      this.#images.forget(({ service }) => service === name);
+    }
+    if (command.type === "project remove" && command.deletesVolumes)
+      this.#deleteVolumes(command.project, result);
   }
 
-  observe(events: readonly ProcessEvent[]): void {
+  #deleteVolumes(project: string, { outcome }: Result): void {
+    if (outcome === "refused") return;
+    this.needsUser = outcome === "failed";
+    for (const key of this.#volumes.keys()) if (key.startsWith(`${project} `)) this.#volumes.delete(key);
+    for (const token of this.#written.keys()) if (token.includes(`.${project}-`)) this.#written.delete(token);
+  }
+
+  #updatedBy({ changes = [] }: Result): string[] {
+    return changes.flatMap(({ name, version }) => (version === this.#versions.get(name) ? [] : name));
+  }
+
+  #removedBy(
+    command: Command,
+    { outcome, changes, removed = [], orphans = removed }: Result,
+  ): readonly string[] {
+    if (outcome !== "done") return [];
+    if (command.type === "remove") return command.services;
+    if (command.type === "project remove") return this.projects.namesIn(command.project);
+    if (command.type === "project rollback")
+      return this.projects.lastDeploy(command.project).flatMap(({ name, before }) => (before ? [] : name));
+    if (command.type !== "deploy" || !command.prune) return [];
+    const project = projectOf(changes![0]!.name);
+    // The default project may hold other applications.
+    return (project === "default" ? orphans : this.projects.namesIn(project)).filter(
+      (name) => !command.file.services.some((each) => each.name === name.split(".")[0]),
+    );
+  }
+
+  /** Selects the processes whose data in an image's VOLUME the command may delete. */
+  #imageLosses(command: Command, result: Result): (last: Start) => boolean {
+    const { outcome, changes = [] } = result;
+    const goals = this.goalsOf(command, changes[0]?.name);
+    const used = sourcesOf(this.files.flatMap(({ services }) => services));
+    const updated = this.#updatedBy(result);
+    return ({ service, slot }) => {
+      const goal = goals.get(service);
+      const mount = goal?.mounts.find(({ target }) => target === imageVolumePath);
+      return (
+        outcome !== "refused" &&
+        exemptions.imageVolume.applies(command, {
+          isUpdated: outcome === "done" && updated.includes(service),
+
+          getsNewVolume:
+            mount !== undefined &&
+            slot <= goal!.replicas &&
+            (slot === 1 ||
+              (command.type === "deploy" &&
+                goal!.mounts.length === 1 &&
+                kindIn(command.file, mount.source) === "per-replica")) &&
+            !mount.readOnly &&
+            !isPath(mount.source) &&
+            !used.includes(mount.source),
+        })
+      );
+    };
+  }
+
+  observe(events: readonly ProcessEvent[], hasFault = false, mayLose = (_last: Start) => false): void {
+    this.#images.forget(
+      (last) =>
+        exemptions.imageVolumeHost.applies(last.host, { hasFault, drained: this.drained }) || mayLose(last),
+    );
     for (const event of events) {
       if (event.type === "start") {
         const outputs = event.mounts.flatMap((mount) => {
@@ -152,6 +198,8 @@ export class Model {
       for (const tokens of outputs) tokens.push(token);
       this.#written.set(token, outputs.length);
     }
+    // The replicas of a failed version have stopped by now.
+    for (const start of hasFault ? [] : this.#running.values()) this.#images.observe(start);
   }
 
   /** `tokens` are those in all directories of all hosts. */
@@ -163,7 +211,10 @@ export class Model {
   }
 
   /** For a cluster that has settled with all hosts up. */
-  checkRunning(): void {
+  checkRunning(ports: readonly string[] = []): void {
+    const published = [...this.services].flatMap(([name, { port }]) => (port ? `${port} ${name}` : []));
+    if (!isSame(published, ports))
+      throw new Violation("wrong ports", `wanted [${published}]; found [${ports}]`);
     const text = (name: string, slot: number, mounts: readonly Mount[]): string =>
       `${name} #${slot} [${mounts.map(mountText).sort()}]`;
     const wanted = [...this.services].flatMap(([name, { isJob, replicas, mounts }]) =>
@@ -172,6 +223,10 @@ export class Model {
     const running = [...this.#running.values()].map(({ service, slot, mounts }) =>
       text(service, slot, mounts),
     );
+    for (const [name, service] of this.services) {
+      const absent = wanted.find((each) => each.startsWith(`${name} `) && !running.includes(each));
+      if (absent && exemptions.drainedMember.applies(service, this.drained)) running.push(absent);
+    }
     if (!isSame(wanted, running))
       throw new Violation(
         "wrong replicas",
@@ -181,19 +236,46 @@ export class Model {
 
   /** Returns what to record once the command's events are checked. */
   #begin(command: Command, result: Result): (() => void) | undefined {
-    if (command.type === "deploy") return this.#deploy(command.file, result);
+    if (command.type === "deploy") return this.#deploy(command, result);
+    if (command.type === "backup") return void this.#backUp();
     if ("host" in command) this.drained = command.type === "drain" ? command.host : null;
-    if ("volume" in command && result.outcome === "done")
-      for (const id of result.volumes!) this.#replace(id, command);
-    if ("service" in command && exemptions.sharingOfVersion.applies(command))
-      for (const [volume, kind] of this.#kindsWhenDeployed.get(this.goalOf(command).mounts) ?? [])
-        if (volume.kinds.size > 0) volume.kinds.add(kind);
-    if ("service" in command)
-      this.#change(command.service, this.goalOf(command), result, command.type === "scale");
+    for (const id of result.volumes ?? []) this.#replace(id, command);
+    const { projects } = this;
+    const goals = this.goalsOf(command);
+    if (command.type === "project rollback" && result.outcome === "done")
+      projects.recordRollback(command.project);
+    if (command.type === "project stop") projects.stopped.add(command.project);
+    if (command.type === "project start") projects.stopped.delete(command.project);
+    for (const [name, goal] of goals) {
+      const before = this.services.get(name);
+      if (exemptions.sharingOfVersion.applies(command))
+        for (const [volume, kind] of this.#kindsWhenDeployed.get(goal.mounts) ?? [])
+          if (volume.kinds.size > 0) volume.kinds.add(kind);
+
+      this.#change(name, goal, result, scales(command.type));
+      if (scales(command.type) && goal.replicas > 0) projects.stoppedFrom.delete(name);
+      if (command.type === "project stop") projects.stoppedFrom.set(name, before!.replicas);
+    }
     return undefined;
   }
 
-  goalOf(command: Extract<Command, { service: string }>): Service {
+  #backUp(): void {
+    for (const { directories } of this.#volumes.values())
+      for (const { backups, restored, tokens } of directories.values())
+        backups.push(...(restored ?? [[...tokens]]));
+  }
+
+  /** The services as the command wants them, by full name. Those of a file are in the project of `sibling`. */
+  goalsOf(command: Command, sibling = ""): Map<string, Service> {
+    if (command.type === "deploy")
+      return new Map(
+        activePart(command.file).services.map((each) => [sibling.replace(/^[^.]*/, each.name), each]),
+      );
+    if ("service" in command) return new Map([[command.service, this.#goalOf(command)]]);
+    return "project" in command ? this.projects.goalsOf(command.type, command.project) : new Map();
+  }
+
+  #goalOf(command: Extract<Command, { service: string }>): Service {
     const present = this.services.get(command.service)!;
     const { replicas } = command.type === "scale" ? command : present;
     return { ...((command.type === "rollback" && this.previous.get(command.service)) || present), replicas };
@@ -205,7 +287,7 @@ export class Model {
     const warnings = [...changes.flatMap((change) => change.warnings ?? []), ...notes].filter((text) =>
       text.includes("empty"),
     );
-    const change = changes.find((each) => each.name === name)!;
+    const change = changes.find((each) => each.name === name);
     const before = this.services.get(name);
     const inFile = this.file?.services.find((each) => each.name === service.name);
     const twins = [...this.services].filter(
@@ -234,16 +316,28 @@ export class Model {
       else if (result.outcome === "done") this.volume(name, source).spread.delete(name);
     this.#replicasMax.set(name, Math.max(service.replicas, this.#replicasMax.get(name) ?? 0));
     if (result.outcome !== "done" && !isFinal) return;
-    const { version } = change;
+    const version = change?.version ?? this.#versions.get(name)!;
     if (before && version !== this.#versions.get(name)) this.previous.set(name, before);
     this.#versions.set(name, version);
     this.services.set(name, service);
   }
 
-  #deploy(file: ComposeFile, result: Result): () => void {
+  #recordDeploy(command: Command, result: Result): void {
+    const names = result.changes!.map(({ name }) => name);
+    const [goals, pruned] = [this.goalsOf(command, names[0]), this.#removedBy(command, result)];
+    for (const name of names)
+      if (!goals.has(name) && !pruned.includes(name))
+        goals.set(name, { ...this.services.get(name)!, replicas: 0 });
+    this.projects.recordDeploy(projectOf(names[0]!), goals, this.#updatedBy(result), pruned);
+  }
+
+  #deploy(command: Extract<Command, { type: "deploy" }>, result: Result): () => void {
+    const { file: whole, prune } = command;
+    const file = activePart(whole);
     const names = result.changes!.map(({ name }) => name);
     const fullName = ({ name }: Service): string => names.find((each) => each.split(".")[0] === name)!;
     const isDone = result.outcome === "done";
+    if (isDone) this.#recordDeploy(command, result);
     const finalKinds = new Map<Volume, Set<Sharing>>();
     const werePlain = new Set(
       sourcesOf(file.services).filter((source) => this.volume(names[0]!, source).kinds.size === 0),
@@ -269,10 +363,26 @@ export class Model {
         { ...file, services: file.services.filter((each) => !isApart(each, source)) },
         source,
       );
-      volume.writers.push(file.services.filter((each) => writes(each, source)).map(fullName));
+      const inactive = this.projects
+        .namesIn(projectOf(names[0]!))
+        .filter((name) => exemptions.inactiveProfile.applies(this.services.get(name)!, source, whole));
+      volume.writers.push([
+        ...file.services.filter((each) => writes(each, source)).map(fullName),
+        ...inactive,
+      ]);
+      if (exemptions.readMembers.applies(source, file) && (kind || volume.kinds.size > 0))
+        volume.kinds.add("per-replica");
       if (!kind) continue;
       if (file.sharing[source] || (isPath(source) && kind === "shared")) {
-        if (isDone || hasData(volume)) finalKinds.set(volume, new Set(isDone ? [kind] : volume.kinds));
+        if (isDone || hasData(volume))
+          finalKinds.set(
+            volume,
+            new Set(
+              isDone
+                ? [kind, ...(exemptions.readMembers.applies(source, file) ? ["per-replica" as const] : [])]
+                : volume.kinds,
+            ),
+          );
         volume.kinds.add(kind);
       } else if (volume.directories.size === 0) volume.kinds.add(kind);
     }
@@ -298,19 +408,17 @@ export class Model {
       this.#change(fullName(service), { ...service, mounts }, result);
     }
     for (const name of isDone ? names : []) {
+      this.projects.stoppedFrom.delete(name);
       const orphan = !file.services.some((each) => fullName(each) === name) && this.services.get(name);
       if (!orphan) continue;
-      if (
-        !result.removed?.includes(name) &&
-        !sourcesOf(file.services).some((source) => sourcesOf([orphan]).includes(source))
-      )
+      if (!prune && !sourcesOf(file.services).some((source) => sourcesOf([orphan]).includes(source)))
         throw new Violation(
           "wrong replicas",
           `${name} was stopped, although the file needs none of its volumes`,
         );
       this.services.set(name, { ...orphan, replicas: 0 });
     }
-    if (isDone) this.file = file;
+    if (isDone) this.file = whole;
     return () => {
       for (const [volume, kinds] of finalKinds) volume.kinds = kinds;
       for (const source of isDone ? [] : sourcesOf(file.services)) {
@@ -330,7 +438,9 @@ export class Model {
     ids: readonly string[],
     hasFault: boolean,
   ): void {
-    const groups = this.files.flatMap(({ services }) => services.map((each) => sourcesOf([each])));
+    const groups = this.files.flatMap(({ services }) =>
+      services.map((each) => sourcesOf([each]).filter((source) => hasFault || writes(each, source))),
+    );
     const together = new Set([parseId(command.volume).source]);
     for (const source of together)
       for (const other of groups.filter((group) => group.includes(source)).flat()) together.add(other);
@@ -345,15 +455,19 @@ export class Model {
     );
   }
 
-  #replace(id: string, command: Extract<Command, { volume: string }>): void {
+  #replace(id: string, command: Command): void {
     const { owner, source, slot } = parseId(id);
     const directory = this.#directory(this.volume(owner, source), slot);
+    if (command.type === "restore") directory.isExact = command.copy === "backup" && !this.#hadFault;
     directory.copies.push(...(directory.restored ?? [[...directory.tokens], directory.tokens]));
-    if (command.type === "restore") directory.restored = command.copy === null ? [[]] : [...directory.copies];
+    if (command.type === "restore")
+      directory.restored =
+        command.copy === null ? [[]] : [...directory[command.copy === "backup" ? "backups" : "copies"]];
   }
 
   #directory({ directories }: Volume, number: number): Directory {
-    if (!directories.has(number)) directories.set(number, { tokens: [], copies: [], restored: null });
+    if (!directories.has(number))
+      directories.set(number, { tokens: [], backups: [], copies: [], restored: null });
     return directories.get(number)!;
   }
 
@@ -361,6 +475,12 @@ export class Model {
     const { kinds, writers } = this.volume(start.service, source);
     for (const other of kinds.size > 0 ? this.#running.values() : []) {
       if (other.host !== start.host || !found.includes(other.id)) continue;
+      const isStated = this.files.some(({ sharing }) => sharing[source] === "shared");
+      if (other.service === start.service && start.isMember && other.isMember && !isStated)
+        throw new Violation(
+          "members share a directory",
+          `${start.id} started on ${source} beside ${other.id}`,
+        );
       const isAllowed =
         other.service === start.service
           ? exemptions.sharedVolume.applies(start.slot, other.slot, { isShared: kinds.has("shared") }) ||
@@ -391,6 +511,7 @@ export class Model {
       numbers.reverse();
     for (const number of numbers) {
       const directory = this.#directory(volume, number);
+      if (directory.isExact && directory.restored?.every((copy) => !isSame(copy, found))) continue;
       // A kept copy also has the tokens that were written while its task ran.
       if (directory.restored?.some((copy) => isSame(copy, found.slice(0, copy.length || undefined)))) {
         directory.restored = null;

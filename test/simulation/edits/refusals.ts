@@ -1,6 +1,16 @@
 /** The reasons for which a command may be refused or fail. Each needs its message, and a situation in which that can be true. */
-import { kindIn, type Model, type Result } from "./model.ts";
-import { type Command, isPath, type Service, sourcesOf, writes } from "./steps.ts";
+import type { Result } from "./events.ts";
+import { exemptions } from "./exemptions.ts";
+import { kindIn, type Model } from "./model.ts";
+import {
+  activePart,
+  type Command,
+  imageVolumePath,
+  isPath,
+  type Service,
+  sourcesOf,
+  writes,
+} from "./steps.ts";
 
 interface Case {
   readonly command: Command;
@@ -13,11 +23,13 @@ interface Case {
 
 export const needsMove = "volumes on two hosts";
 
+const moves = ({ type }: Command): boolean => type === "move" || type === "drain";
+
 const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "data on a drained host": [/undrain/, ({ model }) => model.drained !== null],
   "version without the host path": [
     /would not run beside the data/,
-    ({ command, goals }) => command.type === "rollback" && sourcesOf(goals).some(isPath),
+    ({ command, goals }) => command.type.endsWith("rollback") && sourcesOf(goals).some(isPath),
   ],
   "other volume on a lost host": [
     /has no copy of that time/,
@@ -26,7 +38,39 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "host path in a move": [
     /is a host path/,
     ({ command, model }) =>
-      command.type === "move" && sourcesOf(model.files.flatMap(({ services }) => services)).some(isPath),
+      moves(command) && sourcesOf(model.files.flatMap(({ services }) => services)).some(isPath),
+  ],
+  "reader on a lost host": [
+    /because of the read-only mounts/,
+    ({ command, hasFault }) => command.type === "restore" && hasFault,
+  ],
+  "image volume not copied": [
+    /has the data of .* would not get/,
+    ({ goals }) => goals.some(({ mounts }) => mounts.some(({ target }) => target === imageVolumePath)),
+  ],
+  "empty primary": [
+    /an empty replica could become the primary/,
+    ({ goals }) => goals.some(({ hasPrimary, replicas }) => hasPrimary && replicas > 1),
+  ],
+  "member down": [
+    /cannot stop a healthy replica/,
+    ({ model, hasFault }) => hasFault || model.drained !== null,
+  ],
+  "nothing to undo": [
+    /no earlier version is recorded/,
+    ({ command, model }) => "project" in command && model.projects.lastDeploy(command.project).length === 0,
+  ],
+  "members on a shared volume": [
+    /would all write to one directory/,
+    ({ goals }) => goals.some(({ hasPrimary, replicas }) => hasPrimary && replicas > 1),
+  ],
+  "primary in a dropped slot": [
+    /may lack data of the primary/,
+    ({ model, hasFault, goals }) =>
+      goals.some(({ hasPrimary, replicas }) => !hasPrimary && replicas > 1) ||
+      hasFault ||
+      model.drained !== null ||
+      model.services.values().some(({ replicas }) => replicas === 0),
   ],
   [needsMove]: [
     /agent volume move/,
@@ -34,6 +78,7 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
       goals.length > 0 && [...goals, ...model.services.values()].some(({ mounts }) => mounts.length > 1),
   ],
   "shared and per-replica": [/shared/, mixesKinds],
+  "port in use": [/cannot publish port/, takesPort],
   "second writer": [/writ/, addsWriter],
   "another application": [/may belong to another application/, changesIdentity],
   "host down or busy": [
@@ -42,9 +87,21 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   ],
   "host has another slot": [
     /already has/,
-    ({ command, hasFault }) => command.type === "move" || (command.type === "restore" && hasFault),
+    ({ command, hasFault }) => moves(command) || (command.type === "restore" && hasFault),
   ],
 };
+
+function takesPort(given: Case): boolean {
+  const { command, model, goals } = given;
+  const leaves = ({ name }: Service): boolean =>
+    command.type === "deploy" &&
+    !changesIdentity(given) &&
+    (goals.some((each) => each.name === name) ||
+      (command.prune && !command.file.services.some((each) => each.name === name)));
+  return model.services
+    .values()
+    .some((other) => other.port && !leaves(other) && goals.some(({ port }) => port === other.port));
+}
 
 function changesIdentity({ command, model }: Case): boolean {
   return (
@@ -56,13 +113,21 @@ function changesIdentity({ command, model }: Case): boolean {
 }
 
 function mixesKinds({ command, model, goals }: Case): boolean {
-  const files = [...model.files, ...(command.type === "deploy" ? [command.file] : [])];
+  const files = [...model.files, ...(command.type === "deploy" ? [activePart(command.file)] : [])];
   return [...goals, ...model.services.values()].some(({ replicas, mounts }) => {
     // A host path also becomes shared when only jobs, readers or stopped services mount it.
     const kinds = mounts.flatMap(({ source }) =>
       files.map((file) => sourcesOf(file.services).includes(source) && (kindIn(file, source) ?? "shared")),
     );
-    return replicas > 1 && mounts.length > 1 && kinds.includes("shared") && kinds.includes("per-replica");
+    const hasMembers = mounts.some(({ source }) =>
+      files.some((file) => exemptions.readMembers.applies(source, file)),
+    );
+    return (
+      replicas > 1 &&
+      mounts.length > 1 &&
+      kinds.includes("shared") &&
+      (hasMembers || kinds.includes("per-replica"))
+    );
   });
 }
 
@@ -81,14 +146,16 @@ function addsWriter(given: Case): boolean {
 /** Why the command was right not to succeed, or null if it is a safe edit. */
 export function reasonFor(
   command: Command,
-  { outcome, problem = "" }: Result,
+  { outcome, problem = "", isCancelled }: Result,
   model: Model,
   hasFault: boolean,
 ): string | null {
-  const goals =
-    command.type === "deploy" ? command.file.services : "service" in command ? [model.goalOf(command)] : [];
-  if (outcome === "failed")
-    return goals.some(({ isBroken }) => isBroken) ? "broken program" : hasFault ? "fault" : null;
+  const goals = [...model.goalsOf(command).values()];
+  if (isCancelled) return "cancelled";
+  if (outcome === "failed" && goals.some(({ isBroken }) => isBroken)) return "broken program";
+  if (outcome === "failed" && hasFault) return "fault";
+  // These two check their request while they run.
+  if (outcome === "failed" && command.type !== "drain" && command.type !== "restore") return null;
   const given = { command, model, goals, hasFault };
   return (
     Object.entries(refusals).find(([, [message, applies]]) => message.test(problem) && applies(given))?.[0] ??

@@ -39,6 +39,7 @@ for (const seed of all) {
     failures.set(signature, []);
     const { sequence, violation } = await minimize(run, root.path);
     console.log(`Seed ${seed}, minimized: ${violation!.message}\n${sequence.transcript}\n`);
+    if (values.verbose) console.log(`Steps: ${JSON.stringify(sequence.steps)}\n`);
   }
   failures.get(signature)!.push(seed);
 }

@@ -1,20 +1,40 @@
 /** Takes steps on a simulated or a real cluster, and has the model check each one. */
 import { seededRandom } from "../../support/random.ts";
-import { type ListedVolume, nextCommand, nextFault } from "./generator.ts";
-import { Model, type ProcessEvent, type Result, Violation } from "./model.ts";
+import { type ProcessEvent, type Result, Violation } from "./events.ts";
+import {
+  type Feature,
+  type ListedVolume,
+  nextCommand,
+  nextFault,
+  nextInterruption,
+  nextLeaderChange,
+} from "./generator.ts";
+import { Model } from "./model.ts";
 import { needsMove, reasonFor } from "./refusals.ts";
-import { type Command, commandLine, composeText, type Fault, type Program, type Step } from "./steps.ts";
+import {
+  type Command,
+  commandLine,
+  composeText,
+  type Fault,
+  type Interruption,
+  type Program,
+  projectOf,
+  type Step,
+} from "./steps.ts";
 
 export interface Driver {
   readonly hosts: readonly string[];
   readonly program: Program;
+  readonly features?: readonly Feature[];
   /** Resolves when the command has ended and the cluster has settled. */
-  perform(command: Command): Promise<Result>;
+  perform(command: Command, interruption?: Interruption): Promise<Result>;
   /** Those since the last call, in order. */
   events(): Promise<ProcessEvent[]>;
   volumes(): Promise<readonly ListedVolume[]>;
   /** The contents of all directories on all hosts. */
   tokens(): Promise<string[]>;
+  /** Each published port, as `PORT SERVICE`. */
+  ports?(): string[];
   readonly faults?: {
     readonly isActive: () => boolean;
     /** Resolves when the command should begin. */
@@ -47,9 +67,15 @@ export class Sequence {
   async generate(seed: number): Promise<void> {
     const random = seededRandom(seed);
     const { hosts, faults } = this.#driver;
+    const features = this.#driver.features?.filter(() => random.chance(0.45)) ?? [];
     for (let left = 5 + random.below(5); left > 0; left--) {
-      const { file, services, previous, drained } = this.#model;
+      const { file, services, previous, drained, projects } = this.#model;
       const situation = {
+        features,
+        stoppedProjects: [...projects.stoppedFrom.keys()].map(projectOf),
+        updatedProjects: [...services.keys()]
+          .map(projectOf)
+          .filter((each) => projects.lastDeploy(each).length > 0),
         file,
         services,
         drained,
@@ -59,7 +85,13 @@ export class Sequence {
       };
       const command = nextCommand(situation, random);
       const hasFault = faults && seed % 2 === 0 && random.chance(0.3);
-      await this.#take(hasFault ? { command, fault: nextFault(situation, random) } : { command });
+      const isDropped = (): boolean => features.includes("interruptions") && random.chance(0.35);
+      await this.#take({
+        command,
+        ...(isDropped() && { interruption: nextInterruption(random) }),
+        ...(isDropped() && { fault: nextLeaderChange(situation, random) }),
+        ...(hasFault && { fault: nextFault(situation, random) }),
+      });
     }
     await this.#finish();
   }
@@ -71,17 +103,23 @@ export class Sequence {
 
   async #take(step: Step): Promise<void> {
     if (this.#model.needsUser) return;
-    const { command, fault } = step;
+    const { command, fault, interruption } = step;
     this.steps.push(step);
     if (fault) {
       this.#log.push(() => [
-        `# ${fault.type} on ${fault.host} at ${fault.afterMs} ms, for ${fault.forMs} ms`,
+        fault.afterWrites
+          ? `# ${fault.type} after ${fault.afterWrites} writes`
+          : `# ${fault.type} on ${fault.host} at ${fault.afterMs} ms, for ${fault.forMs} ms`,
       ]);
       await this.#driver.faults!.inject(fault);
-      this.#model.observe(await this.#events());
+      this.#model.observe(await this.#events(), this.#driver.faults!.isActive());
     }
+    if (interruption)
+      this.#log.push(() => [
+        `# the client is killed at ${interruption.afterMs} ms; next: ${interruption.next ?? "wait"}`,
+      ]);
     for (let moves = 0; moves <= advisedMovesMax; moves++) {
-      const { reason, problem } = await this.#perform(command);
+      const { reason, problem } = await this.#perform(command, interruption);
       if (reason !== needsMove) return;
       const [, volume, to] = /agent volume move ([^\s,;]+)(?: --to (h\d))?/.exec(problem)!;
       // Only the user can copy a host path.
@@ -93,13 +131,16 @@ export class Sequence {
     throw new Violation("useless advice", "the command is still refused after the moves that it asked for");
   }
 
-  async #perform(command: Command): Promise<{ reason: string; problem: string }> {
+  async #perform(
+    command: Command,
+    interruption?: Interruption,
+  ): Promise<{ reason: string; problem: string }> {
     const [driver, model] = [this.#driver, this.#model];
     this.#log.push(() => [`$ ${commandLine(command)}`]);
     if (command.type === "deploy")
       this.#log.push(() => [composeText(command.file, driver.program).trimEnd().replace(/^/gm, "  | ")]);
     const hasFault = driver.faults?.isActive() ?? false;
-    const result = await driver.perform(command);
+    const result = await driver.perform(command, interruption);
     const { outcome, problem = "", changes = [], notes = [] } = result;
     this.#log.push(() =>
       [...notes, ...changes.flatMap(({ warnings = [] }) => warnings), `${outcome} ${problem}`].map(
@@ -110,15 +151,16 @@ export class Sequence {
     model.apply(command, result, await this.#events(), hasFault);
     if (reason === null) throw new Violation(`safe ${command.type} ${outcome}`, problem);
     this.outcomes.push(`${command.type}: ${reason}`);
-    if (!hasFault) model.checkRunning();
+    if (!hasFault) model.checkRunning(driver.ports?.());
     return { reason, problem };
   }
 
   async #finish(): Promise<void> {
+    const hasFault = this.#driver.faults?.isActive();
     await this.#driver.faults?.awaitEnd();
     this.#log.push(() => ["# all hosts are up"]);
-    this.#model.observe(await this.#events());
-    if (!this.#model.needsUser) this.#model.checkRunning();
+    this.#model.observe(await this.#events(), hasFault);
+    if (!this.#model.needsUser) this.#model.checkRunning(this.#driver.ports?.());
     this.#model.checkNothingDeleted(await this.#driver.tokens());
   }
 

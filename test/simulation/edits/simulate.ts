@@ -1,6 +1,6 @@
 /** Runs one sequence on a simulated cluster, and minimizes one that fails. */
 import { simulatedDriver } from "./client.ts";
-import { Violation } from "./model.ts";
+import { Violation } from "./events.ts";
 import { Sequence } from "./sequence.ts";
 import { type ComposeFile, type Service, type Step, sourcesOf, withoutService } from "./steps.ts";
 
@@ -59,13 +59,29 @@ function* simplifications(steps: readonly Step[]): Generator<Step[]> {
     inFiles((file) => ({ ...file, services: file.services.map((each) => ({ ...each, ...change(each) })) }));
   const services = steps.flatMap(({ command }) => (command.type === "deploy" ? command.file.services : []));
   for (const index of steps.keys()) yield steps.toSpliced(index, 1);
-  for (const [index, { command }] of steps.entries()) yield steps.with(index, { command });
+  for (const [index, step] of steps.entries())
+    for (const plain of [{ fault: undefined }, { interruption: undefined }])
+      yield steps.with(index, { ...step, ...plain });
   for (const name of new Set(services.map(({ name }) => name)))
     yield inFiles((file) => withoutService(file, name));
   for (const source of sourcesOf(services))
     yield inServices(({ mounts }) => ({ mounts: mounts.filter((mount) => mount.source !== source) }));
-  for (const plain of [{ dependsOn: [] }, { replicas: 1 }, { isBroken: false }, { release: 1 }])
+  for (const plain of [
+    { dependsOn: [] },
+    { replicas: 1 },
+    { isBroken: false },
+    { release: 1 },
+    { profile: undefined },
+    { port: undefined },
+    { hasPrimary: undefined },
+    { hasImageVolume: undefined },
+  ])
     yield inServices(() => plain);
-  for (const plain of [{ sharing: {} }, { directory: "one/app" }, { project: "shop" }])
+  for (const plain of [
+    { sharing: {} },
+    { directory: "one/app" },
+    { project: "shop" },
+    { profile: undefined },
+  ])
     yield inFiles((file) => ({ ...file, ...plain }));
 }

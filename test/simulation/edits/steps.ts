@@ -21,6 +21,12 @@ export interface Service {
   readonly isBroken: boolean;
   /** The program exits with status 0, although it is no job. */
   readonly isOneShot?: boolean;
+  readonly profile?: string;
+  readonly hasPrimary?: boolean;
+  /** Its image declares `imageVolumePath` with VOLUME. */
+  readonly hasImageVolume?: boolean;
+  /** The host port that it publishes. */
+  readonly port?: number;
 }
 
 export interface ComposeFile {
@@ -28,6 +34,8 @@ export interface ComposeFile {
   readonly project: string | null;
   readonly services: readonly Service[];
   readonly sharing: Readonly<Record<string, Sharing>>;
+  /** The active profile. */
+  readonly profile?: string;
 }
 
 /** `service` is a full name, and `volume` an ID. */
@@ -37,8 +45,14 @@ export type Command =
   | { readonly type: "rollback" | "restart"; readonly service: string }
   | { readonly type: "remove"; readonly services: readonly string[] }
   | { readonly type: "move"; readonly volume: string; readonly to?: string }
-  | { readonly type: "restore"; readonly volume: string; readonly copy: number | null }
-  | { readonly type: "drain" | "undrain"; readonly host: string };
+  | { readonly type: "restore"; readonly volume: string; readonly copy: number | "backup" | null }
+  | { readonly type: "backup"; readonly volume: string }
+  | {
+      readonly type: `project ${"stop" | "start" | "rollback" | "remove"}`;
+      readonly project: string;
+      readonly deletesVolumes?: boolean;
+    }
+  | { readonly type: "drain" | "undrain"; readonly host: string; readonly movesVolumes?: boolean };
 
 export interface Fault {
   readonly type: "power loss" | "partition" | "slow stops" | "leader change";
@@ -46,12 +60,33 @@ export interface Fault {
   /** From the start of the command. It is negative for a fault that begins earlier. */
   readonly afterMs: number;
   readonly forMs: number;
+  /** In place of `afterMs`, the leader changes after this many writes to the store. */
+  readonly afterWrites?: number;
+}
+
+/** The client is killed while it follows the command. */
+export interface Interruption {
+  /** What the user does at that moment. A stop, a start or a removal is also repeated after its cancellation. */
+  readonly next?: "repeat" | "cancel";
+  readonly afterMs: number;
 }
 
 export interface Step {
   readonly command: Command;
   readonly fault?: Fault;
+  readonly interruption?: Interruption;
 }
+
+export const imageVolumePath = "/b";
+
+export const projectOf = (service: string): string => service.split(".")[1] ?? "default";
+
+export function activePart(file: ComposeFile): ComposeFile {
+  return { ...file, services: file.services.filter(({ profile }) => !profile || profile === file.profile) };
+}
+
+export const scales = (type: Command["type"]): boolean =>
+  ["scale", "project stop", "project start"].includes(type);
 
 export const isPath = (source: string): boolean => source.startsWith("/");
 
@@ -71,13 +106,16 @@ export interface Program {
 export function composeText({ project, services, sharing }: ComposeFile, program: Program): string {
   const lines = [...(project ? [`name: ${project}`] : []), "services:"];
   for (const service of services) {
-    const { name, isJob, replicas, dependsOn } = service;
+    const { name, isJob, replicas, dependsOn, profile, port, hasPrimary } = service;
     const mounts = [...service.mounts.map(mountText), ...program.mounts];
-    const settings = isJob ? ["Mode: job"] : program.settings;
+    const settings = isJob ? ["Mode: job"] : [...program.settings];
+    if (hasPrimary) settings.push("Primary: tcp 80", "HealthyFor: 1s");
     const keys = [program.keys(service, project)];
     if (mounts.length > 0) keys.push(`volumes: [${mounts.join(", ")}]`);
     if (replicas !== 1) keys.push(`scale: ${replicas}`);
     if (dependsOn.length > 0) keys.push(`depends_on: [${dependsOn.join(", ")}]`);
+    if (profile) keys.push(`profiles: [${profile}]`);
+    if (port) keys.push(`ports: ["${port}:80"]`);
     if (settings.length > 0) keys.push(`x-argosy: {${settings.join(", ")}}`);
     lines.push(`  ${name}: {${keys.join(", ")}}`);
   }
@@ -105,7 +143,7 @@ export const exact = (name: string): string => name.replace(/^[^./:]+(?=$|[/:])/
 export function commandLine(command: Command): string {
   switch (command.type) {
     case "deploy":
-      return `agent deploy ${command.file.directory}/compose.yaml${command.prune ? " --prune" : ""}`;
+      return `agent deploy ${command.file.directory}/compose.yaml${command.prune ? " --prune" : ""}${command.file.profile ? ` --profile ${command.file.profile}` : ""}`;
     case "scale":
       return `agent service scale ${exact(command.service)} ${command.replicas}`;
     case "rollback":
@@ -115,9 +153,15 @@ export function commandLine(command: Command): string {
       return `agent service remove ${command.services.map(exact).join(" ")}`;
     case "move":
       return `agent volume move ${command.volume}${command.to ? ` --to ${command.to}` : ""}`;
+    case "backup":
+      return `agent volume backup ${command.volume}`;
     case "restore":
+      if (command.copy === "backup") return `agent volume restore ${command.volume}`;
       return `agent volume restore ${command.volume} ${command.copy === null ? "--empty" : `--copy ${command.copy}`}`;
+    case "drain":
+    case "undrain":
+      return `agent machine ${command.type} ${command.host}${command.movesVolumes ? " --move-volumes" : ""}`;
     default:
-      return `agent machine ${command.type} ${command.host}`;
+      return `agent ${command.type} ${command.project}${command.deletesVolumes ? " --volumes" : ""}`;
   }
 }

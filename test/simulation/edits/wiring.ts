@@ -8,6 +8,7 @@ export const features = [
   "overlay",
   "systemd",
   "volumes",
+  "ports",
   ...settingFeatures.filter(
     (name) =>
       !/:(container\.(?!dockerResolver)|routes\.(?!host|path|port|allow)|health|publish|secrets|files)/.test(

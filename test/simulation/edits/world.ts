@@ -1,4 +1,6 @@
 /** The real engine, controller and volume tasks with simulated hosts. Time jumps from one event to the next. */
+
+import { BackupOperations } from "../../../src/apps/backup/shell/operations.ts";
 import { Controller } from "../../../src/apps/services/shell/controller.ts";
 import { Operations } from "../../../src/apps/services/shell/operations.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
@@ -8,8 +10,9 @@ import { sleep } from "../../../src/base/sleep.ts";
 import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
+import { FakeRestic } from "./backups.ts";
+import { type ProcessEvent, Violation } from "./events.ts";
 import { Host, ttlMs } from "./host.ts";
-import { type ProcessEvent, Violation } from "./model.ts";
 import type { Fault } from "./steps.ts";
 import { Store } from "./store.ts";
 
@@ -29,16 +32,32 @@ export class World {
   readonly store = new Store((delta) => {
     this.changedAt = this.clock.now();
     this.engine.registryChanged(delta);
-    for (const host of this.hosts) if (delta.machines.has(host.id) || host.isWaiting) host.wake();
+    for (const host of this.hosts)
+      if (
+        delta.machines.has(host.id) ||
+        host.isWaiting ||
+        (this.#addresses.size > 0 && [...delta.records].some((key) => key.startsWith("endpoints/")))
+      )
+        host.wake();
+    for (const host of this.hosts) if (host.isReachable) host.collectImageVolumes();
+    if (--this.writesUntilElection === 0) this.#loseLeader();
   });
   readonly disks = new FakeDisks({
     registryOf: (machine) => this.host(machine).registry,
     isInUse: (machine, files) => this.host(machine).uses(files),
   });
+  readonly restic = new FakeRestic(this);
+  /** By service, the unit that its members have elected. */
+  readonly primaries = new Map<string, string>();
+  readonly #addresses = new Map<string, string>();
   engine: EngineLoop;
   controller: Controller;
   services: Operations;
   volumes: VolumeOperations;
+  backups: BackupOperations;
+  writesUntilElection = 0;
+  /** The number of requests that wait for their response. */
+  requests = 0;
   processes = 0;
   /** The time of the last write, or of the last event on a host. */
   changedAt = 0;
@@ -47,6 +66,25 @@ export class World {
 
   host(idOrName: string): Host {
     return this.hosts.find(({ id, name }) => id === idOrName || name === idOrName)!;
+  }
+
+  addressOf(unit: string): string {
+    if (!this.#addresses.has(unit)) this.#addresses.set(unit, `10.1.0.${this.#addresses.size + 2}`);
+    return this.#addresses.get(unit)!;
+  }
+
+  /** A primary keeps its role for as long as it runs and can be reached. */
+  electPrimaries(): void {
+    const members = this.hosts.flatMap((host) =>
+      host.isReachable
+        ? host.members.map(({ name, settings }) => ({ name, host, service: settings.service }))
+        : [],
+    );
+    for (const { name, host, service } of members) {
+      if (members.some((each) => each.name === this.primaries.get(service))) continue;
+      this.primaries.set(service, name);
+      host.wake();
+    }
   }
 
   /** Schedules an event on a host. The cluster has not settled before it. */
@@ -88,7 +126,9 @@ export class World {
       await sleep(this.clock, quietMs / 2);
   }
 
-  async inject({ type, host: name, afterMs, forMs }: Fault): Promise<void> {
+  async inject({ type, host: name, afterMs, forMs, afterWrites = 0 }: Fault): Promise<void> {
+    this.writesUntilElection = afterWrites;
+    if (afterWrites > 0) return;
     const { agenda } = this.clock;
     const host = this.host(name);
     const start = agenda.now + Math.max(0, afterMs);
@@ -98,6 +138,7 @@ export class World {
       if (type === "power loss") host.powerOff();
       if (type === "partition") host.stale ??= this.store.snapshot();
       if (type === "slow stops") host.stopsSlowly = true;
+      this.electPrimaries();
     });
     agenda.at(end, () => {
       if (type === "power loss") host.isOn = true;
@@ -108,6 +149,12 @@ export class World {
     // Slow stops are no reason for a command to fail.
     if (type !== "slow stops") this.recoveredAt = Math.max(this.recoveredAt, end + recoveryMs);
     if (afterMs < 0) await sleep(this.clock, -afterMs);
+  }
+
+  /** Without the response to its request, the client could not tell the model what to expect. */
+  #loseLeader(): void {
+    if (this.requests > 0) this.work(1, () => this.#loseLeader());
+    else queueMicrotask(() => this.electLeader());
   }
 
   electLeader(): void {
@@ -140,11 +187,18 @@ export class World {
     const hosts = this.disks.hosts(on);
     const volumes = openOperations(controller, { clock, logger: silent, serverNames, hosts });
     this.volumes = volumes;
+    this.backups = new BackupOperations(volumes.leader, {
+      clock,
+      logger: silent,
+      secrets: { readInternal: async () => Buffer.from("{}") },
+      callHost: (machine, call) => on(machine, () => this.restic.onHost(machine, call)),
+    });
     this.services = new Operations(controller, {
       clock,
       serverNames,
       agentPorts: [2379],
-      secrets: { currentVersions: async () => new Map() },
+      secrets: { currentVersions: async () => new Map(), list: async () => [] },
+      removeVolume: volumes.removeFor,
       findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
       hasFiles: (machine, paths) =>

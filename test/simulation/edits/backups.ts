@@ -1,0 +1,54 @@
+/** A backup repository in memory, in place of restic on the leader and on the hosts. */
+import { backupKeys, defaults } from "../../../src/apps/backup/core/records.ts";
+import { pendingTag } from "../../../src/apps/backup/core/snapshots.ts";
+import { Repository } from "../../../src/apps/backup/shell/repository.ts";
+import { conflict } from "../../../src/apps/spec/errors.ts";
+import type { World } from "./world.ts";
+
+export class FakeRestic {
+  readonly #world: World;
+  #snapshots: { readonly id: string; tags: string[]; readonly rows: readonly string[] }[] = [];
+  #count = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** A process simulates one cluster at a time. */
+  async setUp(): Promise<void> {
+    Repository.prototype.restic = () => this;
+    const settings = { ...defaults, format: 1, schedule: null, repository: "/srv/repo", cluster: "one" };
+    await this.#world.controller.change((_cluster, write) => write.record(backupKeys.settings, settings));
+  }
+
+  async snapshots() {
+    return this.#snapshots;
+  }
+
+  async commit(ids: readonly string[], tags: readonly string[]): Promise<void> {
+    for (const each of this.#snapshots)
+      if (ids.includes(each.id)) each.tags = [...each.tags.filter((tag) => tag !== pendingTag), ...tags];
+  }
+
+  async forget(ids: readonly string[]): Promise<void> {
+    this.#snapshots = this.#snapshots.filter(({ id }) => !ids.includes(id));
+  }
+
+  /** The response of a host to a request of the leader. */
+  onHost(machine: string, call) {
+    const { disks, clock } = this.#world;
+    if (call.type === "restore") {
+      const { rows } = this.#snapshots.find(({ id }) => id === call.snapshot)!;
+      disks.disk(machine, call.staged).staged.set(call.staged.generation, { rows: [...rows] });
+      return null;
+    }
+    const snapshots = call.volumes.map((volume) => {
+      const { active, staged } = disks.disk(machine, volume);
+      if (!active || staged.has(volume.generation)) throw conflict(`${volume.name} is missing`);
+      const id = `${++this.#count}`.padStart(8, "0");
+      this.#snapshots.push({ id, tags: [pendingTag, ...volume.tags], rows: [...active.rows] });
+      return id;
+    });
+    return { time: clock.wallMs(), snapshots, method: "idle", pauseMs: 0 };
+  }
+}

@@ -1,0 +1,99 @@
+/** One host's directories for the VOLUME of an image. The real rules decide which are inherited, copied and saved. */
+import {
+  type ImageData,
+  imageDataOf,
+  isAwaited,
+  isSameSlot,
+  isSuperseded,
+  pathsIn,
+  runsImageOf,
+  serialOf,
+} from "../../../src/apps/replicas/core/image-data.ts";
+import type { ReplicaUnit } from "../../../src/apps/replicas/core/unit.ts";
+import { type ClusterView, uncoveredPaths } from "../../../src/apps/replicas/core/volume-gate.ts";
+import { savedVolumeName } from "../../../src/apps/spec/image-data.ts";
+import { serviceOfName } from "../../../src/apps/spec/replica-unit.ts";
+import type { VolumeName } from "../../../src/apps/spec/volumes.ts";
+import type { Files } from "../../support/fake-volume-hosts.ts";
+import { imageVolumePath, isPath } from "./steps.ts";
+
+interface Directory extends Files {
+  readonly data: ImageData;
+  /** The unit whose data a named volume has received. */
+  seededBy?: string;
+}
+
+/** Marks the tokens that a named volume has from an image's VOLUME. */
+export const seedPrefix = "seed:";
+
+export class ImageVolumes {
+  /** By unit. */
+  readonly #directories = new Map<string, Directory>();
+  readonly #cluster: () => ClusterView;
+  readonly #isLoaded: (unit: string) => boolean;
+
+  constructor(cluster: () => ClusterView, isLoaded: (unit: string) => boolean) {
+    this.#cluster = cluster;
+    this.#isLoaded = isLoaded;
+  }
+
+  of(unit: string): Files | undefined {
+    return this.#directories.get(unit);
+  }
+
+  /** Prepares a launch. `mounted` has the directory of each mount. Returns why the unit has to wait, if it does. */
+  prepare(unit: ReplicaUnit, mounted: readonly Files[]): string | undefined {
+    const { container, volumes, service } = unit.settings;
+    if (!container!.image.includes("volume")) return;
+    const own = imageDataOf(
+      unit,
+      uncoveredPaths([imageVolumePath], volumes).map((target) => ({ source: "", target })),
+    )!;
+    const { units } = this.#cluster().registry;
+    const deleted = [...this.#directories].filter(
+      ([name, { data }]) => serviceOfName(name) === service && !units.has(name) && isSameSlot(data, own),
+    );
+    const fits = ({ version }: ImageData): boolean => runsImageOf(own, version, this.#cluster());
+    const hasNamedVolume = volumes.some(({ source }) => !isPath(source));
+    if (deleted.some(([name, { data }]) => this.#isLoaded(name) && (hasNamedVolume || fits(data))))
+      return "waiting for its predecessor to stop";
+    const predecessors = deleted
+      .filter(([name, { data }]) => !this.#isLoaded(name) && this.#isAwaited(name, data))
+      .sort(([a], [b]) => serialOf(b) - serialOf(a));
+    for (const [index, { source, target, readOnly }] of volumes.entries()) {
+      const [name, seed] =
+        predecessors.find(([, { data }]) => pathsIn(target, data, own, unit).length > 0) ?? [];
+      if (!seed || isPath(source) || readOnly) continue;
+      mounted[index]!.rows.push(...seed.rows.map((row) => seedPrefix + row));
+      seed.seededBy = name;
+    }
+    if (own.targets.length === 0 || this.#directories.has(unit.name)) return;
+    const [name, inherited] =
+      predecessors.find(([, { data }]) => data.version === own.version) ??
+      predecessors.find(([, { data }]) => fits(data)) ??
+      [];
+    if (name) this.#directories.delete(name);
+    this.#directories.set(unit.name, { data: own, rows: inherited?.rows ?? [] });
+  }
+
+  collect(seconds: number, save: (volume: VolumeName, files: Files) => void): void {
+    for (const [name, { data, rows, seededBy }] of this.#directories) {
+      if (this.#isLoaded(name)) continue;
+      const { machine, registry } = this.#cluster();
+      const unit = registry.units.get(name);
+      const isNeeded = unit ? (unit.target ?? machine) === machine : this.#isAwaited(name, data);
+      if (isNeeded) continue;
+      this.#directories.delete(name);
+      const volume = {
+        owner: serviceOfName(name)!,
+        name: savedVolumeName(serialOf(name), seconds, imageVolumePath),
+      };
+      if (rows.length > 0 && !(seededBy === name && isSuperseded(data, this.#cluster())))
+        save(volume, { rows: rows.map((row) => seedPrefix + row) });
+    }
+  }
+
+  #isAwaited(name: string, data: ImageData): boolean {
+    return isAwaited(name, data, this.#cluster(), (unit) => this.#directories.has(unit));
+  }
+}
