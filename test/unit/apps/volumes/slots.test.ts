@@ -301,10 +301,12 @@ test("a stopped slot returns to the data in its image's VOLUME, unless that host
 
 test("a deploy names the saved volumes that expire, and spares the largest and a mounted one", async (t) => {
   const { apply, disks, pass, volume, seenBy } = await open(t);
-  const names = [1, 2, 3].map((serial) => `image-${serial}-1798946482.data`);
+  const names = [1, 2, 3, 4].map((serial) => `image-${serial}-1798946482.data`);
   await apply([service("db")]);
   for (const [index, name] of names.entries())
     disks.disk("h2", { owner: "db", name }).active = { rows: index === 1 ? ["many", "rows"] : ["row"] };
+  names.push("image-5-1798946482.data");
+  disks.disk("h3", { owner: "db", name: names[4] }).active = { rows: ["the", "largest", "of", "all"] };
   await pass(60_000);
   t.same((await apply([service("db", null, { cpuMillis: 10 })]))[0].warnings, []);
   t.match((await apply([service("db", names[2])]))[0].warnings.at(-1), /deletes .*: db\/image-1-\d+.data$/);

@@ -3,7 +3,8 @@
  *
  * 1. A service's state records the unit and the host that have each slot's data. The next replica of a vacant slot prefers that host.
  * 2. The record passes to another replica once that is stable and no rollback can follow. The host then saves what is left as a volume.
- * 3. Saved volumes expire with the second new version after them, except the largest of each path and those that the user has mounted.
+ * 3. Saved volumes expire with the second successful deploy or restart after them. The largest and the newest of each path and host stay,
+ *    as do those that the user has mounted. Sizes come from the hosts, so one host's never decide about another's data.
  */
 import { isGone } from "../../../../units/core/host-state.ts";
 import { type SlotData, savedPathOf } from "../../../spec/image-data.ts";
@@ -68,8 +69,11 @@ export function expiredVolumes(
 ): Volume[] {
   const saved = catalog.volumes(service)?.volumes.filter(savedPathOf) ?? [];
   if (saved.length < 2) return [];
-  const stored = catalog.state(service)?.versions.map((each) => catalog.version(service, each)) ?? [];
-  const times = [...stored, added].flatMap((each) => (each && !each.unitsOf ? each.createdAt : []));
+  const { versions = [], failed = [], stable } = catalog.state(service) ?? {};
+  const deployed = versions.filter((each) => each <= (stable?.version ?? 0) && !failed.includes(each));
+  const times = [...deployed.map((each) => catalog.version(service, each)), added].flatMap((each) =>
+    each && !each.unitsOf && ["deploy", "restart"].includes(each.cause) ? each.createdAt : [],
+  );
   const states = catalog.inProject(projectOf(service)).flatMap((name) => catalog.state(name) ?? []);
   const mounts = [...specs, ...states.flatMap((state) => catalog.specsInUse(state))].flatMap(
     ({ volumes }) => volumes,
@@ -78,8 +82,13 @@ export function expiredVolumes(
     .filter(({ name, services }) => services.length === 0 && !mounts.some(({ source }) => source === name))
     .filter(({ task, sizeBytes }) => !isRunning(task) && sizeBytes !== null)
     .filter(({ createdAt }) => times.filter((time) => time > createdAt).length >= versionsUntilExpiry)
-    .sort((a, b) => b.sizeBytes! - a.sizeBytes! || a.createdAt - b.createdAt);
-  return [...Map.groupBy(old, savedPathOf).values()].flatMap((volumes) => volumes.slice(1));
+    .sort((a, b) => a.createdAt - b.createdAt);
+  return [...Map.groupBy(old, (volume) => `${volume.machine} ${savedPathOf(volume)}`).values()].flatMap(
+    (volumes) => {
+      const largest = volumes.reduce((a, b) => (b.sizeBytes! > a.sizeBytes! ? b : a));
+      return volumes.slice(0, -1).filter((volume) => volume !== largest);
+    },
+  );
 }
 
 /** For the service's status: the VOLUME paths that `spec` does not mount. */
