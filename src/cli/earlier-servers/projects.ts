@@ -25,6 +25,7 @@ export async function deriveProjects(ids: readonly string[], client: ApiClient):
       stopped: health === "stopped",
       source: null,
       operation: null,
+      imageData: [],
       services,
       volumes: volumes.get(name) ?? [],
     };

@@ -56,12 +56,8 @@ export const handleRollback: Handler = async (given, terminal) => {
   const input = { params: paramsOf(given), body: { force: given.flag("force") } };
   const client = await connect(given, terminal);
   const response = await client.call("POST /argosy/v1/projects/:name/rollback", input);
-  const { changes, notes = [], orphans = [] } = response;
+  const { changes, notes = [] } = response;
   for (const note of notes) terminal.complain(`agent: note: ${note}`);
-  if (orphans.length > 0)
-    terminal.complain(
-      `agent: note: the rollback removes ${orphans.join(", ")}, which that deploy added; volumes are kept`,
-    );
   const code = await followChanges(changes, client, given, terminal, response);
   return code || followPruning(response, { client, given, terminal });
 };

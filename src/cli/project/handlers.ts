@@ -101,7 +101,7 @@ function recordTexts({ status, source, operation, deploys }: ProjectStatus): str
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const { name, services, volumes } = await readProject(given.text("project"), client);
+  const { name, services, volumes, imageData } = await readProject(given.text("project"), client);
   if (name === defaultProject)
     throw failure("the default project may hold several applications; use agent service remove NAME");
   const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
@@ -113,6 +113,7 @@ export const handleRemove: Handler = async (given, terminal) => {
     ),
     ...secrets.map((secret) => `the secret ${secret}`),
   ];
+  if (deletes) lost.push(...imageData.map((service) => `the data in the image's VOLUME of ${service}`));
   if (deletes && lost.length > 0) {
     assertDeletesData(await ownGrant(client));
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);

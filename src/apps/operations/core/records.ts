@@ -45,6 +45,8 @@ export interface Intent<Request = unknown, Result = unknown> {
   readonly user?: string | undefined;
   /** A deployer started it, and every step stays within this grant. */
   readonly grant?: Grant | undefined;
+  /** The services whose replicas no other command may change meanwhile. */
+  readonly holds?: readonly string[];
   readonly request: Request;
   /** What has been done so far. */
   readonly result: Result;

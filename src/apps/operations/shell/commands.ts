@@ -21,16 +21,15 @@ export class OperationCommands {
 
   async list(grant?: Grant): Promise<{ operations: OperationSummary[] }> {
     const visible = this.#runner.all().filter((each) => isVisible(each, grant));
-    return { operations: visible.reverse().map((each) => this.#summaryOf(each)) };
+    return { operations: visible.reverse().map((each) => this.#summaryOf(each, grant)) };
   }
 
   watch(id: number, wait: Wait, grant?: Grant): Promise<OperationView> {
     return this.#runner.changes.next(() => {
       const operation = this.#find(id, grant);
-      // An operator's operation may concern the services of other projects that share a volume.
-      const isHidden = grant && !operation.grant;
+      const isHidden = hidesDetails(operation, grant);
       return {
-        ...this.#summaryOf(operation),
+        ...this.#summaryOf(operation, grant),
         log: isHidden ? [] : operation.log,
         result: isHidden ? {} : operation.result,
       };
@@ -40,7 +39,7 @@ export class OperationCommands {
   async cancel(id: number, grant?: Grant): Promise<OperationSummary> {
     if (!this.#find(id, grant).grant && grant) throw forbidden(`only an operator may cancel operation ${id}`);
     await this.#runner.cancel(id);
-    return this.#summaryOf(this.#find(id, grant));
+    return this.#summaryOf(this.#find(id, grant), grant);
   }
 
   #find(id: number, grant: Grant | undefined): Operation {
@@ -52,7 +51,7 @@ export class OperationCommands {
     );
   }
 
-  #summaryOf(operation: Operation): OperationSummary {
+  #summaryOf(operation: Operation, grant: Grant | undefined): OperationSummary {
     const { id, kind, subject, project, user, state, startedAt, finishedAt, problem } = operation;
     const progress = this.#runner.progressOf(operation);
     return {
@@ -66,8 +65,14 @@ export class OperationCommands {
       finishedAt,
       problem,
       ...progress,
+      ...(hidesDetails(operation, grant) && { step: null, problem: null }),
     };
   }
+}
+
+/** An operator's operation may name the services of other projects that share a volume. */
+function hidesDetails(operation: Operation, grant: Grant | undefined): boolean {
+  return Boolean(grant) && !operation.grant;
 }
 
 function isVisible({ project }: Operation, grant: Grant | undefined): boolean {

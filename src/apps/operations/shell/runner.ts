@@ -119,6 +119,13 @@ export class OperationRunner {
     return found as Operation<Request, Result>[];
   }
 
+  /** The unfinished operations that hold one of these services. */
+  holding(services: readonly string[]): Operation[] {
+    return [...this.#records.values()].filter(
+      (each) => isActive(each) && each.holds?.some((name) => services.includes(name)),
+    );
+  }
+
   find(id: number): Operation | undefined {
     return this.#records.get(id);
   }

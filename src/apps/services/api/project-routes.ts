@@ -45,6 +45,7 @@ const summary: PropertiesOf<ProjectSummary> = {
   operation: nullable(operationId),
   services: list(serviceSummary),
   volumes: list(text("db.shop/data")),
+  imageData: list(name, "The services with data in a `VOLUME` of their image"),
 };
 
 const deploy = view<DeployView>("ProjectDeploy", {

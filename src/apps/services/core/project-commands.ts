@@ -130,6 +130,8 @@ export function earlierProject(project: string, record: ProjectRecord, cluster: 
         notes.push(`${name} does not return, because it had finished its work or was removed by a command`);
     }
   }
+  if (orphans.length > 0)
+    notes.push(`the rollback removes ${orphans.join(", ")}, which that deploy added; volumes are kept`);
   return { undoes: last.id, drafts, orphans, notes };
 }
 

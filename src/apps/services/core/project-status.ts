@@ -17,6 +17,8 @@ export interface ProjectSummary extends ProjectHealth {
   readonly operation: number | null;
   readonly services: readonly ServiceSummary[];
   readonly volumes: readonly string[];
+  /** The services with data in a VOLUME of their image. */
+  readonly imageData: readonly string[];
 }
 
 export interface DeployView {

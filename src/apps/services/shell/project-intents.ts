@@ -10,6 +10,7 @@ import {
   type RolloutOperation,
   type RolloutRequest,
   type RolloutResult,
+  type SwitchRequest,
   stillRolling,
 } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
@@ -77,7 +78,8 @@ export function beginRollout(
   for (const other of starts
     ? projects.flatMap((each) => operationsOn(each, controller, "stop", "start"))
     : [])
-    operations.end(write, other, "cancelled", "a deploy replaced it");
+    if ((other.request as SwitchRequest).services.some((name) => names.includes(name)))
+      operations.end(write, other, "cancelled", "a deploy replaced it");
   const targets = targetsOf(outcome, controller);
   const defined = application?.services.map((name) => fullName(name, project ?? defaultProject)) ?? [];
   const wanted = [...names, ...defined].filter((name) => !intent.pruned.includes(name));

@@ -187,8 +187,8 @@ export class Projects {
     const stored = deletesData && !this.#ports.lacksClusterKey ? await this.#ports.secrets.list() : [];
     const secrets = stored.map(({ name }) => name).filter((name) => projectOfSecret(name) === project);
     return controller.change((cluster, write) => {
-      const { services, volumes } = this.status(project);
-      if (deletesData && volumes.length + secrets.length > 0) assertDeletesData(grant);
+      const { services, volumes, imageData } = this.status(project);
+      if (deletesData && volumes.length + secrets.length + imageData.length > 0) assertDeletesData(grant);
       for (const { name } of grant ? services : []) assertUnprotected(name, cluster.catalog);
       for (const name of grant ? secrets : []) assertSecretUnprotected(name, project, cluster.catalog);
       const request = {
@@ -227,6 +227,7 @@ export class Projects {
     assertProject(this.#grant, project, project);
     assertNamedProject(project);
     await awaitRecords(this.#controller);
+    assertNoneOf(this.#controller.operations.holding(this.#controller.cluster.catalog.inProject(project)));
   }
 
   /** Records what is wanted. Returns the whole plan, which is checked now so that nothing is refused halfway. */
@@ -262,6 +263,9 @@ export class Projects {
       operation: operation?.id ?? null,
       services,
       volumes,
+      imageData: statesIn(name, this.#controller.cluster.catalog).flatMap((state) =>
+        state.imageData?.length ? state.name : [],
+      ),
     };
   }
 }

@@ -1,6 +1,7 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { assertEditAllowed } from "../core/confinement.ts";
 import type { Cluster } from "../core/observe.ts";
+import { assertNoneOf } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
 import type { Write } from "../core/writes.ts";
 import type { Controller, WriteOptions } from "./controller.ts";
@@ -15,6 +16,10 @@ export function writeOutcome<Result extends Pick<Outcome, "edits" | "volumes">>(
   return controller.change((cluster, write) => {
     const result = decide(cluster, write);
     if (grant) for (const edit of result.edits) assertEditAllowed(edit, grant, cluster.catalog);
+    const retargeted = result.edits.filter(
+      ({ state }) => state.target !== cluster.catalog.state(state.name)?.target,
+    );
+    assertNoneOf(controller.operations.holding(retargeted.map(({ state }) => state.name)));
     for (const edit of result.edits) write.edit(edit);
     if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes, cluster);
     return result;

@@ -149,6 +149,7 @@ export const volumeRoutes = {
             forget: query.forget === "true",
           },
           connectionUser(request.raw.socket),
+          grantOf(request),
         );
       },
     }),

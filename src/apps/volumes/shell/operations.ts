@@ -1,5 +1,6 @@
 /** The volume commands as the leader performs them. The routes have checked the types of their arguments. */
 
+import type { Grant } from "../../../api/core/access.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Controller } from "../../services/shell/controller.ts";
@@ -111,8 +112,8 @@ export class VolumeOperations {
     return this.#begin(id, { ...request, kind: "import" }, user);
   }
 
-  remove(id: string, request: RemoveRequest, user?: string): Promise<TaskStart> {
-    return this.#begin(id, { ...request, kind: "remove-volume" }, user);
+  remove(id: string, request: RemoveRequest, user?: string, grant?: Grant): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "remove-volume" }, user, grant);
   }
 
   async drain(machine: string, force: boolean, user?: string): Promise<{ operation: number }> {
@@ -120,7 +121,7 @@ export class VolumeOperations {
   }
 
   /** Records the operation together with its first task. */
-  async #begin(id: string, request: Command, user: string | undefined): Promise<TaskStart> {
+  async #begin(id: string, request: Command, user: string | undefined, grant?: Grant): Promise<TaskStart> {
     let operation: number | undefined;
     const start = await this.#start(id, request, ({ write, cluster }, task) => {
       const [project, ...others] = new Set(task.volumes.map(projectOfVolume));
@@ -129,6 +130,7 @@ export class VolumeOperations {
         subject: request.kind === "import" ? task.volumes[0]! : volumeId(findVolume(id, cluster.catalog)),
         project: others.length === 0 ? project! : null,
         user,
+        grant,
         request,
         result: { task, attempts: [task.task!] },
       });
@@ -203,7 +205,7 @@ export class VolumeOperations {
         if (request.copy === null) await task.stopReplicas();
         for (const place of directoriesToRemove(volume, request))
           if (!request.forget || isLive(place.machine, leader.cluster))
-            await leader.modules.hosts.delete(directoryAt(volume, place), "any", task.signal);
+            await leader.modules.hosts.delete(directoryAt(volume, place), "any", leader.signal);
         await leader.step((change) => forget(change, volume, request.copy));
       },
     );

@@ -55,7 +55,7 @@ function followTask(
   const { problem } = task;
   if (!isRunning(task)) return { problem };
   // Half a deletion is of no use.
-  if (signal.aborted && task.kind !== "remove")
+  if (signal.aborted && (task.kind !== "remove" || task.phase === "stopping"))
     leader.abort(volume, "it was cancelled; the data is as it was");
   show(`${volumes.join(", ")}: ${phaseText({ ...task, host })}`, leader.bytesOf(volume));
   return null;
