@@ -5,6 +5,7 @@
  *                      ▲                       │
  *                      └── the leader changed ─┘
  */
+import type { Operation } from "../../operations/core/records.ts";
 import { decideScale, deployedSpec, stateOf } from "../../services/core/commands.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { conflict } from "../../spec/errors.ts";
@@ -34,6 +35,8 @@ export interface ServiceRestoreIntent extends ServiceRestoreRequest {
   readonly replicas: Counts;
   /** The previous restore left services stopped, so the present data may be incomplete. */
   readonly followsFailure: boolean;
+  /** See `unfinishedSince`. */
+  readonly firstAttemptAt?: number | undefined;
   /** The volume IDs of each member. */
   readonly members: readonly (readonly string[])[];
 }
@@ -47,9 +50,20 @@ export interface ServiceRestoreResult extends Report, TaskProgress {
   readonly stopped: Counts;
 }
 
+/** When the first of the restores began that have left the data incomplete. Undefined if `previous` has not. */
+export function unfinishedSince(previous: Operation | undefined): number | undefined {
+  const { request, result, startedAt } = (previous ?? {}) as Partial<
+    Operation<ServiceRestoreIntent, ServiceRestoreResult>
+  >;
+  if (!result || result.phase === "resuming") return undefined;
+  const hasReplaced =
+    result.replaced + result.loads > 0 || (result.task && Object.keys(result.stopped).length > 0);
+  return request?.firstAttemptAt ?? (hasReplaced ? startedAt : undefined);
+}
+
 /** `leftStopped` are the services that the previous restore of this one did not start again. */
 export function serviceRestoreIntent(
-  request: ServiceRestoreRequest & { readonly at: number },
+  request: ServiceRestoreRequest & Pick<ServiceRestoreIntent, "at" | "firstAttemptAt">,
   leftStopped: Counts,
   cluster: Cluster,
 ): ServiceRestoreIntent {
@@ -75,13 +89,20 @@ export function serviceRestoreIntent(
     throw conflict(
       `other services write to ${volumeId(shared)} too; use agent volume restore ${volumeId(shared)}`,
     );
+  const names = [...new Set(volumes.map(({ name }) => name))];
+  if (command && names.length > 1)
+    throw conflict(
+      `${service} writes to ${names.join(" and ")}, and its dump may not cover them all; empty the database's volume with agent volume restore ID --empty, and load the output of agent backup dump ID`,
+    );
   if (command && count > 1 && !deployedSpec(service, cluster).primary)
     throw conflict(
       `${service} has no Primary=, so each replica has its own dump; load each from agent backup dump VOLUME`,
     );
   const dependents = catalog.states().flatMap((state) => {
     const spec = catalog.goalVersion(state)?.spec;
-    return spec?.mode === "service" && spec.replicas !== "all" && spec.dependsOn.includes(service)
+    return spec?.mode === "service" &&
+      (spec.replicas || state.stoppedFrom) !== "all" &&
+      spec.dependsOn.includes(service)
       ? state.name
       : [];
   });

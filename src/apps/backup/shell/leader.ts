@@ -1,4 +1,5 @@
 /** What the backup operations of one leadership share. Those that write to the repository run one at a time. */
+
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { AdminClient } from "../../../store/admin.ts";
@@ -8,6 +9,8 @@ import type { Intent } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { projectOfVolume } from "../../spec/grant.ts";
+import { defaultProject } from "../../spec/names.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
@@ -73,7 +76,9 @@ export class BackupLeader {
         const { length } = operations.active("backup", "restore");
         if (length >= jobLimits.running)
           throw new ServiceError("services.busy", `${length} backup operations are running; try again later`);
-        return operations.begin(write, { ...intent, project: null });
+        // Only a full name, such as db.shop or db.shop/data, says which project it concerns.
+        const project = projectOfVolume(`${intent.subject}/`);
+        return operations.begin(write, { ...intent, project: project === defaultProject ? null : project });
       }),
     );
   }

@@ -11,7 +11,7 @@ import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
 import { backupKeys } from "../core/records.ts";
 import { listedId, projectAndName, underPresentIds } from "../core/renames.ts";
-import { type ServiceRestoreResult, serviceRestoreIntent } from "../core/service-restore.ts";
+import { type ServiceRestoreResult, serviceRestoreIntent, unfinishedSince } from "../core/service-restore.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
 import type {
@@ -146,7 +146,12 @@ export class BackupOperations {
       if (previous && isActive(previous))
         throw conflict(`${service} is already being restored; see agent operation follow ${previous.id}`);
       const stopped = (previous?.result as ServiceRestoreResult | undefined)?.stopped ?? {};
-      const request = serviceRestoreIntent({ ...given, service, at }, stopped, cluster);
+      const firstAttemptAt = unfinishedSince(previous);
+      if (firstAttemptAt !== undefined && given.at === undefined)
+        throw conflict(
+          `the last restore of ${service} did not finish, so later backups may be incomplete; to use the same one, pass --at ${new Date((previous!.request as ServiceRestoreRequest).at!).toISOString()}`,
+        );
+      const request = serviceRestoreIntent({ ...given, service, at, firstAttemptAt }, stopped, cluster);
       const result: ServiceRestoreResult = {
         ...noTask,
         phase: "preparing",
@@ -156,7 +161,14 @@ export class BackupOperations {
         backups: [],
         problems: [],
       };
-      return { kind: "restore", subject: service, user, request, result };
+      return {
+        kind: "restore",
+        subject: service,
+        user,
+        holds: Object.keys(request.replicas),
+        request,
+        result,
+      };
     });
     return { operation };
   }

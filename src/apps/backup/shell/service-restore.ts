@@ -109,7 +109,7 @@ export class ServiceRestore {
         change.write,
         { phase: "replacing", backups, stopped: replicas },
         ...backups.map(usingText),
-        `stopping ${names.join(", ")}`,
+        `stopping ${names.join(", ")} until the restore has succeeded`,
       );
     });
   }
@@ -233,7 +233,7 @@ export class ServiceRestore {
   }
 
   #wayBack(): string {
-    const time = new Date(this.#operation.record.startedAt).toISOString();
+    const time = new Date(this.#request.firstAttemptAt ?? this.#operation.record.startedAt).toISOString();
     return `To return to the previous data, run agent backup restore ${this.#request.service} --copies --at ${time}`;
   }
 

@@ -476,12 +476,18 @@ test("one operation restores all members of a database", options, async (t) => {
     loads.push({ machine, generation: volume.generation, running: running() });
     return loads.length === 1 ? hang(signal) : { problem: null, errors: "" };
   };
-  const second = await started(restore(load));
+  await t.rejects(restore(load), /did not finish.*--at/, "a later backup may hold half a database");
+  const second = await started(restore({ ...load, at: failed.request.at }));
   await reach("the dump is being loaded", () => loads.length > 0);
   await t.rejects(restore(load), /already being restored/);
+  await t.rejects(world.call("scale", "web", 1), /restore of db is in progress/);
   await world.replaceLeader();
   backups = lead();
   t.match(await ended(second), { state: "succeeded", problem: null });
+  t.match(
+    world.controller().operations.find(second.operation).log.join(),
+    `--copies --at ${new Date(failed.startedAt).toISOString()}`,
+  );
   t.match(loads, Array(2).fill({ machine: "h2", running: /^db,db$/ }));
   t.not(loads[1].generation, loads[0].generation, "the second attempt starts empty");
   t.equal(running(), "db,db,web");

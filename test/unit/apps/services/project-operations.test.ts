@@ -260,3 +260,22 @@ test("a deploy from another path names what it replaces", async (t) => {
   ]);
   t.match(await world.call("project", "shop"), { source: { path: /staging/, profiles: ["debug"] } });
 });
+
+test("a removal that waits for a process can be cancelled, and keeps the data", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("db", "good unstoppable", { volumes })]);
+  const removal = await world.call("removeProject", "shop", { volumes: true, confirm: "shop" });
+  await world.pass();
+  void world.commands().cancel(removal.operation);
+  t.match(await world.finish(removal), { state: "cancelled" });
+  t.same((await world.call("project", "shop")).volumes, ["db.shop/data"]);
+});
+
+test("the deploy of another file does not end a start", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop());
+  await world.run("switchProject", true);
+  const start = await world.call("switchProject", "shop", false);
+  await world.deploy([spec("other")]);
+  t.match(await world.finish(start), { state: "succeeded" });
+});
