@@ -133,13 +133,12 @@ export const backup: Group = {
     },
     {
       name: "restore",
-      summary:
-        "Restore all members of a database, loading its dump with the command after --; the previous data is kept",
+      summary: "Restore a database, loading its dump with the command after --; the previous data is kept",
       positionals: "<service> [command..]",
       needsDashes: true,
       options: {
         ...atOption,
-        stop: {
+        "stop-client": {
           ...value("Stop this client meanwhile, besides the services that depend on the database"),
           isRepeatable: true,
         },
@@ -149,7 +148,7 @@ export const backup: Group = {
       },
       examples: [
         [
-          "backup restore db.shop --stop web.shop -- psql --quiet",
+          "backup restore db.shop --stop-client web.shop -- psql --quiet",
           "Replace the database with its newest dump",
         ],
         ["backup restore db.shop --copies --at 2h", "Undo the restores of the last two hours"],

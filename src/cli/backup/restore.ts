@@ -58,7 +58,7 @@ export const handleServiceRestore: Handler = async (given, terminal) => {
     service: given.text("service"),
     at,
     copies,
-    stop: given.list("stop"),
+    stop: given.list("stop-client"),
     ...(command.length > 0 && { command }),
   };
   const client = await connect(given, terminal);

@@ -66,7 +66,7 @@ export class BackupLeader {
     return openRepository(this.registry, this.modules);
   }
 
-  /** Records an operation, and returns its ID. Deployers do not see it, because they have no access to backups. */
+  /** Records an operation, and returns its ID. */
   begin(decide: (cluster: Cluster) => Omit<Intent, "project">): Promise<number> {
     const { operations } = this.volumes.controller;
     return this.#begins.run(() =>
@@ -97,6 +97,7 @@ export class BackupLeader {
       const result = this.#queue.run(() => {
         signal.removeEventListener("abort", giveUp);
         signal.throwIfAborted();
+        job.begin("starting");
         return work();
       });
       result.then(resolve, reject);

@@ -10,7 +10,7 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { operationsFeature } from "../../spec/replica-unit.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
-import { findVolume } from "../../volumes/core/groups.ts";
+import { findVolume, isLive } from "../../volumes/core/groups.ts";
 import { assertNoTask, type Change, directoryAt } from "../../volumes/core/tasks.ts";
 import { noTask } from "../../volumes/core/views.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
@@ -104,7 +104,7 @@ export class ServiceRestore {
     await volumes.step((change) => {
       signal.throwIfAborted();
       const names = Object.keys(replicas);
-      for (const name of names) scale(change, name, 0);
+      for (const name of names) if (name !== service) scale(change, name, 0);
       this.#operation.save(
         change.write,
         { phase: "replacing", backups, stopped: replicas },
@@ -121,7 +121,6 @@ export class ServiceRestore {
       throw conflict("the leader changed during each attempt to load the dump");
     return this.#leader.volumes.step((change) => {
       this.#assertStopped(Object.keys(this.#result.stopped));
-      scale(change, service, 0);
       this.#operation.save(
         change.write,
         { phase: "replacing", replaced: 0, stopped: replicas },
@@ -132,8 +131,12 @@ export class ServiceRestore {
 
   async #replaceMembers(): Promise<void> {
     const { service, members, replicas } = this.#request;
-    for (const name of Object.keys(replicas))
-      await this.#await(name, "stopping", (status) => status.replicas.length === 0);
+    if (this.#result.replaced === 0 && !this.#result.task) {
+      // The clients stop first, so that their last writes reach the kept copy of every member.
+      for (const name of Object.keys(replicas)) if (name !== service) await this.#awaitStopped(name);
+      await this.#leader.volumes.step((change) => scale(change, service, 0));
+      await this.#awaitStopped(service);
+    }
     for (const ids of members.slice(this.#result.replaced)) await this.#replace(ids);
     await this.#leader.volumes.step((change) => {
       this.#assertStopped([service]);
@@ -171,6 +174,7 @@ export class ServiceRestore {
     if (!copies) return command ? [] : this.#leader.fill(task, this.#result.backups);
     const { hosts } = this.#leader.volumes.modules;
     const volumes = task.volumes.filter((volume) => copyAt(volume, at));
+    await task.stopReplicas();
     for (const volume of volumes)
       for (const isFinal of [false, true])
         await hosts.copy(directoryAt(volume, copyAt(volume, at)!), task.staged(volume), { ...task, isFinal });
@@ -234,7 +238,8 @@ export class ServiceRestore {
 
   #wayBack(): string {
     const time = new Date(this.#request.firstAttemptAt ?? this.#operation.record.startedAt).toISOString();
-    return `To return to the previous data, run agent backup restore ${this.#request.service} --copies --at ${time}`;
+    const { service, stop = [] } = this.#request;
+    return `To return to the previous data, run agent backup restore ${[service, ...stop].join(" --stop-client ")} --copies --at ${time}`;
   }
 
   /** Leaves out a service that the user has scaled or removed meanwhile. */
@@ -254,6 +259,16 @@ export class ServiceRestore {
   #assertStopped(names: readonly string[]): void {
     const changed = names.find((name) => !this.#isStopped(name));
     if (changed) throw conflict(`${changed} was started or removed during the restore`);
+  }
+
+  /** A replica leaves the status before its host has stopped it. */
+  #awaitStopped(name: string): Promise<void> {
+    return this.#await(name, "stopping", ({ replicas }) => {
+      const { cluster } = this.#leader.volumes;
+      const isStoppingOn = (id: string): boolean =>
+        isLive(id, cluster) && cluster.catalog.hasStopping(name, id);
+      return replicas.length === 0 && ![...cluster.table.machines.keys()].some(isStoppingOn);
+    });
   }
 
   #awaitHealthy(name: string): Promise<void> {

@@ -493,8 +493,15 @@ test("one operation restores all members of a database", options, async (t) => {
   t.equal(running(), "db,db,web");
   t.strictSame(hasOldRows(), [false, false]);
 
+  const { copy } = world.volumeHosts;
+  const runningDuringCopies = new Set();
+  world.volumeHosts.copy = (...args) => {
+    runningDuringCopies.add(running());
+    return copy(...args);
+  };
   t.match(await ended(restore({ copies: true, at: failed.startedAt })), { problem: null });
   t.strictSame(hasOldRows(), [true, true]);
+  t.strictSame([...runningDuringCopies], [""]);
 
   await world.call("scale", "db", 0);
   await world.pass(30_000);
