@@ -8,7 +8,7 @@ import type { Plan } from "../plan.ts";
 import type { Version } from "../records.ts";
 import { siblingHosts, siblingsOf } from "../replica-set.ts";
 import { type Position, trialUnit } from "../template.ts";
-import { recordImageData } from "./image-data.ts";
+import { awaitsImageData, recordImageData } from "./image-data.ts";
 import { recordPrimarySlot } from "./members.ts";
 import { recordsSlots } from "./migration.ts";
 import { slotsUpTo } from "./placement.ts";
@@ -16,7 +16,7 @@ import { slotsUpTo } from "./placement.ts";
 const roomCheckMs = 3000;
 const placementPollMs = 50;
 
-/** Where a new unit of the slot goes. Null if it has to wait for a task, or for room on a suitable host. */
+/** Where a new unit of the slot goes. Null if it has to wait for a task, for its data, or for room on a suitable host. */
 export function positionOf(
   plan: Plan,
   version: Version,
@@ -25,8 +25,9 @@ export function positionOf(
 ): Position | null {
   const { spec } = version;
   const avoid = avoidedHosts(plan.state);
-  if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
   const data = plan.state.imageData?.find((each) => each.slot === slot);
+  if (data && !avoid.includes(data.machine) && awaitsImageData(plan, version, data)) return null;
+  if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
   const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
   const prefer = isInUse ? undefined : data?.machine;
   if (!keepsData(spec)) {

@@ -6,8 +6,9 @@
  * 3. Saved volumes expire with the second successful deploy or restart after them. The largest and the newest of each path and host stay,
  *    as do those that the user has mounted. Sizes come from the hosts, so one host's never decide about another's data.
  */
-import { isGone } from "../../../../units/core/host-state.ts";
-import { type SlotData, savedPathOf } from "../../../spec/image-data.ts";
+
+import { isGone, isReporting } from "../../../../units/core/host-state.ts";
+import { haveSameImage, type SlotData, savedPathOf } from "../../../spec/image-data.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { asPrefix, isRunning, type Volume, volumeId } from "../../../spec/volumes.ts";
@@ -15,6 +16,7 @@ import type { Catalog } from "../catalog.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import { unitVersionOf, type Version } from "../records.ts";
+import { drainMsOf } from "../template.ts";
 import type { Command } from "./comparison.ts";
 import { savesImageData } from "./migration.ts";
 import { fits } from "./placement.ts";
@@ -22,6 +24,8 @@ import { fits } from "./placement.ts";
 /** Every host reads each write of a state. The data of later slots is saved too, but their replicas do not return to it. */
 const recordedSlotsMax = 32;
 const versionsUntilExpiry = 2;
+/** After its drain. A replica that does not stop must not keep the service down. */
+const stopMsMax = 120_000;
 
 /** Rules 1 and 2. */
 export function recordImageData(plan: Plan): void {
@@ -58,6 +62,21 @@ function recordOf({ slot, name, machine, unit, report }: Replica): SlotData | un
   if (!machine || !report?.imageVolumes) return undefined;
   const { version } = unit.requirements.replica!;
   return { slot, unit: name, machine, version, paths: report.imageVolumes.split(", ") };
+}
+
+/** Rule 1: the next replica can take the data over only once the last one has stopped. */
+export function awaitsImageData(plan: Plan, version: Version, data: SlotData): boolean {
+  const { cluster, withdrawn, state } = plan;
+  const earlier = plan.version(data.version);
+  const isStopping =
+    withdrawn.some(({ name }) => name === data.unit) ||
+    cluster.catalog.stopping(state.name).includes(data.unit);
+  return (
+    isStopping &&
+    isReporting(data.machine, cluster) &&
+    (unitVersionOf(version) === data.version || haveSameImage(earlier, version)) &&
+    !plan.hasLasted(`stopping ${data.unit}`, "", drainMsOf(earlier) + stopMsMax)
+  );
 }
 
 /** Rule 3. `added` is a version that a command is about to store, and `specs` are those of that command. */
