@@ -71,7 +71,10 @@ export async function followPruning(
   const steps = forSteps(given, terminal);
   if (orphans.length === 0) return 0;
   if (operation && given.flag("detach")) {
-    for (const name of orphans) steps.out(escaping`${name}: removing once the rollout has succeeded\n`);
+    for (const name of orphans)
+      steps.out(
+        escaping`${name}: removing once the rollout has succeeded; see agent operation follow ${operation}\n`,
+      );
     return 0;
   }
   const view =

@@ -78,7 +78,7 @@ export const handleStatus: Handler = async (given, terminal) => {
   );
 };
 
-function recordTexts({ status, source, operation, deploys }: ProjectStatus): string[] {
+function recordTexts({ status, stopped, source, operation, deploys, services }: ProjectStatus): string[] {
   const changesOf = ({ added, changed, pruned }: DeployView): string =>
     Object.entries({ added, changed, pruned })
       .flatMap(([verb, names]) => (names.length > 0 ? `${verb} ${names.join(", ")}` : []))
@@ -89,8 +89,13 @@ function recordTexts({ status, source, operation, deploys }: ProjectStatus): str
     FROM: ({ path }) => path,
     CHANGES: changesOf,
   });
+  const failed = services
+    .filter((each) => each.status === "failed")
+    .map(({ name }) => name)
+    .join(" ");
   const facts = {
-    Status: status,
+    Status: stopped && !status.includes("stop") ? `stopped; ${status}` : status,
+    "Never deployed": failed && `${failed}; deploy a fix, or run agent service remove ${failed}`,
     "Deployed from": source?.path,
     Profiles: source?.profiles.join(", "),
     Operation: operation && `${operation}; follow it with agent operation follow ${operation}`,

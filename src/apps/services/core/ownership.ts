@@ -1,4 +1,5 @@
 /** Chooses the project of a deploy, and keeps it from replacing the services of another application. */
+
 import type { KnownMachine } from "../../../units/core/machine-table.ts";
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
@@ -8,6 +9,7 @@ import { defaultProject, fullName, localName, projectOf } from "../../spec/names
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Cluster } from "./observe.ts";
+import { storedProject } from "./project-record.ts";
 import { hasSource, type Provenance } from "./records.ts";
 import { unrecordedHosts } from "./slots/migration.ts";
 
@@ -67,7 +69,11 @@ export function replacementNotes(
   project: string,
   catalog: Catalog,
 ): string[] {
-  const placeOf = ({ provenance }: Overlap): string | null => {
+  // Unlike the services' provenance, the record follows rollbacks.
+  const { source } = storedProject(project, catalog);
+  const placeOf = ({ provenance, spec }: Overlap): string | null => {
+    if (provenance?.path && application.path && source?.services.includes(spec.name))
+      return source.path === application.path ? null : source.path;
     if (!provenance || provenance.source === application.source) return null;
     if (provenance.path && application.path)
       return provenance.path === application.path ? null : provenance.path;

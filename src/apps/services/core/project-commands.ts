@@ -1,7 +1,9 @@
 /** States the project that `agent project stop`, `start`, `rollback` and `remove` want. project-plan.ts decides how to get there. */
+import { isGone } from "../../../units/core/host-state.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { defaultProject } from "../../spec/names.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, deployedSpec } from "./commands.ts";
 import { assertIdle } from "./guards.ts";
@@ -86,6 +88,19 @@ export function removalChanges(project: string, cluster: Cluster): Outcome["chan
   ).changes;
 }
 
+/** A removal must not fail at a volume after it has deleted others. */
+export function assertDeletable(project: string, cluster: Cluster): void {
+  const volumes = cluster.catalog
+    .allVolumes()
+    .filter((each) => projectOf(each.owner) === project && !isHostPath(each));
+  for (const volume of volumes)
+    for (const { machine, host } of [volume, ...volume.copies])
+      if (isGone(machine, cluster) || cluster.table.isRemoved(machine))
+        throw conflict(
+          `${host} is down or was removed, and has data of ${volumeId(volume)}; try again when it is up, or add --forget to leave the directory there`,
+        );
+}
+
 /** Cancels the unfinished deploys of these services. */
 export function decideCancelAll(states: readonly ServiceState[], catalog: Catalog): Outcome {
   const outcomes = new Map<string, Outcome>();
@@ -131,7 +146,7 @@ export function earlierProject(project: string, record: ProjectRecord, cluster: 
     }
   }
   if (orphans.length > 0)
-    notes.push(`the rollback removes ${orphans.join(", ")}, which that deploy added; volumes are kept`);
+    notes.push(`the rollback removes ${orphans.join(", ")}, which the last deploy added; volumes are kept`);
   return { undoes: last.id, drafts, orphans, notes };
 }
 

@@ -14,6 +14,7 @@ import { summaryOf } from "../core/describe.ts";
 import { decideStep, projectRecord } from "../core/earlier-releases.ts";
 import type { Cluster } from "../core/observe.ts";
 import {
+  assertDeletable,
   assertNamedProject,
   decideCancelAll,
   decideWholeSwitch,
@@ -183,7 +184,11 @@ export class Projects {
     const { volumes: deletesData = false, forget = false } = options;
     await this.#prepare(project);
     if (deletesData && options.confirm !== project)
-      throw new ServiceError("services.invalid", `the confirmation must be ${project}; nothing was removed`);
+      throw new ServiceError(
+        "services.invalid",
+        `the confirmation must be ${project}, in the parameter "confirm"; nothing was removed`,
+      );
+    if (deletesData) await controller.awaitLateHosts();
     const stored = deletesData && !this.#ports.lacksClusterKey ? await this.#ports.secrets.list() : [];
     const secrets = stored.map(({ name }) => name).filter((name) => projectOfSecret(name) === project);
     return controller.change((cluster, write) => {
@@ -197,6 +202,7 @@ export class Projects {
         volumes,
         secrets,
       };
+      if (deletesData && !forget) assertDeletable(project, cluster);
       const changes = removalChanges(project, cluster);
       const removals = operationsOn(project, controller, "remove");
       const same = removals.find(

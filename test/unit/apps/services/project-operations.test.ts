@@ -279,3 +279,26 @@ test("the deploy of another file does not end a start", async (t) => {
   await world.deploy([spec("other")]);
   t.match(await world.finish(start), { state: "succeeded" });
 });
+
+test("a start waits until the replica with the image's data has stopped", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("cache", "good unstoppable")]);
+  world.running.get("cache.shop@1.service").set({ health: "stable", imageVolumes: "/data" });
+  await world.pass(500);
+  t.same((await world.call("project", "shop")).imageData, ["cache.shop"]);
+  for (const stops of [true, false]) await world.call("switchProject", "shop", stops);
+  await world.pass();
+  t.equal(await world.services(), "cache:1x0");
+  await world.pass(140_000, 500);
+  t.equal(await world.services(), "cache:1x1", "but not for ever");
+});
+
+test("a removal that cannot delete all data removes nothing", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([db()]);
+  world.powerOff(world.hostsOf("db.shop"));
+  await world.pass(30_000);
+  const options = { volumes: true, confirm: "shop" };
+  await t.rejects(world.run("removeProject", options), /has data of db.shop.data.*--forget/);
+  t.match(await world.run("removeProject", { ...options, forget: true }), { state: "succeeded" });
+});
