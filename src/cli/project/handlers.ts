@@ -118,7 +118,7 @@ export const handleRemove: Handler = async (given, terminal) => {
     ),
     ...secrets.map((secret) => `the secret ${secret}`),
   ];
-  if (deletes) lost.push(...imageData.map((service) => `the data in the image's VOLUME of ${service}`));
+  lost.push(...imageData.map((service) => `the data in the image's VOLUME of ${service}`));
   if (deletes && lost.length > 0) {
     assertDeletesData(await ownGrant(client));
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
@@ -142,7 +142,12 @@ export const handleRemove: Handler = async (given, terminal) => {
     await deleteData(done.removedVolumes, secrets, context);
   }
   const { removed, removedVolumes, removedSecrets } = done;
-  const result = { removed, keptVolumes: deletes ? [] : ids, removedVolumes, removedSecrets };
+  const result = {
+    removed: removed.toSorted(),
+    keptVolumes: deletes ? [] : ids,
+    removedVolumes,
+    removedSecrets,
+  };
   const text = deletes
     ? escaping`Deleted ${lost.join(", ")}.\n`
     : escaping`Kept ${lost.join(", ")}; to delete the data, run ${command}\n`;

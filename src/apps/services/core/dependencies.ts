@@ -26,6 +26,11 @@ export function dependsOn(one: ServiceState, other: ServiceState, catalog: Catal
   return one !== other && reachedFrom([one.name], catalog).has(other.name);
 }
 
+/** Versions from different deploys may depend on each other in a cycle, and then neither comes first. */
+export function startsAfter(one: ServiceState, other: ServiceState, catalog: Catalog): boolean {
+  return dependsOn(one, other, catalog) && !dependsOn(other, one, catalog);
+}
+
 /**
  * The services whose rollout comes first if they are in the same deploy: the direct dependencies, and the indirect ones that do not run
  * yet. Versions from different deploys may form a cycle, which must not wait for itself.

@@ -1,4 +1,5 @@
 /** States the project that `agent project stop`, `start`, `rollback` and `remove` want. project-plan.ts decides how to get there. */
+
 import { isGone } from "../../../units/core/host-state.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -6,6 +7,7 @@ import { defaultProject, projectOf } from "../../spec/names.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, deployedSpec } from "./commands.ts";
+import { dependsOn, outageOf } from "./dependencies.ts";
 import { assertIdle } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
@@ -53,6 +55,18 @@ export function leftToSwitch(project: string, stops: boolean, cluster: Cluster):
   const all = servicesOf(project, cluster.catalog);
   if (!stops) return all.filter(isStopped);
   return all.filter((state) => state.stable && state.stable.replicas !== 0 && !runsOnce(state, cluster));
+}
+
+/** The services that an unfinished command has already switched, and that the next one must still wait for. */
+export function stillSwitching(project: string, stops: boolean, cluster: Cluster): ServiceState[] {
+  const { catalog } = cluster;
+  const all = statesIn(project, catalog);
+  const stopped = all.filter(isStopped);
+  if (stops)
+    return stopped.filter(({ name }) => catalog.replicasOf(name).length > 0 || catalog.hasStopping(name));
+  return all.filter(
+    (state) => outageOf(state.name, cluster) && stopped.some((other) => dependsOn(other, state, catalog)),
+  );
 }
 
 /** Stops or starts all that are left. */
@@ -150,20 +164,24 @@ export function earlierProject(project: string, record: ProjectRecord, cluster: 
   return { undoes: last.id, drafts, orphans, notes };
 }
 
-function isVersionOf(undo: Undo, version: Version | undefined): version is Version {
-  return version !== undefined && version.createdAt === undo.version?.createdAt;
-}
-
-function notKept({ name, version }: Undo): ServiceError {
-  return conflict(`version ${version?.version} of ${name} is no longer kept; deploy an earlier file instead`);
+/** One from before a prune gets a free number. It keeps its time, which says with which other versions it may share a volume. */
+function earlierVersion({ name, version: wanted }: Undo, catalog: Catalog): Version {
+  const numbers = catalog.state(name)?.versions ?? [];
+  const isWanted = (version: Version | undefined): boolean => version?.createdAt === wanted!.createdAt;
+  const kept = [wanted!.version, ...numbers].map((each) => catalog.version(name, each)).find(isWanted);
+  if (kept) return kept;
+  const pruned = prunedService(name, catalog)?.versions.find(isWanted);
+  if (!pruned)
+    throw conflict(`version ${wanted!.version} of ${name} is no longer kept; deploy an earlier file instead`);
+  const { unitsOf: _unitsOf, ...version } = pruned;
+  return { ...version, version: Math.max(version.version, (numbers.at(-1) ?? 0) + 1) };
 }
 
 function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft {
   const { name } = state;
   const deployed = deployedSpec(name, cluster);
   const running = cluster.catalog.version(name, state.stable!.version)!;
-  const version = undo.version ? cluster.catalog.version(name, undo.version.version) : running;
-  if (!version || (undo.version && !isVersionOf(undo, version))) throw notKept(undo);
+  const version = undo.version ? earlierVersion(undo, cluster.catalog) : running;
   const count = undo.replicas ?? countOf(state);
 
   const replicas = isStopped(state) ? 0 : count;
@@ -183,18 +201,16 @@ function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft
   };
 }
 
-/** It keeps its time, which says with which versions of other services it may share a volume. */
 function restoredDraft(undo: Undo, { stopped }: ProjectRecord, { catalog }: Cluster): Draft | null {
   const pruned = undo.isPruned && prunedService(undo.name, catalog);
   if (!pruned) return null;
-  if (!isVersionOf(undo, pruned.version)) throw notKept(undo);
   // A later deploy may have tried the name again, and failed.
   const before = catalog.state(undo.name);
-  const { unitsOf: _unitsOf, ...version } = pruned.version;
+  const version = earlierVersion(undo, catalog);
   const replicas = stopped ? 0 : undo.replicas!;
   return {
     before,
-    version: { ...version, version: Math.max(version.version, (before?.versions.at(-1) ?? 0) + 1) },
+    version,
     replicas,
     action: "create",
     diff: diffOf(undefined, { ...version.spec, replicas }),

@@ -5,6 +5,7 @@
 
 import { diffOf } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
+import { projectOf } from "../../spec/names.ts";
 import { serviceLimits } from "../../spec/spec.ts";
 import { assertNetworksFree } from "./confinement.ts";
 import { outagesOf, prerequisitesOf } from "./dependencies.ts";
@@ -20,6 +21,7 @@ import {
 } from "./guards.ts";
 import { noMoves } from "./moves.ts";
 import type { Cluster } from "./observe.ts";
+import { isRecorded, storedProject } from "./project-record.ts";
 import {
   formatOf,
   isInProgress,
@@ -355,8 +357,11 @@ export function keptVersions(state: ServiceState, added: Version, { catalog }: C
   const { name, versions, stable, previous, target } = state;
   const shared = [added.unitsOf, ...versions.map((each) => catalog.version(name, each)?.unitsOf)];
   const needed = [stable?.version, previous, target.version, ...shared];
-  const dropped =
-    versions.length < serviceLimits.versions ? undefined : versions.find((each) => !needed.includes(each));
+  const spare =
+    versions.length < serviceLimits.versions ? [] : versions.filter((each) => !needed.includes(each));
+  const record = storedProject(projectOf(name), catalog);
+  const isUnrecorded = (version: Version | undefined): boolean => !version || !isRecorded(version, record);
+  const dropped = spare.find((each) => isUnrecorded(catalog.version(name, each))) ?? spare[0];
   return [...versions.filter((each) => each !== dropped), added.version];
 }
 

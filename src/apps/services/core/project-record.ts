@@ -56,9 +56,9 @@ export interface ProjectRecord {
   readonly latest: number;
 }
 
-/** The last version of a pruned service, kept while a rollback can return to it. */
+/** The versions of a pruned service to which a rollback can return. */
 export interface PrunedService {
-  readonly version: Version;
+  readonly versions: readonly Version[];
   readonly provenance?: Provenance | undefined;
 }
 
@@ -86,17 +86,44 @@ export function storedProject(project: string, { registry }: Catalog): ProjectRe
 
 export function prunedService(service: string, { registry }: Catalog): PrunedService | undefined {
   const { value } = recordIn(registry.records, prunedKey(service));
-  return isVersion(value?.version) ? value : undefined;
+  return Array.isArray(value?.versions) && value.versions.every(isVersion) ? value : undefined;
 }
 
 /** Their images, files and secret values must be kept. */
 export function prunedVersions(catalog: Catalog): Version[] {
   const keys = [...catalog.registry.records.keys()].filter((key) => key.startsWith(prunedPrefix));
-  return keys.flatMap((key) => prunedService(key.slice(prunedPrefix.length), catalog)?.version ?? []);
+  return keys.flatMap((key) => prunedService(key.slice(prunedPrefix.length), catalog)?.versions ?? []);
 }
 
-export function prunedIn({ deploys }: ProjectRecord): Set<string> {
-  return new Set(deploys.flatMap(({ undo }) => undo.flatMap(({ name, isPruned }) => (isPruned ? name : []))));
+/** True if a rollback can return to this version. */
+export function isRecorded({ spec, createdAt }: Version, { deploys }: ProjectRecord): boolean {
+  return deploys.some(({ undo }) =>
+    undo.some(({ name, version }) => name === spec.name && version?.createdAt === createdAt),
+  );
+}
+
+/** The services whose versions are kept for this record, although they were pruned. */
+export function prunedIn(record: ProjectRecord, catalog: Catalog): string[] {
+  const names = new Set(record.deploys.flatMap(({ undo }) => undo.map(({ name }) => name)));
+  return [...names].filter((name) =>
+    prunedService(name, catalog)?.versions.some((each) => isRecorded(each, record)),
+  );
+}
+
+/** What to keep of a service that is being pruned, also from an earlier time that it was. */
+export function prunedForm(
+  { name, versions, provenance }: ServiceState,
+  record: ProjectRecord,
+  catalog: Catalog,
+): PrunedService {
+  const all = [
+    ...(prunedService(name, catalog)?.versions ?? []),
+    ...versions.flatMap((each) => catalog.version(name, each) ?? []),
+  ];
+  const needed = new Map(
+    all.filter((each) => isRecorded(each, record)).map((each) => [each.createdAt, each]),
+  );
+  return { versions: [...needed.values()], provenance };
 }
 
 /** Null deletes the record. The pruned services that no deploy lists any more go with it. */
@@ -108,8 +135,8 @@ export function putProject(
 ): void {
   const stored = storedProject(project, catalog);
   if (JSON.stringify(stored) === JSON.stringify(next ?? emptyProject)) return;
-  const needed = prunedIn(next ?? emptyProject);
-  const expired = [...prunedIn(stored)].filter((name) => !needed.has(name));
+  const needed = prunedIn(next ?? emptyProject, catalog);
+  const expired = prunedIn(stored, catalog).filter((name) => !needed.includes(name));
   write.record(projectKey(project), next).add(expired.map((name) => remove(storeKey(prunedKey(name)))));
 }
 

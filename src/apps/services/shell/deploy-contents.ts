@@ -90,9 +90,8 @@ export class DeployContents {
     const catalog = this.#catalog;
     const contentsOf = (service: string): number[] => {
       const kept = catalog.state(service)?.removing ? [] : keptSpecs(service, catalog);
-      return [...kept, prunedService(service, catalog)?.version.spec].flatMap(
-        (spec) => spec?.files?.map(({ content }) => content) ?? [],
-      );
+      const pruned = prunedService(service, catalog)?.versions.map(({ spec }) => spec) ?? [];
+      return [...kept, ...pruned].flatMap((spec) => spec.files?.map(({ content }) => content) ?? []);
     };
     const revisionsOf = (service: string): string =>
       `${catalog.revisionOf(service)} ${catalog.registry.records.get(prunedKey(service))?.revision}`;

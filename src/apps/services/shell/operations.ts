@@ -281,7 +281,7 @@ export class Operations {
       if (isLast) putProject(write, project, null, catalog);
       return { edits: [decideRemove(name, catalog)] };
     };
-    const withFiles = [name, ...prunedIn(storedProject(project, cluster.catalog))];
+    const withFiles = [name, ...prunedIn(storedProject(project, cluster.catalog), cluster.catalog)];
     await this.#queue.run(() =>
       this.#deploys.contents.pruning(withFiles, () => this.#change(decide, freesSpace)),
     );

@@ -83,7 +83,22 @@ export function beginRollout(
   const targets = targetsOf(outcome, controller);
   const defined = application?.services.map((name) => fullName(name, project ?? defaultProject)) ?? [];
   const wanted = [...names, ...defined].filter((name) => !intent.pruned.includes(name));
-  const pruning = [...new Set([...intent.pruned, ...takeOverPruning(targets, wanted, write, controller)])];
+  const inherited = takeOverPruning(targets, wanted, write, controller);
+  // A repeated command leaves its orphans to the first one, or one deploy would be recorded as two.
+  const first = operations
+    .active<RolloutRequest, RolloutResult>("deploy")
+    .find(
+      ({ state, request, result }) =>
+        state === "running" &&
+        result.pruning.some((name) => intent.pruned.includes(name)) &&
+        request.targets.every((one) =>
+          targets.some(({ name, version }) => name === one.name && version === one.version),
+        ),
+    );
+  const pruning = [
+    ...new Set([...intent.pruned.filter((name) => !first?.result.pruning.includes(name)), ...inherited]),
+  ];
+  if (first && outcome.edits.length + pruning.length === 0) return first.id;
   const isIdle = targets.length + pruning.length === 0 && !undoes;
   const source = sourceOf(application);
   if (isNamed) {

@@ -11,7 +11,7 @@ import { secretNamesOf } from "../../spec/spec.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "../core/catalog.ts";
 import { decideRemove } from "../core/commands.ts";
-import { dependsOn } from "../core/dependencies.ts";
+import { startsAfter } from "../core/dependencies.ts";
 import { type Cluster, stoppingProblem } from "../core/observe.ts";
 import { decideCancelAll, decideSwitch, leftToSwitch, runsOnce, statesIn } from "../core/project-commands.ts";
 import {
@@ -25,7 +25,7 @@ import {
   type SwitchResult,
   stillRolling,
 } from "../core/project-operations.ts";
-import { prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
+import { prunedForm, prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
 import { isInProgress } from "../core/records.ts";
 import { healthText, isSettled } from "../core/verdict.ts";
 import type { ServiceStatus } from "../core/views.ts";
@@ -42,6 +42,8 @@ type Removal = RunningOperation<RemovalRequest, RemovalResult>;
 
 /** Stopping many containers at once can keep a small host from responding. */
 const removalsMax = 10;
+/** How long a removal waits for processes to exit before it goes on to their dependencies. */
+const exitMsMax = 60_000;
 /** A host saves the data of an image's VOLUME shortly after it has stopped the replica. */
 const savingMs = 2000;
 
@@ -77,7 +79,7 @@ export class ProjectProcedures {
       const isNamed = project !== null && project !== defaultProject;
       if (!isNamed && operation.record.result.pruning.length === 0) return;
       await this.#removing(
-        isNamed ? [...prunedIn(storedProject(project, catalog))] : [],
+        isNamed ? prunedIn(storedProject(project, catalog), catalog) : [],
         operation,
         (_cluster, write) => {
           if (isNamed)
@@ -120,18 +122,14 @@ export class ProjectProcedures {
     const batch = operation.record.result.pruning.slice(0, removalsMax);
     return this.#removing(batch, operation, (cluster, write) => {
       const { catalog } = cluster;
-      const { request, result } = operation.record;
+      const { result } = operation.record;
       const states = batch
         .filter((name) => result.pruning.includes(name))
         .flatMap((name) => catalog.state(name) ?? []);
       for (const state of states) {
-        const { name, stable, provenance } = state;
-        const version = catalog.version(name, stable?.version);
-        const mayReturn =
-          request.adds?.undo.some((each) => each.name === name) &&
-          !state.removing &&
-          !runsOnce(state, cluster);
-        if (version && mayReturn) write.record(prunedKey(name), { version, provenance });
+        const kept = prunedForm(state, storedProject(projectOf(state.name), catalog), catalog);
+        if (kept.versions.length > 0 && !state.removing && !runsOnce(state, cluster))
+          write.record(prunedKey(state.name), kept);
       }
       operation.save(write, {
         pruning: result.pruning.filter((name) => !batch.includes(name)),
@@ -155,13 +153,9 @@ export class ProjectProcedures {
     const showActive = (): void =>
       operation.show(`${kind === "stop" ? "stopping" : "starting"} ${[...active].join(", ")}`);
     for (const [state, { resolve, reject }] of outcomes) {
-      const earlier = states.filter((other) => {
-        const [dependent, dependency] = kind === "stop" ? [other, state] : [state, other];
-        // Versions from different deploys may depend on each other in a cycle.
-        return (
-          dependsOn(dependent, dependency, this.#catalog) && !dependsOn(dependency, dependent, this.#catalog)
-        );
-      });
+      const earlier = states.filter((other) =>
+        kind === "stop" ? startsAfter(other, state, this.#catalog) : startsAfter(state, other, this.#catalog),
+      );
       const inTurn = async (): Promise<string | null> => {
         const problems = await Promise.all(earlier.map((other) => outcomes.get(other)!.promise));
         if (kind === "start" && problems.some(Boolean)) return `${state.name} stays stopped`;
@@ -214,7 +208,7 @@ export class ProjectProcedures {
     const catalog = this.#catalog;
     const hadImageData = statesIn(project, catalog).some(({ imageData }) => imageData?.length);
     while (statesIn(project, catalog).length > 0) await this.#removeSome(operation);
-    await this.#removing([...prunedIn(storedProject(project, catalog))], operation, (_cluster, write) => {
+    await this.#removing(prunedIn(storedProject(project, catalog), catalog), operation, (_cluster, write) => {
       putProject(write, project, null, catalog);
       return [];
     });
@@ -230,7 +224,9 @@ export class ProjectProcedures {
 
   async #removeSome(operation: Removal): Promise<void> {
     const catalog = this.#catalog;
-    const names = statesIn(operation.record.subject, catalog)
+    const all = statesIn(operation.record.subject, catalog);
+    const names = all
+      .filter((state) => !all.some((other) => startsAfter(other, state, catalog)))
       .slice(0, removalsMax)
       .map(({ name }) => name);
     operation.show(`removing ${names.join(", ")}`);
@@ -240,6 +236,10 @@ export class ProjectProcedures {
       return names.flatMap((name) => (catalog.state(name) ? decideRemove(name, catalog) : []));
     });
     await operation.until(() => !names.some((name) => catalog.state(name)));
+    const end = this.#ports.clock.now() + (names.length < all.length ? exitMsMax : 0);
+    await operation.until(
+      () => this.#ports.clock.now() >= end || !names.some((name) => catalog.hasStopping(name)),
+    );
     await operation.update({}, ...names.map((name) => `${name}: removed`));
   }
 

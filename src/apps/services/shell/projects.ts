@@ -19,10 +19,10 @@ import {
   decideCancelAll,
   decideWholeSwitch,
   earlierProject,
-  isStopped,
   removalChanges,
   servicesOf,
   statesIn,
+  stillSwitching,
 } from "../core/project-commands.ts";
 import {
   assertNoneOf,
@@ -101,16 +101,9 @@ export class Projects {
     await this.#prepare(project);
     return this.#controller.change(
       (cluster, write) => {
-        const { catalog } = cluster;
         const { changes } = this.#wantSwitch(project, stops, cluster, write);
         const same = operationsOn(project, this.#controller, kind).find(({ state }) => state === "running");
-        const lingering = statesIn(project, catalog).filter(
-          (state) =>
-            stops &&
-            isStopped(state) &&
-            (catalog.replicasOf(state.name).length > 0 || catalog.hasStopping(state.name)),
-        );
-        const services = [...changes, ...lingering].map(({ name }) => name);
+        const services = [...changes, ...stillSwitching(project, stops, cluster)].map(({ name }) => name);
         if (same || services.length === 0) return { changes, operation: same?.id };
         const intent = { kind, subject: project, project, user, grant: this.#grant } as const;
         const operation = this.#controller.operations.begin<SwitchRequest, SwitchResult>(write, {

@@ -302,3 +302,32 @@ test("a removal that cannot delete all data removes nothing", async (t) => {
   await t.rejects(world.run("removeProject", options), /has data of db.shop.data.*--forget/);
   t.match(await world.run("removeProject", { ...options, forget: true }), { state: "succeeded" });
 });
+
+test("a repeated deploy is recorded once, and rollbacks reach past restarts and prunes", async (t) => {
+  const world = await shopWorld(t);
+  for (const command of ["good", "good 2"]) await world.deploy([site("web", command)]);
+  for (let i = 0; i < 11; i++) {
+    await world.call("restart", "web.shop");
+    await world.pass(1000);
+  }
+  const first = await world.begin([site("www", "hang")], { prune: true });
+  t.equal((await world.begin([site("www", "hang")], { prune: true })).operation, first.operation);
+  await world.pass(500);
+  world.running.get("www.shop@1.service").set({ health: "stable" });
+  await world.finish(first);
+  for (const value of ["/good 2", "/good"]) {
+    t.match(await world.run("rollbackProject"), { state: "succeeded" });
+    t.equal((await world.call("history", "web.shop")).versions[0].spec.unit[0].value, value);
+  }
+  t.same(world.keys(/^pruned/), []);
+});
+
+test("a second start still waits for the dependency, and a removal keeps the order", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy(shop());
+  await world.run("switchProject", true);
+  for (const host of ["h1", "h2", "h3"]) world.faults.set(host, { health: "starting" });
+  for (let i = 0; i < 2; i++)
+    t.match(await world.run("switchProject", false), { problem: /web.shop stays stopped/ });
+  t.same((await world.run("removeProject", {})).log, ["web.shop: removed", "db.shop: removed"]);
+});
