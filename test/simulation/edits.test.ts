@@ -90,6 +90,11 @@ const regressions: Record<string, (Command | Step)[]> = {
     { type: "drain", host: "h2" },
     deploy({ ...db, isBroken: true }),
   ],
+  "one rollback undoes a deploy that was repeated": [
+    deploy(db),
+    { command: deploy(web), interruption: { afterMs: 100, next: "repeat" } },
+    project("rollback"),
+  ],
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),
