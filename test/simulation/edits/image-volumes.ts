@@ -43,11 +43,12 @@ export class ImageVolumes {
 
   /** Prepares a launch. `mounted` has the directory of each mount. Returns why the unit has to wait, if it does. */
   prepare(unit: ReplicaUnit, mounted: readonly Files[]): string | undefined {
-    const { container, volumes, service } = unit.settings;
-    if (!container!.image.includes("volume")) return;
+    const { container, volumes, service, mode } = unit.settings;
+    const declared = container!.image.includes("volume") ? [imageVolumePath] : [];
+    if (mode === "job" || declared.length + this.#directories.size === 0) return;
     const own = imageDataOf(
       unit,
-      uncoveredPaths([imageVolumePath], volumes).map((target) => ({ source: "", target })),
+      uncoveredPaths(declared, volumes).map((target) => ({ source: "", target })),
     )!;
     const { units } = this.#cluster().registry;
     const deleted = [...this.#directories].filter(
