@@ -77,6 +77,12 @@ export const exemptions = {
     quotes: { [reference]: [pathIsVolume, onlySlot1] },
     applies: (source: string, replicasMax: number) => isPath(source) && replicasMax > 1,
   },
+  /** Members may meet on a host path that is not their volume, because a fault has left too few hosts. */
+  membersOnPlainPath: {
+    quotes: { [reference]: [onlySlot1, "they use different hosts only while there are enough"] },
+    applies: (source: string, { isShared, hadFault }: { isShared: boolean; hadFault: boolean }) =>
+      isPath(source) && !isShared && hadFault,
+  },
   /** A host path may hold other data in addition to the service's own. */
   foreignData: {
     quotes: { [reference]: ["Two applications can write to one host path"] },

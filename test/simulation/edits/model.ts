@@ -475,8 +475,12 @@ export class Model {
     const { kinds, writers } = this.volume(start.service, source);
     for (const other of kinds.size > 0 ? this.#running.values() : []) {
       if (other.host !== start.host || !found.includes(other.id)) continue;
+      const isCrowded = exemptions.membersOnPlainPath.applies(source, {
+        isShared: kinds.has("shared"),
+        hadFault: this.#hadFault,
+      });
       const isStated = this.files.some(({ sharing }) => sharing[source] === "shared");
-      if (other.service === start.service && start.isMember && other.isMember && !isStated)
+      if (other.service === start.service && start.isMember && other.isMember && !isStated && !isCrowded)
         throw new Violation(
           "members share a directory",
           `${start.id} started on ${source} beside ${other.id}`,
