@@ -16,6 +16,8 @@ export class ProjectModel {
   readonly stoppedFrom = new Map<string, number>();
   /** The projects that were neither started nor deployed after their last stop. */
   readonly stopped = new Set<string>();
+  /** How often each service was removed or pruned, which deletes its earlier versions. */
+  readonly removals = new Map<string, number>();
   /** By project, the deploys that a rollback can undo, oldest first. */
   readonly #deploys = new Map<string, Change[][]>();
   readonly #services: ReadonlyMap<string, Service>;
@@ -57,6 +59,7 @@ export class ProjectModel {
 
   /** Call it after the service has gone. */
   recordRemoval(name: string): void {
+    this.removals.set(name, (this.removals.get(name) ?? 0) + 1);
     this.stoppedFrom.delete(name);
     if (this.namesIn(projectOf(name)).length === 0) this.#deploys.delete(projectOf(name));
   }

@@ -60,6 +60,14 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
     /no earlier version is recorded/,
     ({ command, model }) => "project" in command && model.projects.lastDeploy(command.project).length === 0,
   ],
+  "earlier version of a pruned service": [
+    /is no longer kept/,
+    ({ command, model: { projects } }) =>
+      "project" in command &&
+      projects
+        .lastDeploy(command.project)
+        .some(({ name, isPruned }) => (projects.removals.get(name) ?? 0) > Number(isPruned)),
+  ],
   "members on a shared volume": [
     /would all write to one directory/,
     ({ goals }) => goals.some(({ hasPrimary, replicas }) => hasPrimary && replicas > 1),
