@@ -108,7 +108,7 @@ export function beginRollout(
   if (isIdle) return undefined;
   const adds =
     isNamed && !undoes
-      ? deployRecordOf(project, outcome, targets, { ...intent, pruned: pruning }, controller)
+      ? deployRecordOf(project, outcome, { ...intent, pruned: pruning }, controller)
       : undefined;
   return operations.begin<RolloutRequest, RolloutResult>(write, {
     kind: undoes ? "rollback" : "deploy",
@@ -165,9 +165,8 @@ function takeOverPruning(
 function deployRecordOf(
   project: string,
   { edits }: Outcome,
-  targets: readonly NamedTarget[],
   intent: RolloutIntent,
-  { cluster, operations }: Controller,
+  { cluster }: Controller,
 ): RolloutRequest["adds"] {
   const { catalog, wallMs } = cluster;
   const { cause, user, application, pruned } = intent;
@@ -178,13 +177,6 @@ function deployRecordOf(
     catalog,
   );
   if (undo.length === 0 || application?.keepsCount) return undefined;
-  // A deploy that is repeated during its rollout stays one deploy, which one rollback undoes.
-  const repeated = operations
-    .active<RolloutRequest, RolloutResult>("deploy")
-    .map(({ request }) => request.adds)
-    .findLast((adds) => adds && targets.some(({ name }) => catalog.state(name)?.rollout.id === `${adds.id}`));
-  if (repeated && undo.every(({ isPruned }) => isPruned))
-    return { ...repeated, undo: [...repeated.undo.filter(({ name }) => !pruned.includes(name)), ...undo] };
   const isFirst =
     projectRecord(project, cluster).deploys.length === 0 &&
     statesIn(project, catalog).every((state) => countOf(state) === 0);
