@@ -95,6 +95,13 @@ const regressions: Record<string, (Command | Step)[]> = {
     { command: deploy(web), interruption: { afterMs: 100, next: "repeat" } },
     project("rollback"),
   ],
+  "a second rollback returns to a version from before a prune": [
+    deploy(db, web),
+    deploy(db, { ...web, release: 2 }),
+    deploy(db),
+    project("rollback"),
+    project("rollback"),
+  ],
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),

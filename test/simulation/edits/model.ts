@@ -113,7 +113,7 @@ export class Model {
     finish?.();
     for (const name of removed) {
       for (const map of [this.services, this.previous, this.#versions]) map.delete(name);
-      this.projects.recordRemoval(name);
+      this.projects.recordRemoval(name, command.type === "deploy");
       this.#images.forget(({ service }) => service === name);
     }
     if (command.type === "project remove" && command.deletesVolumes)

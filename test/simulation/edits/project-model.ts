@@ -16,8 +16,8 @@ export class ProjectModel {
   readonly stoppedFrom = new Map<string, number>();
   /** The projects that were neither started nor deployed after their last stop. */
   readonly stopped = new Set<string>();
-  /** How often each service was removed or pruned, which deletes its earlier versions. */
-  readonly removals = new Map<string, number>();
+  /** The services that a command other than a deploy has removed, together with their versions. */
+  readonly removed = new Set<string>();
   /** By project, the deploys that a rollback can undo, oldest first. */
   readonly #deploys = new Map<string, Change[][]>();
   readonly #services: ReadonlyMap<string, Service>;
@@ -58,8 +58,8 @@ export class ProjectModel {
   }
 
   /** Call it after the service has gone. */
-  recordRemoval(name: string): void {
-    this.removals.set(name, (this.removals.get(name) ?? 0) + 1);
+  recordRemoval(name: string, isPruned: boolean): void {
+    if (!isPruned) this.removed.add(name);
     this.stoppedFrom.delete(name);
     if (this.namesIn(projectOf(name)).length === 0) this.#deploys.delete(projectOf(name));
   }

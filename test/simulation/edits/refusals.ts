@@ -60,13 +60,11 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
     /no earlier version is recorded/,
     ({ command, model }) => "project" in command && model.projects.lastDeploy(command.project).length === 0,
   ],
-  "earlier version of a pruned service": [
+  "version of a removed service": [
     /is no longer kept/,
     ({ command, model: { projects } }) =>
       "project" in command &&
-      projects
-        .lastDeploy(command.project)
-        .some(({ name, isPruned }) => (projects.removals.get(name) ?? 0) > Number(isPruned)),
+      projects.lastDeploy(command.project).some(({ name }) => projects.removed.has(name)),
   ],
   "members on a shared volume": [
     /would all write to one directory/,
