@@ -168,11 +168,12 @@ export const exemptions = {
       return !sharing[source] && writers.length === 1 && writers[0]!.hasPrimary === true;
     },
   },
-  /** One replica of the service need not run. */
+  /** One replica of the service need not run, and scaling down waits for it. */
   drainedMember: {
     quotes: {
       "reference/clustered-services.md": [
         "With `Primary=`, stops the host's member until you undrain the host or move the volume",
+        "A healthy member stops only while all others are",
       ],
     },
     applies: ({ hasPrimary }: Service, drained: string | null) => hasPrimary === true && drained !== null,

@@ -224,8 +224,12 @@ export class Model {
       text(service, slot, mounts),
     );
     for (const [name, service] of this.services) {
+      if (!exemptions.drainedMember.applies(service, this.drained)) continue;
       const absent = wanted.find((each) => each.startsWith(`${name} `) && !running.includes(each));
-      if (absent && exemptions.drainedMember.applies(service, this.drained)) running.push(absent);
+      if (!absent) continue;
+      running.push(absent);
+      for (const { service: other, slot, mounts } of this.#running.values())
+        if (other === name && slot > service.replicas) wanted.push(text(name, slot, mounts));
     }
     if (!isSame(wanted, running))
       throw new Violation(

@@ -86,6 +86,7 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "shared and per-replica": [/shared/, mixesKinds],
   "port in use": [/cannot publish port/, takesPort],
   "second writer": [/writ/, addsWriter],
+  "writers of different files": [/would be a second writer/, startsRivals],
   "another application": [/may belong to another application/, changesIdentity],
   "host down or busy": [
     /in progress|is down|not a running host|not responding|leader changed|try again|being removed/,
@@ -135,6 +136,18 @@ function mixesKinds({ command, model, goals }: Case): boolean {
       (hasMembers || kinds.includes("per-replica"))
     );
   });
+}
+
+/** A deploy to a stopped project can give the volume of a stopped service to another. */
+function startsRivals({ command, model, goals }: Case): boolean {
+  const wereTogether = (source: string): boolean =>
+    model.files.some(({ services }) =>
+      goals.every(
+        (goal) =>
+          !writes(goal, source) || services.some((each) => each.name === goal.name && writes(each, source)),
+      ),
+    );
+  return "project" in command && !sourcesOf(goals).every(wereTogether);
 }
 
 function addsWriter(given: Case): boolean {
