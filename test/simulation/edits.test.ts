@@ -102,6 +102,11 @@ const regressions: Record<string, (Command | Step)[]> = {
     project("rollback"),
     project("rollback"),
   ],
+  "a rollback removes a renamed service that has a host path": [
+    deploy(cron),
+    deployAs({}, service("web", ["uploads:/a", "/srv/db:/b"])),
+    project("rollback"),
+  ],
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),

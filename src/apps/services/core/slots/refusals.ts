@@ -37,7 +37,7 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
   for (const slot of slots.slice(command.onlyScales ? Number(before?.replicas) : 0))
     assertOneHost(after, slot, command);
   if (after.replicas !== 0) assertOneWriter(version, comparison, command);
-  if (command.isRollback) assertPathsKept(comparison);
+  if (command.isRollback && !command.orphans?.includes(after.name)) assertPathsKept(comparison);
   if (!command.application?.replace) assertNotHidden(comparison, command);
   if (!command.application?.startEmpty) assertNotEmpty(comparison, command);
 }
