@@ -252,15 +252,18 @@ export class Model {
     if (command.type === "project start") projects.stopped.delete(command.project);
     for (const [name, goal] of goals) {
       const before = this.services.get(name);
-      if (exemptions.sharingOfVersion.applies(command))
-        for (const [volume, kind] of this.#kindsWhenDeployed.get(goal.mounts) ?? [])
-          if (volume.kinds.size > 0) volume.kinds.add(kind);
+      if (exemptions.sharingOfVersion.applies(command)) this.#allowKindsOf(goal.mounts);
 
       this.#change(name, goal, result, scales(command.type));
       if (scales(command.type) && goal.replicas > 0) projects.stoppedFrom.delete(name);
       if (command.type === "project stop") projects.stoppedFrom.set(name, before!.replicas);
     }
     return undefined;
+  }
+
+  #allowKindsOf(mounts: Service["mounts"]): void {
+    for (const [volume, kind] of this.#kindsWhenDeployed.get(mounts) ?? [])
+      if (volume.kinds.size > 0) volume.kinds.add(kind);
   }
 
   #backUp(): void {
@@ -425,6 +428,10 @@ export class Model {
     if (isDone) this.file = whole;
     return () => {
       for (const [volume, kinds] of finalKinds) volume.kinds = kinds;
+      // A service of an inactive profile keeps its version, and so that version's sharing.
+      for (const { name, mounts } of this.services.values())
+        if (whole.services.some((each) => each.name === name && !file.services.includes(each)))
+          this.#allowKindsOf(mounts);
       for (const source of isDone ? [] : sourcesOf(file.services)) {
         const volume = this.volume(names[0]!, source);
         const wasMounted = volume.directories.size > 0;
