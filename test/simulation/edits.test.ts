@@ -107,6 +107,9 @@ const regressions: Record<string, (Command | Step)[]> = {
     deployAs({}, service("web", ["uploads:/a", "/srv/db:/b"])),
     project("rollback"),
   ],
+  "a shared volume does not put members on one host path": [1, 2].map((replicas) =>
+    deploy(service("db", ["/srv/db:/a", "uploads:/b:ro"], { replicas, hasPrimary: true }), web),
+  ),
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),

@@ -1,9 +1,10 @@
 /** The checks of compare.ts for the members of a database (../replica-set.ts). */
 import { conflict } from "../../../spec/errors.ts";
-import { isReplicated, keepsData, sharesVolume, sharingOf } from "../../../spec/mounts.ts";
+import { isReplicated, keepsData, sharesVolume, sharingOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
+import { invalid } from "../guards.ts";
 import { replicasOf } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import { listedPrimary } from "../primary.ts";
@@ -96,6 +97,20 @@ export function assertMembersApart({ version }: Version, comparison: Comparison,
   const wasSingle = Boolean(onlyScales || isRollback) && Number(deployed) <= 1;
   const [mount] = isReplicated(after) ? impliedCommonMounts(comparison, command, wasSingle) : [];
   if (mount) throw commonDirectoryError(after, mount);
+  const path = commonPlainPath(after);
+  const { before } = comparison;
+  const replicas = before?.replicas || placement.cluster.catalog.state(after.name)?.stoppedFrom || 0;
+  if (path && !(before && commonPlainPath({ ...before, replicas })))
+    throw invalid(
+      after,
+      "volumes",
+      `the members of ${after.name} would all write to one directory, ${path.source}, because a shared volume keeps them on one host; remove that volume, or give the path the mount option sharing=shared if you intend that`,
+    );
+}
+
+function commonPlainPath(spec: ServiceSpec): VolumeSpec | undefined {
+  if (!isReplicated(spec) || Number(spec.replicas) <= 1 || !sharesVolume(spec)) return undefined;
+  return writtenPathsOf({ ...spec, replicas: 1 }).find(({ sharing }) => !sharing);
 }
 
 export function* memberWarnings(comparison: Comparison, command: Command): Generator<string> {
