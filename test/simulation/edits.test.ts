@@ -110,6 +110,13 @@ const regressions: Record<string, (Command | Step)[]> = {
   "a shared volume does not put members on one host path": [1, 2].map((replicas) =>
     deploy(service("db", ["/srv/db:/a", "uploads:/b:ro"], { replicas, hasPrimary: true }), web),
   ),
+  "a failed service does not let a rollback empty the project": [
+    deploy(web),
+    deploy(web, { ...db, isBroken: true }),
+    { type: "remove", services: ["web.shop"] },
+    deployAs({}, web),
+    project("rollback"),
+  ],
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),

@@ -178,7 +178,8 @@ function deployRecordOf(
   );
   if (undo.length === 0 || application?.keepsCount) return undefined;
   const isFirst =
-    projectRecord(project, cluster).deploys.length === 0 &&
-    statesIn(project, catalog).every((state) => countOf(state) === 0);
+    statesIn(project, catalog).every(({ stable }) => !stable) ||
+    (projectRecord(project, cluster).deploys.length === 0 &&
+      statesIn(project, catalog).every((state) => countOf(state) === 0));
   return { id, time: wallMs, cause, user, source: sourceOf(application) ?? null, undo: isFirst ? [] : undo };
 }
