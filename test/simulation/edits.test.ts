@@ -117,6 +117,10 @@ const regressions: Record<string, (Command | Step)[]> = {
     deployAs({}, web),
     project("rollback"),
   ],
+  "a member hands its volume to a sibling that it depends on": [
+    deploy({ ...web, dependsOn: ["db"] }, db),
+    deploy(service("web", [], { dependsOn: ["db"] }), service("db", ["/srv/db:/a", "uploads:/b"])),
+  ],
   "a renamed service waits for the pruned one": [deploy(db), deploy({ ...db, name: "postgres" })],
   "a failed change to a shared volume rolls back": [
     deploy({ ...web, replicas: 3 }, db),

@@ -15,6 +15,7 @@ import { isSameName } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import { goalOf, type ServiceState } from "./records.ts";
+import { contested } from "./slots/handover.ts";
 import { type Placement, slotsUpTo } from "./slots/placement.ts";
 
 export interface SetMember {
@@ -128,7 +129,18 @@ export function awaitedMember(
   skipped: readonly string[] = [],
 ): SetMember | undefined {
   const ignored = [memberId(state.name, slot), ...skipped];
-  return replicaSetOf(state, cluster).find((each) => each.state !== "stable" && !ignored.includes(each.id));
+  const { catalog } = cluster;
+  // It has stopped to hand its volume to this service, and may wait for it.
+  const hasHandedOver = ({ service, replica }: SetMember): boolean =>
+    !replica &&
+    contested(
+      catalog.version(service, catalog.state(service)?.stable?.version),
+      catalog.goalVersion(state),
+      catalog,
+    ) !== undefined;
+  return replicaSetOf(state, cluster).find(
+    (each) => each.state !== "stable" && !ignored.includes(each.id) && !hasHandedOver(each),
+  );
 }
 
 /**
