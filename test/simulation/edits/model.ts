@@ -386,7 +386,13 @@ export class Model {
             volume,
             new Set(
               isDone
-                ? [kind, ...(exemptions.readMembers.applies(source, file) ? ["per-replica" as const] : [])]
+                ? [
+                    kind,
+                    ...(isPath(source) &&
+                    this.files.some((each) => exemptions.readMembers.applies(source, each))
+                      ? ["per-replica" as const]
+                      : []),
+                  ]
                 : volume.kinds,
             ),
           );

@@ -89,7 +89,7 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "writers of different files": [/would be a second writer/, startsRivals],
   "another application": [/may belong to another application/, changesIdentity],
   "host down or busy": [
-    /in progress|is down|not a running host|not responding|leader changed|try again|being removed/,
+    /in progress|is down|no machine has that ID|not a running host|not responding|leader changed|try again|being removed/,
     ({ hasFault }) => hasFault,
   ],
   "host has another slot": [
