@@ -100,11 +100,16 @@ export function staleReason(operation: Operation, storeId: string, wallMs: numbe
   return null;
 }
 
-/** The finished operations that must go when one more finishes. The newest stays, so that no ID is used twice. */
+/**
+ * The finished operations that must go when one more finishes. `all` is oldest first. The newest stays, so that no ID is used twice.
+ * So does an unsuccessful one that held services, until it is repeated, because only its record says how it left them.
+ */
 export function expiredOperations(all: readonly Operation[]): Operation[] {
   const newest = Math.max(...all.map(({ id }) => id));
+  const lastHolders = new Map(all.filter(({ holds }) => holds).map((each) => [each.subject, each]));
   return all
     .filter((each) => !isActive(each) && each.id !== newest)
+    .filter((each) => each.state === "succeeded" || lastHolders.get(each.subject) !== each)
     .sort((a, b) => b.finishedAt! - a.finishedAt!)
     .slice(operationLimits.finished - 1);
 }
