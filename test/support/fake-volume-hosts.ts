@@ -82,6 +82,9 @@ export class FakeDisks {
     return disk.kept.get(generation) ?? (disk.marker >= generation ? (disk.active ?? undefined) : undefined);
   }
 
+  /** A test replaces it to have a host save the data of an image's VOLUME. */
+  saveImageData = (_machine: string): unknown => undefined;
+
   #survey(machine, wanted) {
     return [...this.#disks].flatMap(([key, { active, marker, staged, kept }]) => {
       const [host, owner, name] = JSON.parse(key);
@@ -127,6 +130,7 @@ export class FakeDisks {
         const [owner, name] = path.split("/").slice(-2);
         return on(machine, () => (this.disk(machine, { owner, name }).active?.rows.length ?? 0) > 0);
       },
+      saveImageData: (machine) => on(machine, () => this.saveImageData(machine)),
       checkTarget: async () => {},
       pullImage: (machine) => on(machine, () => {}),
       awaitUnused: async (machine, name) => {

@@ -96,6 +96,7 @@ export async function servicesWorld(
       hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
       findVolumes: () => volumes.find(),
       removeVolume: (...request) => volumes.removeFor(...request),
+      saveImageData: volumeHosts.saveImageData,
       hasOverlay: async () => true,
       lookUpImage,
       hasFiles: async (machine, paths) =>

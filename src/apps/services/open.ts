@@ -32,7 +32,7 @@ interface Context extends AgentContext {
 /** What a deploy asks of the volumes and the images. */
 export interface DeployExtensions {
   readonly volumeSearch: ExtensionPoint<
-    Required<Pick<OperationPorts, "findVolumes" | "hasFiles" | "removeVolume">>
+    Required<Pick<OperationPorts, "findVolumes" | "hasFiles" | "removeVolume" | "saveImageData">>
   >;
   readonly imageLookup: ExtensionPoint<NonNullable<OperationPorts["lookUpImage"]>>;
 }
@@ -74,6 +74,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     findVolumes: () => points.volumeSearch.get().findVolumes(),
     hasFiles: (machine, paths) => points.volumeSearch.get().hasFiles(machine, paths),
     removeVolume: (...request) => points.volumeSearch.get().removeVolume(...request),
+    saveImageData: (...request) => points.volumeSearch.get().saveImageData(...request),
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });

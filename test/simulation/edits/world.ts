@@ -199,6 +199,7 @@ export class World {
       agentPorts: [2379],
       secrets: { currentVersions: async () => new Map(), list: async () => [] },
       removeVolume: volumes.removeFor,
+      saveImageData: (machine) => on(machine, () => this.host(machine).collectImageVolumes()),
       findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
       hasFiles: (machine, paths) =>

@@ -30,6 +30,8 @@ export class LocalReplicas {
   readonly root: string;
   /** The one-off replicas that have a session. */
   readonly attached = new Set<LocalReplica>();
+  /** The driver sets it. Saves the data in an image's VOLUME that no replica can inherit. */
+  saveImageData: () => Promise<void> = async () => {};
   readonly #listeners = new Set<() => void>();
   #replicas: Replicas | null = null;
   #directories: Promise<VolumeDirectories> | null = null;

@@ -91,6 +91,7 @@ export class ReplicaDriver implements UnitDriver {
       for (const event of deferred) this.#take(event);
       for (const [name, replica] of this.#replicas) byName.set(name, replica.found);
       this.#host.local.follow(this.#replicas);
+      this.#host.local.saveImageData = () => this.#collector.scan();
       void this.#collector.scan();
       return [...byName.values()];
     });

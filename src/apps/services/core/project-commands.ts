@@ -102,6 +102,11 @@ export function removalChanges(project: string, cluster: Cluster): Outcome["chan
   ).changes;
 }
 
+export function imageHostsOf(project: string, catalog: Catalog): string[] {
+  const recorded = statesIn(project, catalog).flatMap(({ imageData = [] }) => imageData);
+  return [...new Set(recorded.map(({ machine }) => machine))];
+}
+
 /** A removal must not fail at a volume after it has deleted others. */
 export function assertDeletable(project: string, cluster: Cluster): void {
   const volumes = cluster.catalog

@@ -47,6 +47,8 @@ export interface RemovalRequest {
   /** Those that existed when the user confirmed. */
   readonly volumes: readonly string[];
   readonly secrets: readonly string[];
+  /** The machines that had data in an image's VOLUME then. */
+  readonly imageHosts: readonly string[];
 }
 
 export interface RemovalResult {

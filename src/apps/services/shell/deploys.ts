@@ -39,6 +39,8 @@ export interface OperationPorts extends PathSearchPorts {
   readonly hasOverlay: () => Promise<boolean>;
   /** Deletes a volume as a step of the operation. */
   readonly removeVolume: (operation: RunningOperation, id: string, forget: boolean) => Promise<void>;
+  /** Resolves when the host has turned the data that removed services left in an image's VOLUME into volumes. */
+  readonly saveImageData: (machine: string, revision: number, signal: AbortSignal) => Promise<void>;
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
     | ((

@@ -1,7 +1,7 @@
 /** Finishes the operations on projects. Each procedure may start again at any step (see operations/DESIGN.md). */
 
 import { SerialQueue } from "../../../base/serial-queue.ts";
-import { sleep } from "../../../base/sleep.ts";
+import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { conflict } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
@@ -27,6 +27,7 @@ import {
 } from "../core/project-operations.ts";
 import { prunedForm, prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
 import { isInProgress } from "../core/records.ts";
+import { savesImageData } from "../core/slots/migration.ts";
 import { healthText, isSettled } from "../core/verdict.ts";
 import type { ServiceStatus } from "../core/views.ts";
 import type { Edit, Write } from "../core/writes.ts";
@@ -44,8 +45,6 @@ type Removal = RunningOperation<RemovalRequest, RemovalResult>;
 const removalsMax = 10;
 /** How long a removal waits for processes to exit before it goes on to their dependencies. */
 const exitMsMax = 60_000;
-/** A host saves the data of an image's VOLUME shortly after it has stopped the replica. */
-const savingMs = 2000;
 
 export class ProjectProcedures {
   readonly #controller: Controller;
@@ -206,17 +205,13 @@ export class ProjectProcedures {
   async #remove(operation: Removal): Promise<void> {
     const { subject: project, request } = operation.record;
     const catalog = this.#catalog;
-    const hadImageData = statesIn(project, catalog).some(({ imageData }) => imageData?.length);
     while (statesIn(project, catalog).length > 0) await this.#removeSome(operation);
     await this.#removing(prunedIn(storedProject(project, catalog), catalog), operation, (_cluster, write) => {
       putProject(write, project, null, catalog);
       return [];
     });
     if (!request.deletesData) return;
-    if (hadImageData) {
-      await operation.until(() => !operation.record.result.removed.some((name) => catalog.hasStopping(name)));
-      await sleep(this.#ports.clock, savingMs, operation.signal);
-    }
+    for (const machine of request.imageHosts) await this.#awaitSaved(machine, operation);
     await this.#ports.findVolumes?.();
     await this.#deleteVolumes(operation);
     await this.#deleteSecrets(operation);
@@ -241,6 +236,15 @@ export class ProjectProcedures {
       () => this.#ports.clock.now() >= end || !names.some((name) => catalog.hasStopping(name)),
     );
     await operation.update({}, ...names.map((name) => `${name}: removed`));
+  }
+
+  /** The data in an image's VOLUME can be deleted only after its host has saved it as a volume. */
+  async #awaitSaved(machine: string, operation: Removal): Promise<void> {
+    const { removed } = operation.record.result;
+    await operation.until(() => !removed.some((name) => this.#catalog.hasStopping(name, machine)));
+    const { cluster } = this.#controller;
+    if (!isGone(machine, cluster) && savesImageData(machine, cluster))
+      await this.#ports.saveImageData(machine, this.#catalog.registry.revision, operation.signal);
   }
 
   /** A volume that has been imported since the user confirmed stays. */

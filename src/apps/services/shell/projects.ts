@@ -19,6 +19,7 @@ import {
   decideCancelAll,
   decideWholeSwitch,
   earlierProject,
+  imageHostsOf,
   removalChanges,
   servicesOf,
   statesIn,
@@ -194,6 +195,7 @@ export class Projects {
         forget,
         volumes,
         secrets,
+        imageHosts: imageHostsOf(project, cluster.catalog),
       };
       if (deletesData && !forget) assertDeletable(project, cluster);
       const changes = removalChanges(project, cluster);

@@ -27,7 +27,7 @@ import {
 } from "./sender.ts";
 
 export interface HostVolumesModules extends DiskModules {
-  readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused">;
+  readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused" | "saveImageData">;
   readonly cluster: ClusterView;
   readonly images?: () => Promise<PinnedImages>;
   /** Resolves when `cluster` has this revision. */
@@ -66,6 +66,10 @@ export class HostVolumes {
       this.#modules.replicas.awaitUnused(volume, signal).then(() => undefined),
     "check-target": (volume) => this.#modules.directories.assertRenamable(volume).then(() => undefined),
     "has-files": ({ path }) => hasFiles(path),
+    "save-image-data": async ({ revision }, { signal }, { reached, replicas }) => {
+      await unlessAborted(reached(revision).then(replicas.saveImageData), signal);
+      return undefined;
+    },
     settle: (request, { signal }) => this.#settle(request, signal),
     delete: (request, call) => this.#write(request, call, () => this.#delete(request)),
     import: (request, call, modules) =>

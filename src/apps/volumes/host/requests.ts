@@ -68,6 +68,8 @@ const operations = {
   "await-unused": [nameOrPath, nothing],
   "check-target": [fields(named), nothing],
   "has-files": [fields({ path: matching(/^\/\P{Cc}{0,1023}$/u) }), flag],
+  /** Responds when the host has seen `revision`, and has saved the data in an image's VOLUME that no replica can inherit. */
+  "save-image-data": [fields({ revision: count }), nothing],
   settle: [fields({ volume: nameOrPath, revision: count }), nothing],
   delete: [fields({ ...directory, state: oneOf("staged", "any") }), nothing],
   import: [fields(directory), nothing],

@@ -75,6 +75,10 @@ export class RemoteVolumeHosts implements VolumeHosts {
     return this.#call(machine, "has-files", { path }, { signal });
   }
 
+  async saveImageData(machine: string, revision: number, signal: AbortSignal): Promise<void> {
+    await this.#call(machine, "save-image-data", { revision }, { signal });
+  }
+
   async awaitUnused(machine: string, { owner, name }: VolumeName, signal: AbortSignal): Promise<void> {
     await this.#call(machine, "await-unused", { owner, name }, { signal });
   }

@@ -293,6 +293,29 @@ test("a start waits until the replica with the image's data has stopped", async 
   t.equal(await world.services(), "cache:1x1", "but not for ever");
 });
 
+test("a removal with its volumes waits for a host that is slow to save the image's data", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("cache")]);
+  world.running.get("cache.shop@1.service").set({ health: "stable", imageVolumes: "/data" });
+  await world.pass(500);
+  await world.run("switchProject", true);
+  const saved = Promise.withResolvers();
+  const volume = { owner: "cache.shop", name: "image-1-1798946482.data" };
+  world.disks.saveImageData = async (machine) => {
+    await saved.promise;
+    world.disks.disk(machine, volume).active = { rows: ["order"] };
+  };
+  const removal = await world.call("removeProject", "shop", { volumes: true, confirm: "shop" });
+  await world.pass(1000);
+  await world.replaceLeader(10_000);
+  t.match(world.operation(removal), { state: "running" });
+  saved.resolve();
+  t.match(await world.finish(removal), {
+    state: "succeeded",
+    result: { removedVolumes: [`cache.shop/${volume.name}`] },
+  });
+});
+
 test("a removal that cannot delete all data removes nothing", async (t) => {
   const world = await shopWorld(t);
   await world.deploy([db()]);
