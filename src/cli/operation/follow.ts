@@ -1,5 +1,10 @@
 /** Follows an operation to its end. The leader does the work, so interrupting the command does not stop it. */
-import { isActive, type OperationView, operationLimits } from "../../apps/operations/core/records.ts";
+import {
+  isActive,
+  type OperationView,
+  operationLimits,
+  operationTitle,
+} from "../../apps/operations/core/records.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import type { ApiClient } from "../client.ts";
@@ -75,15 +80,11 @@ export async function followOperation<Result>(
 }
 
 /** Returns the result. Throws CliError unless the operation has succeeded. */
-export function resultOf<Result>({ state, kind, subject, problem, result }: OperationView<Result>): Result {
+export function resultOf<Result>(operation: OperationView<Result>): Result {
+  const { state, problem, result } = operation;
   if (state === "succeeded") return result;
-  const nouns: Partial<Record<typeof kind, string>> = {
-    remove: "removal",
-    "remove-volume": "removal",
-    revert: "restore",
-  };
   const outcome = state === "cancelled" ? "was cancelled" : "failed";
-  throw failure(`the ${nouns[kind] ?? kind} of ${subject} ${outcome}${problem ? `: ${problem}` : ""}`);
+  throw failure(`${operationTitle(operation)} ${outcome}${problem ? `: ${problem}` : ""}`);
 }
 
 /** Redraws the progress line. Without one, prints a line when `text` changes, and now and then while the bytes grow. */

@@ -14,6 +14,7 @@ import { volumeId } from "../../spec/volumes.ts";
 import { lacksEvidence } from "./evidence.ts";
 import { faultyHosts } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
+import { operationFindings } from "./operations.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
 import { addressFindings, routeFindings, unprovenRoutes } from "./routes.ts";
@@ -59,6 +60,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     ...credentialFindings(facts),
     ...webhookFindings(facts),
     ...addressFindings(cluster),
+    ...operationFindings(cluster),
   ];
   const table = new RouteTable();
   const down = new Set<string>();

@@ -11,6 +11,7 @@ export const problemKinds = [
   "service-no-primary",
   "service-several-primaries",
   "rollout-failed",
+  "operation-failed",
   "job-failed",
   "backup-failed",
   "certificate-failed",

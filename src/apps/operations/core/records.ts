@@ -1,6 +1,7 @@
 /** What the store holds of an operation. See docs/internals/format-services.md. */
 import type { Grant } from "../../../api/core/access.ts";
-import type { RecordKey } from "../../../records/core/record.ts";
+import { type RecordKey, recordIn } from "../../../records/core/record.ts";
+import type { Registry } from "../../../units/core/registry.ts";
 
 export const operationKinds = [
   "deploy",
@@ -89,6 +90,28 @@ export function isActive({ state }: Pick<Operation, "state">): boolean {
 
 export function isOperation(value: Partial<Operation> | undefined, key: string): value is Operation {
   return Number.isSafeInteger(value?.id) && key === operationKey(value!.id!) && Array.isArray(value!.log);
+}
+
+/** Oldest first. */
+export function operationsIn(records: Registry["records"]): Operation[] {
+  return [...records.keys()]
+    .filter((key) => key.startsWith(operationKeyPrefix))
+    .flatMap((key) => {
+      const { value } = recordIn<Operation>(records, key);
+      return isOperation(value, key) ? value : [];
+    })
+    .sort((a, b) => a.id - b.id);
+}
+
+const nouns: Partial<Record<OperationKind, string>> = {
+  remove: "removal",
+  "remove-volume": "removal",
+  revert: "restore",
+};
+
+/** Such as `the removal of shop`. */
+export function operationTitle({ kind, subject }: Pick<Operation, "kind" | "subject">): string {
+  return `the ${nouns[kind] ?? kind} of ${subject}`;
 }
 
 /** Why a new leader must not continue the operation; null if it may. */

@@ -1,5 +1,5 @@
 /** The records of the operations on a project, and how a new command treats those that still run. */
-import type { Operation } from "../../operations/core/records.ts";
+import { type Operation, operationTitle } from "../../operations/core/records.ts";
 import { conflict } from "../../spec/errors.ts";
 import type { Catalog } from "./catalog.ts";
 import { type DeployRecord, deploysMax, type ProjectRecord, type Source } from "./project-record.ts";
@@ -58,9 +58,9 @@ export interface RemovalResult {
 }
 
 export function assertNoneOf(operations: readonly Operation[]): void {
-  for (const { id, kind, subject } of operations)
+  for (const each of operations)
     throw conflict(
-      `the ${kind === "remove" ? "removal" : kind} of ${subject} is in progress; wait with agent operation follow ${id}, or run agent operation cancel ${id}`,
+      `${operationTitle(each)} is in progress; wait with agent operation follow ${each.id}, or run agent operation cancel ${each.id}`,
     );
 }
 

@@ -9,10 +9,11 @@ import { certificateKeys } from "../../../../src/apps/certificates/core/records.
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
 import { finish } from "../../../../src/base/steps.ts";
 import { put } from "../../../../src/units/core/registry-writes.ts";
+import { host } from "../../../support/database-world.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
-async function watched(t) {
-  const world = await servicesWorld(t);
+async function watched(t, hosts?) {
+  const world = await servicesWorld(t, hosts);
   const [tracker, restarts, down, alarms] = [new Tracker(), new RestartLog(), new Set(), []];
   const webhooks = [];
   const leader = { outages: new OutageLog() };
@@ -345,4 +346,25 @@ test("long-lived credentials are announced before they expire", async (t) => {
     findings.map(({ command }) => command),
     ["agent credentials renew soon"],
   );
+});
+
+test("a failed operation is a problem until the next one on its subject, or for a day", async (t) => {
+  const world = await watched(t, { h1: host });
+  const application = { project: "shop", compose: true, source: "file", services: ["web"] };
+  await world.call("deploy", [spec("web")], false, {}, application);
+  await world.pass();
+  await world.call("switchProject", "shop", true);
+  await world.pass();
+  world.faults.set("h1", { health: "starting" });
+  const { operation } = await world.call("switchProject", "shop", false);
+  await world.pass(60_000, 500);
+  const failed = (aheadMs) => world.look(aheadMs).filter(({ kind }) => kind === "operation-failed");
+  t.match(failed(), [
+    { project: "shop", message: "the start of shop failed", command: `agent operation status ${operation}` },
+  ]);
+  t.same(failed(86_400_000), []);
+  t.equal(failed().length, 1);
+  await world.call("switchProject", "shop", true);
+  await world.pass();
+  t.same(failed(), []);
 });
