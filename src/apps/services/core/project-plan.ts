@@ -6,7 +6,7 @@
 import { diffOf } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
-import { serviceLimits } from "../../spec/spec.ts";
+import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { assertNetworksFree } from "./confinement.ts";
 import { outagesOf, prerequisitesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
@@ -41,6 +41,7 @@ import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
 import { type PathSearch, recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
+import { expiringWith } from "./slots/image-data.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
 import type { ServiceChange } from "./views.ts";
@@ -153,7 +154,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   }
   return {
     changes,
-    edits: edits.map((edit) => withSkipped(edit, skipped.get(edit.state.name))),
+    edits: edits.map((edit) => withExpiry(withSkipped(edit, skipped.get(edit.state.name)), specs, cluster)),
     volumes: placement.records,
   };
 }
@@ -236,6 +237,14 @@ function replacesUnits({ action, before, version }: Draft, { catalog }: Cluster)
 
 function withSkipped(edit: Edit, skipped: Rollout["skipped"]): Edit {
   return skipped ? { ...edit, state: { ...edit.state, rollout: { ...edit.state.rollout, skipped } } } : edit;
+}
+
+/** Records what the command's warning has named, so that nothing else is deleted. */
+function withExpiry(edit: Edit, specs: readonly ServiceSpec[], { catalog }: Cluster): Edit {
+  if (!edit.version) return edit;
+  const { expires: _earlier, ...version } = edit.version;
+  const expires = expiringWith(version, specs, catalog);
+  return { ...edit, version: { ...version, ...(expires.length > 0 && { expires }) } };
 }
 
 function goalOfDraft({ version, replicas }: Draft): Version {

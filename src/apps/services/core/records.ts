@@ -58,6 +58,8 @@ export interface Version extends Writer {
   readonly pull?: "never";
   /** An earlier version that differs only in its routes. Both use its units, so a change of routes restarts nothing. */
   readonly unitsOf?: number;
+  /** The saved copies of the image's VOLUME that its command has named. They are deleted once it is deployed. */
+  readonly expires?: readonly string[] | undefined;
 }
 
 /** The version that the units of this version name. */

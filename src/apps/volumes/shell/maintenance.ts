@@ -85,9 +85,7 @@ function maintainImageData(leader: VolumeLeader): void {
 /** The record goes first, so that no deploy can mount the volume meanwhile. If the directory stays, a survey lists it again. */
 async function deleteExpired(leader: VolumeLeader, service: string): Promise<void> {
   const expiredIn = (cluster: Cluster): Volume[] =>
-    expiredVolumes(service, cluster.catalog).filter((volume) =>
-      [volume, ...volume.copies].every(({ machine }) => isLive(machine, cluster)),
-    );
+    expiredVolumes(service, cluster.catalog).filter(({ machine }) => isLive(machine, cluster));
   if (expiredIn(leader.cluster).length === 0) return;
   const volumes = await leader.step(({ cluster, records, write }) => {
     const expired = expiredIn(cluster);
@@ -97,13 +95,8 @@ async function deleteExpired(leader: VolumeLeader, service: string): Promise<voi
     }
     return expired;
   });
-  for (const volume of volumes)
-    for (const { machine, generation } of [...volume.copies, volume])
-      await leader.modules.hosts.delete(
-        { owner: service, name: volume.name, machine, generation },
-        "any",
-        leader.signal,
-      );
+  for (const { name, machine, generation } of volumes)
+    await leader.modules.hosts.delete({ owner: service, name, machine, generation }, "any", leader.signal);
 }
 
 /** Records the volumes that live hosts have and the store does not know, without measuring them. */

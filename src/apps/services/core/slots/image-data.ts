@@ -3,15 +3,15 @@
  *
  * 1. A service's state records the unit and the host that have each slot's data. The next replica of a vacant slot prefers that host.
  * 2. The record passes to another replica once that is stable and no rollback can follow. The host then saves what is left as a volume.
- * 3. Saved volumes expire with the second successful deploy or restart after them. The largest and the newest of each path and host stay,
- *    as do those that the user has mounted. Sizes come from the hosts, so one host's never decide about another's data.
+ * 3. Saved volumes expire with the second successful deploy or restart after them, which names them. The largest and the newest of each path
+ *    and host stay, as do those that were mounted or moved. Sizes come from the hosts, so one host's never decide about another's data.
  */
 
 import { isGone, isReporting } from "../../../../units/core/host-state.ts";
 import { haveSameImage, type SlotData, savedPathOf } from "../../../spec/image-data.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { asPrefix, isRunning, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { asPrefix, isRunning, type Volume } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "../observe.ts";
 import type { Plan } from "../plan.ts";
@@ -24,6 +24,7 @@ import { fits } from "./placement.ts";
 /** Every host reads each write of a state. The data of later slots is saved too, but their replicas do not return to it. */
 const recordedSlotsMax = 32;
 const versionsUntilExpiry = 2;
+const expiringMax = 32;
 /** After its drain. A replica that does not stop must not keep the service down. */
 const stopMsMax = 120_000;
 
@@ -79,8 +80,19 @@ export function awaitsImageData(plan: Plan, version: Version, data: SlotData): b
   );
 }
 
-/** Rule 3. `added` is a version that a command is about to store, and `specs` are those of that command. */
-export function expiredVolumes(
+/** Rule 3: the names for `expires` of a version that a command is about to store. `specs` are those of that command. */
+export function expiringWith(added: Version, specs: readonly ServiceSpec[], catalog: Catalog): string[] {
+  const outdated = outdatedVolumes(added.spec.name, catalog, added, specs);
+  return outdated.slice(0, expiringMax).map(({ name }) => name);
+}
+
+/** Rule 3: those to delete now. */
+export function expiredVolumes(service: string, catalog: Catalog): Volume[] {
+  const { expires } = catalog.version(service, catalog.state(service)?.stable?.version) ?? {};
+  return expires ? outdatedVolumes(service, catalog).filter(({ name }) => expires.includes(name)) : [];
+}
+
+function outdatedVolumes(
   service: string,
   catalog: Catalog,
   added?: Version,
@@ -99,7 +111,7 @@ export function expiredVolumes(
   );
   const old = saved
     .filter(({ name, services }) => services.length === 0 && !mounts.some(({ source }) => source === name))
-    .filter(({ task, sizeBytes }) => !isRunning(task) && sizeBytes !== null)
+    .filter(({ task, sizeBytes, copies }) => !isRunning(task) && sizeBytes !== null && copies.length === 0)
     .filter(({ createdAt }) => times.filter((time) => time > createdAt).length >= versionsUntilExpiry)
     .sort((a, b) => a.createdAt - b.createdAt);
   return [...Map.groupBy(old, (volume) => `${volume.machine} ${savedPathOf(volume)}`).values()].flatMap(
@@ -156,7 +168,7 @@ export function* imageDataWarnings(version: Version, command: Command): Generato
       yield `slot ${slot} starts without its data in ${paths.join(", ")}, because ${hostName(machine, cluster)} is down, drained or not eligible; that host saves the data as a volume (see agent volume list)`;
   }
   if (catalog.version(spec.name, version.version)) return;
-  const expired = expiredVolumes(spec.name, catalog, version, command.specs).map(volumeId);
+  const expired = expiringWith(version, command.specs, catalog).map((name) => `${spec.name}/${name}`);
   if (expired.length > 0)
-    yield `this version deletes older saved copies of the image's VOLUME: ${expired.slice(0, recordedSlotsMax).join(", ")}`;
+    yield `this version deletes older saved copies of the image's VOLUME: ${expired.join(", ")}`;
 }
