@@ -6,6 +6,7 @@
  *                      └── the leader changed ─┘
  */
 import type { Operation } from "../../operations/core/records.ts";
+import type { Catalog } from "../../services/core/catalog.ts";
 import { decideScale, deployedSpec, stateOf } from "../../services/core/commands.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { conflict } from "../../spec/errors.ts";
@@ -20,7 +21,7 @@ import {
   tiedByReaders,
   writersOf,
 } from "../../volumes/core/groups.ts";
-import type { TaskProgress } from "../../volumes/core/views.ts";
+import { noTask, type TaskProgress } from "../../volumes/core/views.ts";
 import type { Report } from "./operations.ts";
 import { underPresentIds } from "./renames.ts";
 import { planRestore } from "./restore.ts";
@@ -50,25 +51,71 @@ export interface ServiceRestoreResult extends Report, TaskProgress {
   readonly stopped: Counts;
 }
 
-/** When the first of the restores began that have left the data incomplete. Undefined if `previous` has not. */
-export function unfinishedSince(previous: Operation | undefined): number | undefined {
-  const { request, result, startedAt } = (previous ?? {}) as Partial<
-    Operation<ServiceRestoreIntent, ServiceRestoreResult>
-  >;
-  if (!result || result.phase === "resuming") return undefined;
-  const hasReplaced =
-    result.replaced + result.loads > 0 || (result.task && Object.keys(result.stopped).length > 0);
-  return request?.firstAttemptAt ?? (hasReplaced ? startedAt : undefined);
+export type ServiceRestoreRecord = Operation<ServiceRestoreIntent, ServiceRestoreResult>;
+
+const unfinishedMsMax = 86_400_000;
+
+/** The services that `previous` has stopped, and that nothing has started since. */
+function leftStoppedBy(previous: ServiceRestoreRecord | undefined, catalog: Catalog): Counts {
+  const stopped = Object.entries(previous?.result.stopped ?? {});
+  return Object.fromEntries(stopped.filter(([name]) => catalog.state(name)?.rollout.stoppedBy));
 }
 
-/** `leftStopped` are the services that the previous restore of this one did not start again. */
-export function serviceRestoreIntent(
+/**
+ * When the first of the restores began that have left the data incomplete. Undefined if `previous` has not, or if the user has gone on
+ * with that data: all services run again, and a day has passed.
+ */
+function unfinishedSince(previous: ServiceRestoreRecord | undefined, cluster: Cluster): number | undefined {
+  if (!previous || previous.result.phase === "resuming") return undefined;
+  const { request, result, startedAt, finishedAt } = previous;
+  const isStopped = Object.keys(leftStoppedBy(previous, cluster.catalog)).length > 0;
+  if (!isStopped && cluster.wallMs - finishedAt! > unfinishedMsMax) return undefined;
+  const hasReplaced =
+    result.replaced + result.loads > 0 || (result.task && Object.keys(result.stopped).length > 0);
+  return request.firstAttemptAt ?? (hasReplaced ? startedAt : undefined);
+}
+
+/** `previous` is the last restore of the service. No other command may change the services in `holds` meanwhile. */
+export function planServiceRestore(
+  given: ServiceRestoreRequest,
+  previous: ServiceRestoreRecord | undefined,
+  cluster: Cluster,
+): Pick<ServiceRestoreRecord, "request" | "result"> & { readonly holds: readonly string[] } {
+  const firstAttemptAt = unfinishedSince(previous, cluster);
+  if (firstAttemptAt !== undefined && given.at === undefined)
+    throw conflict(
+      `the last restore of ${given.service} did not finish, so later backups may be incomplete; to use the same one, pass --at ${new Date(previous!.request.at).toISOString()}`,
+    );
+  const stopped = leftStoppedBy(previous, cluster.catalog);
+  const clients = [...new Set([...clientsOf(given, cluster.catalog), ...Object.keys(stopped)])];
+  const at = given.at ?? Math.floor(cluster.wallMs);
+  return {
+    holds: [...new Set([...clients, given.service])],
+    request: intentOf({ ...given, at, firstAttemptAt }, clients, stopped, cluster),
+    result: { ...noTask, phase: "preparing", replaced: 0, loads: 0, stopped, backups: [], problems: [] },
+  };
+}
+
+function clientsOf({ service, stop = [] }: ServiceRestoreRequest, catalog: Catalog): string[] {
+  const dependents = catalog.states().flatMap((state) => {
+    const spec = catalog.goalVersion(state)?.spec;
+    return spec?.mode === "service" &&
+      (spec.replicas || state.stoppedFrom) !== "all" &&
+      spec.dependsOn.includes(service)
+      ? state.name
+      : [];
+  });
+  return [...dependents, ...stop.map((name) => resolveName(name, catalog.names))];
+}
+
+function intentOf(
   request: ServiceRestoreRequest & Pick<ServiceRestoreIntent, "at" | "firstAttemptAt">,
+  clients: readonly string[],
   leftStopped: Counts,
   cluster: Cluster,
 ): ServiceRestoreIntent {
   const { catalog } = cluster;
-  const { service, command, copies, stop = [] } = request;
+  const { service, command, copies } = request;
   if (command && copies)
     throw conflict("kept copies need no command to load them; leave out the command or --copies");
   const countOf = (name: string): number => {
@@ -98,23 +145,10 @@ export function serviceRestoreIntent(
     throw conflict(
       `${service} has no Primary=, so each replica has its own dump; load each from agent backup dump VOLUME`,
     );
-  const dependents = catalog.states().flatMap((state) => {
-    const spec = catalog.goalVersion(state)?.spec;
-    return spec?.mode === "service" &&
-      (spec.replicas || state.stoppedFrom) !== "all" &&
-      spec.dependsOn.includes(service)
-      ? state.name
-      : [];
-  });
-  const clients = [
-    ...dependents,
-    ...stop.map((name) => resolveName(name, catalog.names)),
-    ...Object.keys(leftStopped).filter((name) => catalog.state(name)),
-  ];
   const running = clients.map((name) => [name, countOf(name)] as const).filter(([, each]) => each > 0);
   return {
     ...request,
-    followsFailure: Object.keys(leftStopped).some((name) => catalog.state(name)?.target.replicas === 0),
+    followsFailure: Object.keys(leftStopped).length > 0,
     replicas: { ...Object.fromEntries(running), [service]: count },
     members: [...Map.groupBy(volumes, ({ slot }) => slot).values()].map((own) => own.map(volumeId)),
   };
@@ -140,9 +174,9 @@ export function chooseServiceBackups(
   return command ? [newest] : members.flatMap(([id]) => planRestore(id!, { at }, listed, cluster).backups);
 }
 
-/** The directory that the volume used at that time, unless it still does. */
+/** The data that the first restore since that time has replaced. A move keeps a copy too, but replaces no data. */
 export function copyAt(volume: Volume, at: number): KeptCopy | undefined {
-  return volume.copies.find(({ keptAt }) => keptAt >= at);
+  return volume.copies.find(({ keptAt, cause }) => keptAt >= at && cause !== "move");
 }
 
 /** What one member's task replaces. It is empty if the member still has the wanted data. */

@@ -2,16 +2,16 @@
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../operations/shell/runner.ts";
+import { assertNoneOf } from "../../services/core/project-operations.ts";
 import { conflict } from "../../spec/errors.ts";
-import { resolveName } from "../../spec/names.ts";
+import { projectOf, resolveName } from "../../spec/names.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import { findVolume, isLive, matchingVolume } from "../../volumes/core/groups.ts";
-import { noTask } from "../../volumes/core/views.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
 import { backupKeys } from "../core/records.ts";
 import { listedId, projectAndName, underPresentIds } from "../core/renames.ts";
-import { type ServiceRestoreResult, serviceRestoreIntent, unfinishedSince } from "../core/service-restore.ts";
+import { planServiceRestore, type ServiceRestoreRecord } from "../core/service-restore.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
 import type {
@@ -137,7 +137,6 @@ export class BackupOperations {
   }
 
   async restoreService(given: ServiceRestoreRequest, user?: string): Promise<{ operation: number }> {
-    const at = given.at ?? Math.floor(this.#leader.modules.clock.wallMs());
     const operation = await this.#leader.begin((cluster) => {
       const service = resolveName(given.service, cluster.catalog.names);
       const previous = this.#runner
@@ -145,30 +144,15 @@ export class BackupOperations {
         .findLast(({ kind, subject }) => kind === "restore" && subject === service);
       if (previous && isActive(previous))
         throw conflict(`${service} is already being restored; see agent operation follow ${previous.id}`);
-      const stopped = (previous?.result as ServiceRestoreResult | undefined)?.stopped ?? {};
-      const firstAttemptAt = unfinishedSince(previous);
-      if (firstAttemptAt !== undefined && given.at === undefined)
-        throw conflict(
-          `the last restore of ${service} did not finish, so later backups may be incomplete; to use the same one, pass --at ${new Date((previous!.request as ServiceRestoreRequest).at!).toISOString()}`,
-        );
-      const request = serviceRestoreIntent({ ...given, service, at, firstAttemptAt }, stopped, cluster);
-      const result: ServiceRestoreResult = {
-        ...noTask,
-        phase: "preparing",
-        replaced: 0,
-        loads: 0,
-        stopped,
-        backups: [],
-        problems: [],
-      };
-      return {
-        kind: "restore",
-        subject: service,
-        user,
-        holds: Object.keys(request.replicas),
-        request,
-        result,
-      };
+      const plan = planServiceRestore({ ...given, service }, previous as ServiceRestoreRecord, cluster);
+      // They would start or stop a client in the middle of the restore.
+      assertNoneOf([
+        ...this.#runner.holding(plan.holds),
+        ...this.#runner
+          .active("stop", "start", "remove")
+          .filter(({ project }) => plan.holds.some((name) => projectOf(name) === project)),
+      ]);
+      return { kind: "restore", subject: service, user, ...plan };
     });
     return { operation };
   }

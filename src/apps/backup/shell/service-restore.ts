@@ -87,6 +87,12 @@ export class ServiceRestore {
       throw conflict(
         `${service} has no copies that were kept after ${isoTime(at)}; choose an earlier time with --at`,
       );
+    const skipped = members.find((_, index) => choices[index]!.volumes.length === 0);
+    // After an unfinished restore, the members that it did not reach still have the data of that time.
+    if (copies && skipped && this.#request.firstAttemptAt === undefined)
+      throw conflict(
+        `${skipped[0]} has no copy that a restore has kept after ${isoTime(at)}, so the members would differ; choose an earlier time with --at, or use agent volume restore ID --copy`,
+      );
     for (const choice of choices) {
       assertNoTask(choice.volumes, "restore");
       if (
@@ -104,7 +110,7 @@ export class ServiceRestore {
     await volumes.step((change) => {
       signal.throwIfAborted();
       const names = Object.keys(replicas);
-      for (const name of names) if (name !== service) scale(change, name, 0);
+      for (const name of names) if (name !== service) this.#stop(change, name);
       this.#operation.save(
         change.write,
         { phase: "replacing", backups, stopped: replicas },
@@ -134,7 +140,7 @@ export class ServiceRestore {
     if (this.#result.replaced === 0 && !this.#result.task) {
       // The clients stop first, so that their last writes reach the kept copy of every member.
       for (const name of Object.keys(replicas)) if (name !== service) await this.#awaitStopped(name);
-      await this.#leader.volumes.step((change) => scale(change, service, 0));
+      await this.#leader.volumes.step((change) => this.#stop(change, service));
       await this.#awaitStopped(service);
     }
     for (const ids of members.slice(this.#result.replaced)) await this.#replace(ids);
@@ -249,6 +255,12 @@ export class ServiceRestore {
       for (const [name, count] of stopped) scale(change, name, count);
       this.#operation.save(change.write, { stopped: {} }, ...stopped.map(([name]) => `starting ${name}`));
     });
+  }
+
+  #stop({ cluster, write }: Change, name: string): void {
+    const stoppedBy = this.#operation.record.id;
+    for (const { state, ...edit } of decideScale(name, 0, cluster).edits)
+      write.edit({ ...edit, state: { ...state, rollout: { ...state.rollout, stoppedBy } } });
   }
 
   #isStopped(name: string): boolean {

@@ -156,3 +156,10 @@ export function assertPortsFree(
     }
   }
 }
+
+export function assertNotRestoring({ name, rollout: { stoppedBy } }: ServiceState): void {
+  if (stoppedBy)
+    throw conflict(
+      `a restore has stopped ${name}, and the data may be incomplete; see agent operation status ${stoppedBy} and finish the restore, or add --force`,
+    );
+}

@@ -13,6 +13,7 @@ import { placementsOf } from "./dry-run.ts";
 import {
   assertIdle,
   assertNotDraining,
+  assertNotRestoring,
   assertPortsFree,
   assertReplaceable,
   assertServersUpgraded,
@@ -116,7 +117,10 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
       assertNotDraining(goalOfDraft(draft), cluster);
       assertReplaceable(goalOfDraft(draft), cluster);
     }
-    if (!facts.skipsDownMembers) assertNoEmptyPrimary(goalOfDraft(draft).spec, placement);
+    if (!facts.skipsDownMembers) {
+      assertNoEmptyPrimary(goalOfDraft(draft).spec, placement);
+      if (before && replicas !== 0) assertNotRestoring(before);
+    }
     if (replicas === "all") assertSomeHost(version, cluster);
   }
   for (const { before } of stopped) assertIdle(before!, cluster);
@@ -316,6 +320,7 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
     ...fresh,
     ...(before && startingPoint(before, version, cluster)),
     ...(stoppedFrom !== undefined && { stoppedFrom }),
+    ...(replicas === 0 && { stoppedBy: before?.rollout.stoppedBy }),
   };
   const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
   const base = { ...(before ?? { ...firstState(name, target, rollout), nextSerial }), ...draft.restores };

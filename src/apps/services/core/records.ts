@@ -85,6 +85,8 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly needsPrimary?: true;
   /** Replaces the `stoppedFrom` of a stopped service when the rollout succeeds. With 0, a start leaves the service out. */
   readonly stoppedFrom?: Target["replicas"];
+  /** The ID of the restore that has scaled the service to 0. It stays there if that fails, because the data may be incomplete. */
+  readonly stoppedBy?: number | undefined;
 }
 
 /** The files that last deployed a service. The fields are those of `Application`. */

@@ -6,6 +6,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "tap";
 import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
+import { planServiceRestore } from "../../../../src/apps/backup/core/service-restore.ts";
 import { BackupOperations } from "../../../../src/apps/backup/shell/operations.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
 import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
@@ -510,3 +511,65 @@ test("one operation restores all members of a database", options, async (t) => {
   t.strictSame(hooks.restored, ["data on h1", "data on h2"]);
   t.equal(running(), "db,db,web");
 });
+
+/** A project whose database has a copy from a restore after `at`. Returning to kept copies needs no backup. */
+async function shopWithCopies(t) {
+  const cluster = await clusterOf(t, await initializedRestic(t));
+  const { world, lead, done, setup } = cluster;
+  const specs = [
+    spec("db", "good", { replicas: 2, volumes: [mount("data")] }),
+    spec("search", "good", { volumes: [mount("index")] }),
+    spec("web", "good", { dependsOn: ["db", "search"] }),
+  ];
+  const application = { project: "shop", compose: true, source: "file", services: ["db", "search", "web"] };
+  const deploy = (force = false) =>
+    cluster.ended(world.call("deploy", specs, false, {}, application, undefined, force));
+  await deploy();
+  const backups = lead();
+  await done(backups.setUp(setup));
+  const at = world.clock.wallMs();
+  const reset = (id) => cluster.ended(world.volume("reset", id, { force: true }));
+  await reset("db.shop/data");
+  const restore = (more = {}) => backups.restoreService({ service: "db.shop", copies: true, at, ...more });
+  return { ...cluster, deploy, reset, restore };
+}
+
+test(
+  "a return to kept copies covers all members, and no other command starts a client",
+  options,
+  async (t) => {
+    const { world, ended, started, reset, restore } = await shopWithCopies(t);
+    t.match(await ended(restore()), { problem: /db.shop.data@2 has no copy.*members would differ/ });
+    await reset("db.shop/data@2");
+    const first = await started(restore());
+    await t.rejects(restore({ service: "search.shop" }), /the restore of db.shop is in progress/);
+    t.match(await ended(first), { state: "succeeded" });
+    await ended(world.call("switchProject", "shop", true));
+    world.faults.set("h1", { health: "starting" });
+    await world.call("switchProject", "shop", false);
+    await t.rejects(restore(), /the start of shop is in progress/);
+  },
+);
+
+test(
+  "a failed restore keeps deploys from starting its clients, until the user goes on",
+  options,
+  async (t) => {
+    const { world, ended, deploy, reset, restore } = await shopWithCopies(t);
+    await reset("db.shop/data@2");
+    world.faults.set("h1", { health: "starting" });
+    const failed = await ended(restore());
+    t.match(failed.log.join(), /left stopped: web.shop/);
+    world.faults.clear();
+    for (const each of world.running.values()) each.set({ health: "stable" });
+    await t.rejects(deploy(), /a restore has stopped web.shop.*--force/);
+    const planLater = () => {
+      const cluster = { ...world.cluster(), wallMs: failed.finishedAt + 2 * 86_400_000 };
+      return planServiceRestore({ service: "db.shop" }, failed, cluster);
+    };
+    t.throws(planLater, /did not finish/);
+    t.match(await deploy(true), { state: "succeeded" });
+    await t.rejects(restore({ at: undefined }), /did not finish/);
+    t.equal(planLater().request.firstAttemptAt, undefined);
+  },
+);
