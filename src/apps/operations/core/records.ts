@@ -22,6 +22,8 @@ export type OperationKind = (typeof operationKinds)[number];
 
 export const operationLimits = {
   running: 1000,
+  /** A deployer cannot use up the rest. */
+  runningForDeployers: 500,
   finished: 100,
   logLines: 500,
   textLength: 1000,

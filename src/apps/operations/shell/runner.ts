@@ -137,7 +137,7 @@ export class OperationRunner {
   /** Returns the ID. The procedure starts once `write` has taken effect. */
   begin<Request, Result>(write: RecordWrite, intent: Intent<Request, Result>): number {
     const { clock, storeId } = this.#modules;
-    if (this.#runs.size >= operationLimits.running)
+    if (this.#runs.size >= (intent.grant ? operationLimits.runningForDeployers : operationLimits.running))
       throw conflict(`${this.#runs.size} operations are running; see agent operation list`);
     const id = ++this.#lastId;
     this.#firstOwnId = Math.min(this.#firstOwnId, id);

@@ -19,6 +19,7 @@ import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
+import { prunedVersions } from "./project-record.ts";
 import { type ProjectDeploy, selectionOf } from "./projects.ts";
 import type { Version } from "./records.ts";
 import { ingressPortOf, otherVersions } from "./routes.ts";
@@ -216,11 +217,15 @@ function claimsOn(
   project: string,
   catalog: Catalog,
 ): { own?: Version[]; foreign?: Version[] } {
-  const claims = catalog
+  const hasPrefix = ({ name }: { readonly name: string }): boolean =>
+    network.startsWith(`${projectOf(name)}_`);
+  const kept = catalog
     .states()
-    .filter(({ name }) => network.startsWith(`${projectOf(name)}_`))
-    .flatMap(({ name, versions }) => versions.flatMap((each) => catalog.version(name, each) ?? []))
-    .filter(({ spec }) => spec.networks?.some(({ name }) => name === network));
+    .filter(hasPrefix)
+    .flatMap(({ name, versions }) => versions.flatMap((each) => catalog.version(name, each) ?? []));
+  const claims = [...kept, ...prunedVersions(catalog)].filter(
+    ({ spec }) => hasPrefix(spec) && spec.networks?.some(({ name }) => name === network),
+  );
   return Object.groupBy(claims, ({ spec }) => (projectOf(spec.name) === project ? "own" : "foreign"));
 }
 

@@ -85,20 +85,22 @@ export function beginRollout(
   const wanted = [...names, ...defined].filter((name) => !intent.pruned.includes(name));
   const inherited = takeOverPruning(targets, wanted, write, controller);
   // A repeated command leaves its orphans to the first one, or one deploy would be recorded as two.
-  const first = operations
+  const running = operations
     .active<RolloutRequest, RolloutResult>("deploy")
-    .find(
-      ({ state, request, result }) =>
-        state === "running" &&
-        result.pruning.some((name) => intent.pruned.includes(name)) &&
-        request.targets.every((one) =>
-          targets.some(({ name, version }) => name === one.name && version === one.version),
-        ),
-    );
+    .filter(({ state }) => state === "running");
+  const first = running.find(
+    ({ request, result }) =>
+      result.pruning.some((name) => intent.pruned.includes(name)) && hasTargets(targets, request.targets),
+  );
   const pruning = [
     ...new Set([...intent.pruned.filter((name) => !first?.result.pruning.includes(name)), ...inherited]),
   ];
-  if (first && outcome.edits.length + pruning.length === 0) return first.id;
+  const isSame = (other: RolloutOperation): boolean =>
+    targets.length > 0 &&
+    Boolean(other.grant) === Boolean(grant) &&
+    hasTargets(other.request.targets, targets);
+  const repeated = first ?? running.find(isSame);
+  if (repeated && outcome.edits.length + pruning.length === 0 && !undoes) return repeated.id;
   const isIdle = targets.length + pruning.length === 0 && !undoes;
   const source = sourceOf(application);
   if (isNamed) {
@@ -123,6 +125,10 @@ export function beginRollout(
     },
     result: { isRecorded: false, pruning, removed: [] },
   });
+}
+
+function hasTargets(all: readonly NamedTarget[], some: readonly NamedTarget[]): boolean {
+  return some.every((one) => all.some(({ name, version }) => name === one.name && version === one.version));
 }
 
 /** A service that is deployed only for `agent service run` is no part of a release. */

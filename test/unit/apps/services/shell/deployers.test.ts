@@ -345,3 +345,20 @@ test("a service that is not selected lends no volume of another project", async 
   for (const dryRun of [true, false])
     await t.rejects(ci("deploy", specs, dryRun, {}, { project: "shop", only: ["web"] }), forbidden);
 });
+
+test("a pruned service keeps its network for as long as a rollback can bring it back", async (t) => {
+  const { world, ci, deploy } = await setUp(t);
+  const [web, db] = [service("web"), service("db", { networks: [{ name: "back" }] })];
+  const file = { compose: true, source: "file", prune: true };
+  await deploy(world.call, "shop_x", [web, db], { ...file, services: ["web", "db"] });
+  await deploy(world.call, "shop_x", [web], { ...file, services: ["web"] });
+  t.equal(world.cluster().catalog.state("db.shop_x"), undefined);
+  await t.rejects(deploy(ci, "shop", [service("web", { networks: [{ name: "x_back" }] })]), forbidden);
+});
+
+test("repeating a deploy that hangs starts no further operation", async (t) => {
+  const { world, ci } = await setUp(t);
+  world.faults.set("h1", { health: "starting" });
+  for (let i = 0; i < 3; i++) await ci("deploy", [service("web")], false, {}, { project: "shop" });
+  t.equal(world.controller().operations.all().length, 1);
+});
