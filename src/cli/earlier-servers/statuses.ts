@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ServiceStatus } from "../../apps/services/core/views.ts";
 import type { ApiClient } from "../client.ts";
+import { CliError } from "../errors.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofService } from "../service/names.ts";
 
@@ -18,4 +19,14 @@ export async function pollStatus(
       Math.max(pollMs.first, pace.followed * pollMs.perService, Math.min(pollMs.max, pace.elapsedMs / 100)),
     );
   return throughOutage(() => client.find("GET /argosy/v1/services/:name", ofService(name)));
+}
+
+/** True if the service is gone after a short pause. */
+export async function pollRemoval(name: string, client: ApiClient): Promise<boolean> {
+  // Once it is gone, a bare name may mean the service of a project, or be ambiguous.
+  const found = await pollStatus(name, client, { followed: 1, elapsedMs: 0 }).catch((error: unknown) => {
+    if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status === 400))
+      throw error;
+  });
+  return found?.name !== name;
 }

@@ -1,11 +1,12 @@
 /** `agent service scale`, `restart`, `rollback`, `remove` and `rebalance`. */
-import { setTimeout as sleep } from "node:timers/promises";
+import { operationLimits } from "../../apps/operations/core/records.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, failure, usageError } from "../errors.ts";
+import { pollRemoval } from "../earlier-servers/statuses.ts";
+import { failure, usageError } from "../errors.ts";
 import { show, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
@@ -89,15 +90,12 @@ export async function removeServices(
 }
 
 async function untilGone(name: string, client: ApiClient): Promise<void> {
-  for (const end = performance.now() + removalMs; performance.now() < end; await sleep(100)) {
-    // Once it is gone, a bare name may mean the service of a project, or be ambiguous.
-    const found = await throughOutage(() =>
-      client.find("GET /argosy/v1/services/:name", ofService(name)),
-    ).catch((error: unknown) => {
-      if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status === 400))
-        throw error;
-    });
-    if (found?.name !== name) return;
+  let after: number | undefined;
+  for (const end = performance.now() + removalMs; performance.now() < end; ) {
+    const query = { services: name, after, wait: operationLimits.waitMs };
+    const watched = await throughOutage(() => client.optional("GET /argosy/v1/rollouts", { query }));
+    if (watched ? watched.services.length === 0 : await pollRemoval(name, client)) return;
+    after = watched?.cursor;
   }
   throw failure(`${name} is still being removed; see agent service status ${name}`);
 }
