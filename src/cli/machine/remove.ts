@@ -1,24 +1,27 @@
 /** `agent machine remove`. */
 
 import { isatty } from "node:tty";
+import type { ImageDataView } from "../../apps/services/core/project-status.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { checkedName } from "../../trust/core/records.ts";
+import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { clusterText } from "../context/contexts.ts";
-import { usageError } from "../errors.ts";
+import { unlessTooOld } from "../earlier-servers/detect.ts";
+import { CliError, usageError } from "../errors.ts";
 import { show, wantsJson } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { confirm } from "../volume/confirm.ts";
-import { knownVolumes, strandedText } from "./volumes.ts";
+import { strandedText } from "./volumes.ts";
 
 export const handleRemove: Handler = async (given, terminal) => {
   const name = checkedName(given.text("name"));
   if (given.maybe("host") && !given.flag("reset")) throw usageError("--host requires --reset");
   const client = await connect(given, terminal);
-  const known = await knownVolumes(client);
-  const volumes = known.filter(({ host }) => host === name);
+  const known = await readData(name, client, terminal);
+  const volumes = known.volumes.filter(({ host }) => host === name);
   await announceData(name, known, given, terminal);
   const result = { name, volumes: volumes.map(({ id }) => id) };
   if (given.flag("reset")) {
@@ -39,26 +42,59 @@ export const handleRemove: Handler = async (given, terminal) => {
   );
 };
 
+interface KnownData {
+  readonly volumes: readonly VolumeView[];
+  readonly imageData: readonly ImageDataView[];
+}
+
+/** A cluster without a leader cannot list its data, and its hosts must still be removable. */
+async function readData(name: string, client: ApiClient, terminal: Terminal): Promise<KnownData> {
+  try {
+    const [listed, all] = await Promise.all([
+      unlessTooOld(client.call("GET /argosy/v1/volumes")),
+      unlessTooOld(client.call("GET /argosy/v1/projects")),
+    ]);
+    const imageData = all?.projects.flatMap((project) => project.imageData) ?? [];
+    return { volumes: listed?.volumes ?? [], imageData };
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    // If the caller is rejected, the removal fails with its own error.
+    const isRejected = error.detail.code === "cli.refused" && error.detail.status < 500;
+    if (!isRejected)
+      terminal.complain(`agent: warning: cannot list the data that stays on ${name}: ${error.message}`);
+    return { volumes: [], imageData: [] };
+  }
+}
+
 /** Lists the data that stays on the host. In a terminal, it throws CliError unless the user then confirms. */
 async function announceData(
   name: string,
-  known: readonly VolumeView[],
+  known: KnownData,
   given: Arguments,
   terminal: Terminal,
 ): Promise<void> {
   const isThere = ({ host }: { readonly host: string }): boolean => host === name;
-  const volumes = known.filter(isThere);
-  const copies = known.flatMap(({ id, copies }) =>
+  const volumes = known.volumes.filter(isThere);
+  const imageData = known.imageData.filter(isThere);
+  const copies = known.volumes.flatMap(({ id, copies }) =>
     copies.filter(isThere).map((copy) => escaping`Kept copy ${copy.id} of ${id} stays on ${name}.\n`),
   );
-  const text = strandedText(volumes) + copies.join("");
+  const unmounted = imageData.map(
+    ({ service, paths }) =>
+      escaping`The data of ${service} in ${paths.join(", ")} stays on ${name}. To move it, first mount a named volume there and deploy.\n`,
+  );
+  const text = [strandedText(volumes), ...unmounted, ...copies].join("");
   if (text === "") return;
   if (wantsJson(given)) terminal.complain(...text.trimEnd().split("\n"));
   else terminal.out(text);
-  if (volumes.length === 0 || given.flag("force") || !isatty(0) || !(await terminal.screen?.())) return;
+  const unmoved = [
+    ...volumes.map(({ id }) => id),
+    ...imageData.map(({ service }) => `the data of ${service}`),
+  ];
+  if (unmoved.length === 0 || given.flag("force") || !isatty(0) || !(await terminal.screen?.())) return;
   terminal.complain(
     `If ${name} is up, first move its volumes with agent machine drain ${name} --move-volumes.`,
   );
-  const effect = `removes ${name} without moving ${volumes.map(({ id }) => id).join(", ")}`;
+  const effect = `removes ${name} without moving ${unmoved.join(", ")}`;
   await confirm({ name, effect, command: `agent machine remove ${name}` }, given, terminal);
 }

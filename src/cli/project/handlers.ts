@@ -106,22 +106,18 @@ function recordTexts({ status, stopped, source, operation, deploys, services }: 
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const { name, services, volumes, imageData } = await readProject(given.text("project"), client);
-  if (name === defaultProject)
-    throw failure("the default project may hold several applications; use agent service remove NAME");
-  const [ids, deletes] = [volumes.map(({ id }) => id), given.flag("volumes")];
-  const secrets = deletes ? await secretsOf(name, client) : [];
+  const [name, deletes] = [given.text("project"), given.flag("volumes")];
+  const { services, ids, secrets, lost } = await contentsOf(name, deletes, client);
   const command = `agent project remove ${name} --volumes${given.flag("forget") ? " --forget" : ""}`;
-  const lost = [
-    ...volumes.map(({ id, type }) =>
-      type === "named" ? `the volume ${id}` : `the record of ${id} (its files stay)`,
-    ),
-    ...secrets.map((secret) => `the secret ${secret}`),
-  ];
-  lost.push(...imageData.map((service) => `the data in the image's VOLUME of ${service}`));
   if (deletes && lost.length > 0) {
     assertDeletesData(await ownGrant(client));
     await confirm({ name, effect: `permanently deletes ${lost.join(", ")}`, command }, given, terminal);
+    // The prompt may have been open for a long time.
+    const added = (await contentsOf(name, deletes, client)).lost.filter((each) => !lost.includes(each));
+    if (added.length > 0)
+      throw failure(
+        `${name} now also has ${added.join(", ")}, so nothing was removed; run the command again`,
+      );
   }
   const context = { client, given, terminal };
   const query = deletes ? { volumes: true, confirm: name, forget: given.flag("forget") } : {};
@@ -153,6 +149,28 @@ export const handleRemove: Handler = async (given, terminal) => {
     : escaping`Kept ${lost.join(", ")}; to delete the data, run ${command}\n`;
   return show(given, terminal, result, () => (lost.length > 0 ? text : ""));
 };
+
+interface Contents extends Pick<Project, "services"> {
+  readonly ids: readonly string[];
+  readonly secrets: readonly string[];
+  /** Describes all data, for the confirmation. */
+  readonly lost: readonly string[];
+}
+
+async function contentsOf(name: string, withSecrets: boolean, client: ApiClient): Promise<Contents> {
+  const { services, volumes, imageData } = await readProject(name, client);
+  if (name === defaultProject)
+    throw failure("the default project may hold several applications; use agent service remove NAME");
+  const secrets = withSecrets ? await secretsOf(name, client) : [];
+  const lost = [
+    ...volumes.map(({ id, type }) =>
+      type === "named" ? `the volume ${id}` : `the record of ${id} (its files stay)`,
+    ),
+    ...secrets.map((secret) => `the secret ${secret}`),
+    ...new Set(imageData.map(({ service }) => `the data in the image's VOLUME of ${service}`)),
+  ];
+  return { services, ids: volumes.map(({ id }) => id), secrets, lost };
+}
 
 /** The confirmation lists them, and the cluster keeps one that another service uses. */
 async function secretsOf(project: string, client: ApiClient): Promise<string[]> {

@@ -305,6 +305,7 @@ test("the machine commands name the volumes of the host", async (t) => {
     "/volumes/web:/srv/web/move": [[409, { error: { message: "it is a host path" } }]],
     "/volumes/db/data": [volume({ task: task("done") })],
     "/machines/m1": [[200, { units: 0 }]],
+    "/projects": [[200, { projects: [{ imageData: [{ service: "cache", host: "h1", paths: ["/data"] }] }] }]],
     "/hosts/h1": [[200, {}]],
     "/leave": [[200, { left: true }]],
   });
@@ -329,6 +330,9 @@ test("the machine commands name the volumes of the host", async (t) => {
     );
     t.notMatch(out, "other/data");
   }
-  t.match((await agent("machine remove h1")).out, /^Volume db\/data stays.*\nRemoved h1[^\n]*\n$/s);
+  t.match(
+    (await agent("machine remove h1")).out,
+    /^Volume db\/data stays.*\nThe data of cache in \/data stays on h1.*\nRemoved h1[^\n]*\n$/s,
+  );
   t.match((await agent("machine remove h1 -o json")).err, "Volume db/data stays on h1");
 });

@@ -45,7 +45,10 @@ const summary: PropertiesOf<ProjectSummary> = {
   operation: nullable(operationId),
   services: list(serviceSummary),
   volumes: list(text("db.shop/data")),
-  imageData: list(name, "The services with data in a `VOLUME` of their image"),
+  imageData: list(
+    object({ service: name, host: text("h1"), paths: list(text("/var/lib/mysql")) }),
+    "The data in the `VOLUME` paths of images",
+  ),
 };
 
 const deploy = view<DeployView>("ProjectDeploy", {

@@ -44,6 +44,8 @@ export interface SwitchResult {
 export interface RemovalRequest {
   readonly deletesData: boolean;
   readonly forget: boolean;
+  /** Of the store when the user confirmed. */
+  readonly revision: number;
   /** Those that existed when the user confirmed. */
   readonly volumes: readonly string[];
   readonly secrets: readonly string[];
@@ -61,6 +63,15 @@ export function assertNoneOf(operations: readonly Operation[]): void {
   for (const each of operations)
     throw conflict(
       `${operationTitle(each)} is in progress; wait with agent operation follow ${each.id}, or run agent operation cancel ${each.id}`,
+    );
+}
+
+/** Only a leader of an earlier release, which ignores operations, accepts a deploy during a removal. */
+export function assertNotDeployedSince(revision: number, states: readonly ServiceState[]): void {
+  const deployed = states.find(({ changedBy, removing }) => !removing && Number(changedBy) > revision);
+  if (deployed)
+    throw conflict(
+      `${deployed.name} was deployed after the removal began; run the command again if it is still needed`,
     );
 }
 

@@ -17,8 +17,14 @@ export interface ProjectSummary extends ProjectHealth {
   readonly operation: number | null;
   readonly services: readonly ServiceSummary[];
   readonly volumes: readonly string[];
-  /** The services with data in a VOLUME of their image. */
-  readonly imageData: readonly string[];
+  /** The data in the VOLUME paths of images. */
+  readonly imageData: readonly ImageDataView[];
+}
+
+export interface ImageDataView {
+  readonly service: string;
+  readonly host: string;
+  readonly paths: readonly string[];
 }
 
 export interface DeployView {

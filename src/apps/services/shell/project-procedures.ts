@@ -16,6 +16,7 @@ import { type Cluster, stoppingProblem } from "../core/observe.ts";
 import { decideCancelAll, decideSwitch, leftToSwitch, runsOnce, statesIn } from "../core/project-commands.ts";
 import {
   afterSuccess,
+  assertNotDeployedSince,
   failureOf,
   type RemovalRequest,
   type RemovalResult,
@@ -205,6 +206,7 @@ export class ProjectProcedures {
   async #remove(operation: Removal): Promise<void> {
     const { subject: project, request } = operation.record;
     const catalog = this.#catalog;
+    assertNotDeployedSince(request.revision, statesIn(project, catalog));
     while (statesIn(project, catalog).length > 0) await this.#removeSome(operation);
     await this.#removing(prunedIn(storedProject(project, catalog), catalog), operation, (_cluster, write) => {
       putProject(write, project, null, catalog);

@@ -12,7 +12,7 @@ import {
 } from "../core/confinement.ts";
 import { summaryOf } from "../core/describe.ts";
 import { decideStep, projectRecord } from "../core/earlier-releases.ts";
-import type { Cluster } from "../core/observe.ts";
+import { type Cluster, hostName } from "../core/observe.ts";
 import {
   assertDeletable,
   assertNamedProject,
@@ -193,6 +193,7 @@ export class Projects {
       const request = {
         deletesData: deletesData && (!grant || grant.deleteData === true),
         forget,
+        revision: cluster.catalog.registry.revision,
         volumes,
         secrets,
         imageHosts: imageHostsOf(project, cluster.catalog),
@@ -254,6 +255,7 @@ export class Projects {
   }
 
   #summaryOf(name: string, services: readonly ServiceSummary[], volumes: readonly string[]): ProjectSummary {
+    const { cluster } = this.#controller;
     const { stopped, source } = this.#recordOf(name);
     const operation = operationsOn(name, this.#controller, ...projectKinds).at(-1);
     return {
@@ -264,8 +266,8 @@ export class Projects {
       operation: operation?.id ?? null,
       services,
       volumes,
-      imageData: statesIn(name, this.#controller.cluster.catalog).flatMap((state) =>
-        state.imageData?.length ? state.name : [],
+      imageData: statesIn(name, cluster.catalog).flatMap(({ name: service, imageData = [] }) =>
+        imageData.map(({ machine, paths }) => ({ service, host: hostName(machine, cluster), paths })),
       ),
     };
   }

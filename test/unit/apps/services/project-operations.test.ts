@@ -285,7 +285,9 @@ test("a start waits until the replica with the image's data has stopped", async 
   await world.deploy([spec("cache", "good unstoppable")]);
   world.running.get("cache.shop@1.service").set({ health: "stable", imageVolumes: "/data" });
   await world.pass(500);
-  t.same((await world.call("project", "shop")).imageData, ["cache.shop"]);
+  t.same((await world.call("project", "shop")).imageData, [
+    { service: "cache.shop", host: "h1", paths: ["/data"] },
+  ]);
   for (const stops of [true, false]) await world.call("switchProject", "shop", stops);
   await world.pass();
   t.equal(await world.services(), "cache:1x0");
@@ -384,4 +386,18 @@ test("saved image data is deleted only by a deploy that names it, and never afte
   await world.volume("status", `db.shop/${names[3]}`, true);
   await world.pass(10_000, 500);
   t.same(saved(), names.toSpliced(2, 1));
+});
+
+test("a removal leaves a project that an earlier release has deployed since", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([db()]);
+  const removal = await world.run("removeProject", { volumes: true, confirm: "shop" });
+  await world.deploy([db()]);
+  const unfinished = { ...removal, state: "running", finishedAt: null, result: { removed: [] } };
+  const value = JSON.stringify(unfinished);
+  world.controller().close();
+  await world.kv.txn({ success: [put(storeKey(operationKey(removal.id)), value)] });
+  await world.replaceLeader(2000);
+  t.match(await world.finish({ operation: removal.id }), { problem: /db.shop was deployed after/ });
+  t.equal(await world.services(), "db:1x1");
 });
