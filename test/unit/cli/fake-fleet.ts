@@ -93,7 +93,8 @@ export class FakeFleet implements AsyncDisposable {
       this.changes.push(`PATCH machines ${await text(request)}`);
       return reply(204);
     }
-    if (request.url?.endsWith("/replicas") || kind === "problems") return refuse(404, "not found");
+    if (request.url?.endsWith("/replicas") || ["problems", "projects"].includes(kind))
+      return refuse(404, "not found");
     if (kind === "machines")
       return reply(200, {
         machines: [{ id: machine, primaryIP: this.address, metadata: { zone: "b", disk: "ssd" } }],

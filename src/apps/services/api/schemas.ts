@@ -184,7 +184,14 @@ export const explanation = view<views.ServiceExplanation>("ServiceExplanation", 
 });
 
 export const rebalanced = view<views.RebalanceResponse>("RebalanceResponse", {
-  moving: list(object({ service: name, unit, host })),
+  moving: list(
+    object({
+      service: name,
+      unit,
+      host,
+      imagePaths: optional(list(text("/data"), "The `VOLUME` paths whose data stays on that host")),
+    }),
+  ),
 });
 
 export const eventPage = view<views.EventPage>("EventPage", {

@@ -45,10 +45,11 @@ export function decideRebalance(
     version?.spec.mode === "service" && isSettled && isMovable
       ? crowdedReplicas(version, replicas, cluster)
       : [];
-  const moving = [...underWay, ...crowded].map(({ name: unit, machine }) => ({
+  const moving = [...underWay, ...crowded].map(({ name: unit, machine, report }) => ({
     service: name,
     unit,
     host: hostName(machine ?? "", cluster),
+    ...(report?.imageVolumes && { imagePaths: report.imageVolumes.split(", ") }),
   }));
   if (crowded.length === 0) return { edits: [], moving };
   const units = moving.map(({ unit }) => unit);

@@ -200,7 +200,13 @@ export interface DeployResponse {
 
 /** POST /rebalance (`{ services? }`). */
 export interface RebalanceResponse {
-  readonly moving: readonly { readonly service: string; readonly unit: string; readonly host: string }[];
+  readonly moving: readonly {
+    readonly service: string;
+    readonly unit: string;
+    readonly host: string;
+    /** The VOLUME paths whose data stays on that host. */
+    readonly imagePaths?: readonly string[];
+  }[];
 }
 
 export interface ServiceEvent {

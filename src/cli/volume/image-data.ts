@@ -1,0 +1,19 @@
+/** The data in an image's VOLUME, which does not follow its replica to another host. */
+import type { ImageDataView } from "../../apps/services/core/project-status.ts";
+import type { ApiClient } from "../client.ts";
+import { CliError } from "../errors.ts";
+
+/** For advice only: none if it cannot be listed. */
+export async function knownImageData(client: ApiClient): Promise<readonly ImageDataView[]> {
+  try {
+    const listed = await client.optional("GET /argosy/v1/projects", { timeoutMs: 2000 });
+    return listed?.projects.flatMap(({ imageData }) => imageData) ?? [];
+  } catch (error) {
+    if (error instanceof CliError) return [];
+    throw error;
+  }
+}
+
+export function leftBehindWarning({ service, host, paths }: ImageDataView): string {
+  return `agent: warning: a replica of ${service} that leaves ${host} starts without its data in ${paths.join(", ")}; that host saves the data as a volume (see agent volume list), and mounting that volume brings it back`;
+}
