@@ -3,14 +3,14 @@ import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import { servicePrefixOf } from "../../../trust/core/service-access.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { decideScale } from "../../services/core/commands.ts";
-import { hostName } from "../../services/core/observe.ts";
+import { hostName, isExiting } from "../../services/core/observe.ts";
 import type { ServiceStatus } from "../../services/core/views.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { operationsFeature } from "../../spec/replica-unit.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
-import { findVolume, isLive } from "../../volumes/core/groups.ts";
+import { findVolume } from "../../volumes/core/groups.ts";
 import { assertNoTask, type Change, directoryAt } from "../../volumes/core/tasks.ts";
 import { noTask } from "../../volumes/core/views.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
@@ -275,12 +275,11 @@ export class ServiceRestore {
 
   /** A replica leaves the status before its host has stopped it. */
   #awaitStopped(name: string): Promise<void> {
-    return this.#await(name, "stopping", ({ replicas }) => {
-      const { cluster } = this.#leader.volumes;
-      const isStoppingOn = (id: string): boolean =>
-        isLive(id, cluster) && cluster.catalog.hasStopping(name, id);
-      return replicas.length === 0 && ![...cluster.table.machines.keys()].some(isStoppingOn);
-    });
+    return this.#await(
+      name,
+      "stopping",
+      ({ replicas }) => replicas.length === 0 && !isExiting(name, this.#leader.volumes.cluster),
+    );
   }
 
   #awaitHealthy(name: string): Promise<void> {

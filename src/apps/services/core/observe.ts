@@ -2,7 +2,14 @@
 
 import type { Instant } from "../../../base/ids.ts";
 import type { Engine } from "../../../units/core/engine.ts";
-import { answersProbes, conditionOf, isCutOff, isEvicted, isGone } from "../../../units/core/host-state.ts";
+import {
+  answersProbes,
+  conditionOf,
+  isCutOff,
+  isEvicted,
+  isGone,
+  isReporting,
+} from "../../../units/core/host-state.ts";
 import type { Condition, MachineTable } from "../../../units/core/machine-table.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { UnitReport } from "../../../units/core/report.ts";
@@ -234,4 +241,12 @@ function lostVolumeOf(
 /** The one-off replica that has the service's volumes. No replica or run may start meanwhile. */
 export function oneOffWriter(oneOffs: readonly Replica[]): Replica | undefined {
   return oneOffs.find(({ unit }) => unit.requirements.replica!.oneOff === "writer");
+}
+
+/** True while a host that still responds has not confirmed the stop of one of the service's removed replicas. */
+export function isExiting(service: string, cluster: Cluster): boolean {
+  const { catalog } = cluster;
+  return catalog
+    .stopping(service)
+    .some((unit) => isReporting(catalog.registry.releases.get(unit)!.machine, cluster));
 }

@@ -85,7 +85,8 @@ export function replacementNotes(
   return [...Map.groupBy(overlapsOf(selected, project, catalog), placeOf)].flatMap(([place, overlaps]) => {
     if (place === null) return [];
     const names = overlaps.map(({ spec }) => fullName(spec.name, project)).join(", ");
-    return `this deploy replaces ${names}, deployed from ${place}, and uses the same volumes; for a separate copy, pass -p with another name`;
+    const pruned = application.prune ? orphansOf(application, project, catalog).join(", ") : "";
+    return `this deploy replaces ${names}, deployed from ${place}, ${pruned && `removes ${pruned}, `}and uses the same volumes; for a separate copy, pass -p with another name`;
   });
 }
 

@@ -2,7 +2,13 @@
 import { type Operation, operationTitle } from "../../operations/core/records.ts";
 import { conflict } from "../../spec/errors.ts";
 import type { Catalog } from "./catalog.ts";
-import { type DeployRecord, deploysMax, type ProjectRecord, type Source } from "./project-record.ts";
+import {
+  type DeployRecord,
+  deploysMax,
+  type ProjectRecord,
+  type Source,
+  type Undo,
+} from "./project-record.ts";
 import { hasFailed, isInProgress, type ServiceState, type Target } from "./records.ts";
 import { redactedState } from "./redact.ts";
 
@@ -103,6 +109,18 @@ export function failureOf(targets: readonly NamedTarget[], catalog: Catalog): st
   });
   failures.sort((a, b) => Number(b.unit !== null) - Number(a.unit !== null));
   return failures.map(({ name, reason }) => `${name}: ${reason}`).join("; ") || null;
+}
+
+/** A later deploy wants these services again. Of their pruning, only a stop by this deploy's rollout remains to be undone. */
+export function withoutPruning(request: RolloutRequest, services: readonly string[]): RolloutRequest {
+  const { adds, targets } = request;
+  if (!adds?.undo.length) return request;
+  const undo = adds.undo.flatMap((each): Undo | [] => {
+    const { name, replicas, isPruned } = each;
+    if (!isPruned || !services.includes(name)) return each;
+    return targets.some((target) => target.name === name) ? { name, replicas: replicas! } : [];
+  });
+  return { ...request, adds: undo.length > 0 ? { ...adds, undo } : undefined };
 }
 
 export function afterSuccess(record: ProjectRecord, request: RolloutRequest): ProjectRecord {

@@ -12,6 +12,7 @@ import {
   type RolloutResult,
   type SwitchRequest,
   stillRolling,
+  withoutPruning,
 } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
 import { countOf, putProject, type Source, undoOf } from "../core/project-record.ts";
@@ -160,7 +161,11 @@ function takeOverPruning(
     const { request, result } = operation;
     const pruning = result.pruning.filter((name) => !wanted.includes(name));
     if (pruning.length < result.pruning.length)
-      operations.put(write, { ...operation, result: { ...result, pruning } });
+      operations.put(write, {
+        ...operation,
+        request: withoutPruning(request, wanted),
+        result: { ...result, pruning },
+      });
     const isReplaced = stillRolling(request.targets, cluster.catalog).some(({ name, target }) =>
       targets.some((each) => each.name === name && each.version !== target.version),
     );

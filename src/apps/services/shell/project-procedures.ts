@@ -12,7 +12,7 @@ import { volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "../core/catalog.ts";
 import { decideRemove } from "../core/commands.ts";
 import { startsAfter } from "../core/dependencies.ts";
-import { type Cluster, stoppingProblem } from "../core/observe.ts";
+import { type Cluster, isExiting, stoppingProblem } from "../core/observe.ts";
 import { decideCancelAll, decideSwitch, leftToSwitch, runsOnce, statesIn } from "../core/project-commands.ts";
 import {
   afterSuccess,
@@ -44,7 +44,7 @@ type Removal = RunningOperation<RemovalRequest, RemovalResult>;
 
 /** Stopping many containers at once can keep a small host from responding. */
 const removalsMax = 10;
-/** How long a removal waits for processes to exit before it goes on to their dependencies. */
+/** How long a removal waits for processes to exit before it goes on. */
 const exitMsMax = 60_000;
 
 export class ProjectProcedures {
@@ -72,7 +72,7 @@ export class ProjectProcedures {
 
   /** Once the rollouts have succeeded, it is too late to cancel. */
   async #finishRollouts(operation: Rollouts): Promise<void> {
-    const { project, request } = operation.record;
+    const { project } = operation.record;
     const catalog = this.#catalog;
     if (!operation.record.result.isRecorded) {
       await this.#awaitRollouts(operation);
@@ -82,6 +82,8 @@ export class ProjectProcedures {
         isNamed ? prunedIn(storedProject(project, catalog), catalog) : [],
         operation,
         (_cluster, write) => {
+          // A later deploy may have changed the request.
+          const { request } = operation.record;
           if (isNamed)
             putProject(write, project, afterSuccess(storedProject(project, catalog), request), catalog);
           operation.save(write, { isRecorded: true });
@@ -232,20 +234,29 @@ export class ProjectProcedures {
       operation.save(write, { removed: [...new Set([...operation.record.result.removed, ...names])] });
       return names.flatMap((name) => (catalog.state(name) ? decideRemove(name, catalog) : []));
     });
-    await operation.until(() => !names.some((name) => catalog.state(name)));
-    const end = this.#ports.clock.now() + (names.length < all.length ? exitMsMax : 0);
-    await operation.until(
-      () => this.#ports.clock.now() >= end || !names.some((name) => catalog.hasStopping(name)),
+    const isGoneOrCancelled = (): boolean =>
+      operation.signal.aborted || !names.some((name) => catalog.state(name));
+    await operation.untilDone(isGoneOrCancelled);
+    const end = this.#ports.clock.now() + exitMsMax;
+    await operation.untilDone(
+      () =>
+        operation.signal.aborted ||
+        this.#ports.clock.now() >= end ||
+        !names.some((name) => isExiting(name, this.#controller.cluster)),
     );
+    // A cancellation does not bring these back.
     await operation.update({}, ...names.map((name) => `${name}: removed`));
+    operation.signal.throwIfAborted();
   }
 
   /** The data in an image's VOLUME can be deleted only after its host has saved it as a volume. */
   async #awaitSaved(machine: string, operation: Removal): Promise<void> {
     const { removed } = operation.record.result;
-    await operation.until(() => !removed.some((name) => this.#catalog.hasStopping(name, machine)));
-    const { cluster } = this.#controller;
-    if (!isGone(machine, cluster) && savesImageData(machine, cluster))
+    const isLost = (): boolean => isGone(machine, this.#controller.cluster);
+    await operation.until(
+      () => isLost() || !removed.some((name) => this.#catalog.hasStopping(name, machine)),
+    );
+    if (!isLost() && savesImageData(machine, this.#controller.cluster))
       await this.#ports.saveImageData(machine, this.#catalog.registry.revision, operation.signal);
   }
 

@@ -74,6 +74,7 @@ test("a service that a later deploy defines again is not pruned", async (t) => {
   world.running.get("new.shop@1.service").set({ health: "stable" });
   t.match(await world.finish(first), { state: "succeeded" });
   t.equal(await world.services(), "new:1x1 old:1x1");
+  t.same((await world.call("project", "shop")).deploys[0].pruned, []);
 });
 
 test("each rollback undoes one more deploy, with its counts, its new services and its pruned ones", async (t) => {
@@ -400,4 +401,14 @@ test("a removal leaves a project that an earlier release has deployed since", as
   await world.replaceLeader(2000);
   t.match(await world.finish({ operation: removal.id }), { problem: /db.shop was deployed after/ });
   t.equal(await world.services(), "db:1x1");
+});
+
+test("a removal waits for the last processes, and a cancelled one names what it has removed", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("db", "good unstoppable", { volumes })]);
+  const removal = await world.call("removeProject", "shop", {});
+  await world.pass(20_000, 500);
+  t.match(world.operation(removal), { state: "running" });
+  void world.commands().cancel(removal.operation);
+  t.match(await world.finish(removal), { state: "cancelled", log: ["db.shop: removed"] });
 });
