@@ -130,6 +130,12 @@ export class ApiClient {
     return socketPath ?? url.origin;
   }
 
+  /** Tries the endpoints with this IP address last. */
+  avoid(address: string): void {
+    const rank = ({ url }: Place): number => Number(url.hostname === address);
+    this.#places = this.#places.toSorted((a, b) => rank(a) - rank(b));
+  }
+
   /** Calls a declared route. Throws CliError, with the code `cli.refused` if the agent responds with an error. */
   async call<Key extends keyof Api>(key: Key, ...[input]: CallArguments<Key>): Promise<Api[Key]["response"]> {
     return this.#parsed(key, await this.#send(key, input));

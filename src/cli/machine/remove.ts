@@ -24,6 +24,9 @@ export const handleRemove: Handler = async (given, terminal) => {
   const volumes = known.volumes.filter(({ host }) => host === name);
   await announceData(name, known, given, terminal);
   const result = { name, volumes: volumes.map(({ id }) => id) };
+  // A server cannot report its own removal, and the context would go on using it.
+  const { hosts = [] } = (await client.optional("GET /argosy/v1/hosts")) ?? {};
+  for (const host of hosts) if (host.name === name) client.avoid(host.address);
   if (given.flag("reset")) {
     await (await import("./reset.ts")).resetOverSsh(name, client, given, terminal);
     const cluster = clusterText(given, terminal.environment);

@@ -337,3 +337,18 @@ test("the machine commands name the volumes of the host", async (t) => {
   );
   t.match((await agent("machine remove h1 -o json")).err, "Volume db/data stays on h1");
 });
+
+test("a server is removed through another one", async (t) => {
+  const script = () => ({
+    "/hosts": [[200, { hosts: [{ name: "h1", address: "127.0.0.1" }] }]],
+    "/hosts/h1": [[200, {}]],
+    "/volumes": [[503, { error: { message: "the cluster has no leader" } }]],
+  });
+  const [removed, other] = [await scripted(t, script()), await scripted(t, script())];
+  const endpoints = `${removed.endpoint},${other.endpoint.replace("127.0.0.1", "localhost")}`;
+  t.match(await removed(`machine remove h1 --endpoint ${endpoints}`), {
+    code: 0,
+    err: "cannot list the data that stays on h1",
+  });
+  t.same([removed.changes, other.changes], [[], ["DELETE /hosts/h1"]]);
+});
