@@ -2,11 +2,13 @@
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { conflict } from "../../spec/errors.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
+import { isLive } from "../core/groups.ts";
 import { leaderChangedProblem, phaseText, type TaskProgress, type TaskStart } from "../core/views.ts";
 import type { TaskRecorder, VolumeLeader } from "./leader.ts";
 
 /** Each attempt may stop the replica. */
 const attemptsMax = 3;
+const restartMsMax = 60_000;
 
 /**
  * Resolves when the task in the operation's result is done. Without one, and for each further attempt, it calls `start`, which must pass
@@ -31,8 +33,24 @@ export async function finishTask(
     if (problem === null) return task!;
     operation.signal.throwIfAborted();
     if (problem !== leaderChangedProblem || attempts.length >= attemptsMax) throw conflict(problem);
+    await awaitSource(task!, operation, leader);
     await start(record);
   }
+}
+
+/** The leader may have changed because the agent that has the data is restarting. */
+async function awaitSource(
+  { volumes }: TaskStart,
+  operation: RunningOperation<unknown, TaskProgress>,
+  leader: VolumeLeader,
+): Promise<void> {
+  const { catalog, now } = leader.cluster;
+  const volume = catalog.allVolumes().find((each) => volumeId(each) === volumes[0]);
+  if (volume?.task?.kind !== "move") return;
+  operation.show(`waiting for ${volume.host}`);
+  await operation.until(
+    () => isLive(volume.machine, leader.cluster) || leader.cluster.now > now + restartMsMax,
+  );
 }
 
 /** Passes the task's progress to the operation, and a cancellation to the task. Null while it runs. */

@@ -412,3 +412,15 @@ test("a removal waits for the last processes, and a cancelled one names what it 
   void world.commands().cancel(removal.operation);
   t.match(await world.finish(removal), { state: "cancelled", log: ["db.shop: removed"] });
 });
+
+test("a move waits for the agent with the data, whose restart has changed the leader", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([db()]);
+  const host = world.hostsOf("db.shop");
+  const [move] = await Promise.all([world.volumes().move("db.shop/data", {}), world.pass(100)]);
+  world.muted.add(host);
+  await world.replaceLeader(40_000);
+  t.match(world.operation(move), { state: "running" });
+  world.muted.delete(host);
+  t.match(await world.finish(move), { state: "succeeded" });
+});
