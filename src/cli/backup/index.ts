@@ -142,7 +142,7 @@ export const backup: Group = {
           ...value("Stop this client meanwhile, besides the services that depend on the database"),
           isRepeatable: true,
         },
-        copies: flag("Return to the kept copies that were in use at the time of --at, instead of a backup"),
+        copies: flag("Undo the restores since the time of --at, from the copies that they kept"),
         detach: flag("Return once the operation has started"),
         ...common,
       },

@@ -53,13 +53,15 @@ export function planRestore(
   if (isHostPath(volume)) throw conflict(`${id} is a host path, which is not backed up; ${waysOut(volume)}`);
   const newest = backupOf(id, all, at ?? null);
   const policy = policyOf(volume, cluster.catalog);
+  // An added --at would get past the check for an unfinished restore.
+  const time = at === undefined ? "" : ` --at ${isoTime(newest.time)}`;
   if (newest.kind === "dump" && typeof policy === "object" && policy.onPrimary)
     throw conflict(
-      `the backup of ${id} is a dump of the primary of ${policy.service}; run agent volume restore ${id} --empty, and the other members fill it; if none has the data, run agent backup restore ${policy.service} --at ${isoTime(newest.time)} -- COMMAND (see docs/guide/high-availability.md)`,
+      `the backup of ${id} is a dump of the primary of ${policy.service}; run agent volume restore ${id} --empty, and the other members fill it; if none has the data, run agent backup restore ${policy.service}${time} -- COMMAND (see docs/guide/high-availability.md)`,
     );
   if (newest.kind === "dump")
     throw conflict(
-      `the backup of ${id} from ${isoTime(newest.time)} is the output of a backup command; load it with agent backup restore ${writersOf(volume, catalog)[0] ?? volume.owner} --at ${isoTime(newest.time)} -- COMMAND, or read it with agent backup dump ${id}`,
+      `the backup of ${id} from ${isoTime(newest.time)} is the output of a backup command; load it with agent backup restore ${writersOf(volume, catalog)[0] ?? volume.owner}${time} -- COMMAND, or read it with agent backup dump ${id}`,
     );
   const files = all.filter(({ kind }) => kind === "files");
   const group = groupOf(volume, cluster.catalog);

@@ -75,6 +75,13 @@ function unfinishedSince(previous: ServiceRestoreRecord | undefined, cluster: Cl
   return request.firstAttemptAt ?? (hasReplaced ? startedAt : undefined);
 }
 
+/** The value of --at that selects the same data again. */
+export function repeatTime({ request, result: { backups } }: ServiceRestoreRecord): string {
+  return backups.length > 0
+    ? isoTime(Math.max(...backups.map(({ time }) => time)))
+    : new Date(request.at).toISOString();
+}
+
 /** `previous` is the last restore of the service. No other command may change the services in `holds` meanwhile. */
 export function planServiceRestore(
   given: ServiceRestoreRequest,
@@ -84,7 +91,7 @@ export function planServiceRestore(
   const firstAttemptAt = unfinishedSince(previous, cluster);
   if (firstAttemptAt !== undefined && given.at === undefined)
     throw conflict(
-      `the last restore of ${given.service} did not finish, so later backups may be incomplete; to use the same one, pass --at ${new Date(previous!.request.at).toISOString()}`,
+      `the last restore of ${given.service} did not finish, so later backups may be incomplete; to use the same one, pass --at ${repeatTime(previous!)}`,
     );
   const stopped = leftStoppedBy(previous, cluster.catalog);
   const clients = [...new Set([...clientsOf(given, cluster.catalog), ...Object.keys(stopped)])];

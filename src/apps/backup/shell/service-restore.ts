@@ -21,6 +21,7 @@ import {
   chooseMember,
   chooseServiceBackups,
   copyAt,
+  repeatTime,
   type ServiceRestoreIntent,
   type ServiceRestoreResult,
 } from "../core/service-restore.ts";
@@ -223,7 +224,7 @@ export class ServiceRestore {
 
   /** The clients start again only if the database is untouched or complete. Returns the operation's error. */
   async #giveUp(error: ServiceError): Promise<ServiceError> {
-    const { phase, replaced, loads, stopped, backups, task } = this.#result;
+    const { phase, replaced, loads, stopped, task } = this.#result;
     if (phase === "preparing") return error;
     const hasCommitted = this.#leader.volumes.cluster.catalog
       .allVolumes()
@@ -234,11 +235,10 @@ export class ServiceRestore {
       return error;
     }
     const names = Object.keys(stopped).join(", ");
-    const at =
-      backups.length > 0 ? ` with --at ${isoTime(Math.max(...backups.map(({ time }) => time)))}` : "";
     await this.#operation.update({}, ...(names ? [`left stopped: ${names}`] : []), this.#wayBack());
+    const cause = error === this.#operation.signal.reason ? "" : `${error.message}; `;
     return conflict(
-      `${error.message}; the data of ${this.#request.service} may be incomplete, so run the command again${at}`,
+      `${cause}the data of ${this.#request.service} may be incomplete, so run the command again with --at ${repeatTime(this.#operation.record)}`,
     );
   }
 

@@ -147,6 +147,9 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas, cluster),
       ...memberWarnings(state, replicas, cluster),
       ...oneOffWarnings(state.name, cluster),
+      ...(state.rollout.stoppedBy
+        ? [`a restore has stopped it; see agent operation status ${state.rollout.stoppedBy}`]
+        : []),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],
     waitingFor: awaitedServices(state, cluster),

@@ -56,13 +56,17 @@ function urgencyOf({ status }: ServiceSummary): number {
 }
 
 /** `operation` is the kind of the one that is changing the project. */
-export function healthOf(services: readonly ServiceSummary[], operation = ""): ProjectHealth {
+export function healthOf(
+  services: readonly ServiceSummary[],
+  operation = "",
+  awaitsRestore = false,
+): ProjectHealth {
   const [worst] = services
     .filter(({ status }) => !settled.test(status))
     .sort((a, b) => urgencyOf(b) - urgencyOf(a));
   if (worst && !activities[operation])
     return { health: worst.status, status: `${worst.name}: ${worst.status}` };
-  const health = activities[operation] ?? settledHealth(services);
+  const health = activities[operation] ?? (awaitsRestore ? "stopped by a restore" : settledHealth(services));
   return { health, status: health };
 }
 

@@ -256,17 +256,22 @@ export class Projects {
 
   #summaryOf(name: string, services: readonly ServiceSummary[], volumes: readonly string[]): ProjectSummary {
     const { cluster } = this.#controller;
+    const states = statesIn(name, cluster.catalog);
     const { stopped, source } = this.#recordOf(name);
     const operation = operationsOn(name, this.#controller, ...projectKinds).at(-1);
     return {
       name,
-      ...healthOf(services, operation?.kind),
+      ...healthOf(
+        services,
+        operation?.kind,
+        states.some(({ rollout }) => rollout.stoppedBy),
+      ),
       stopped,
       source,
       operation: operation?.id ?? null,
       services,
       volumes,
-      imageData: statesIn(name, cluster.catalog).flatMap(({ name: service, imageData = [] }) =>
+      imageData: states.flatMap(({ name: service, imageData = [] }) =>
         imageData.map(({ machine, paths }) => ({ service, host: hostName(machine, cluster), paths })),
       ),
     };

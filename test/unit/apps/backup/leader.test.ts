@@ -562,6 +562,8 @@ test(
     t.match(failed.log.join(), /left stopped: web.shop/);
     world.faults.clear();
     for (const each of world.running.values()) each.set({ health: "stable" });
+    await world.pass();
+    t.match(await world.call("project", "shop"), { status: "stopped by a restore" });
     await t.rejects(deploy(), /a restore has stopped web.shop.*--force/);
     const planLater = () => {
       const cluster = { ...world.cluster(), wallMs: failed.finishedAt + 2 * 86_400_000 };

@@ -165,7 +165,7 @@ export function* imageDataWarnings(version: Version, command: Command): Generato
       !table.machines.get(machine)?.report.machine.draining &&
       fits(spec, machine, cluster) !== false;
     if (slot <= Number(spec.replicas) && !isAvailable)
-      yield `slot ${slot} starts without its data in ${paths.join(", ")}, because ${hostName(machine, cluster)} is down, drained or not eligible; that host saves the data as a volume (see agent volume list)`;
+      yield `slot ${slot} starts without its data in ${paths.join(", ")}, because ${hostName(machine, cluster)} is down, drained or not eligible; while that host is in the cluster, it saves the data as a volume (see agent volume list)`;
   }
   if (catalog.version(spec.name, version.version)) return;
   const expired = expiringWith(version, command.specs, catalog).map((name) => `${spec.name}/${name}`);
