@@ -24,6 +24,7 @@ const words: Readonly<Record<Tone, readonly string[]>> = {
   ],
   warn: [
     "degraded",
+    "stopped by a restore",
     "paused",
     "rolling back",
     "rolled back",

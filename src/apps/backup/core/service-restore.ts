@@ -9,6 +9,7 @@ import type { Operation } from "../../operations/core/records.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { decideScale, deployedSpec, stateOf } from "../../services/core/commands.ts";
 import type { Cluster } from "../../services/core/observe.ts";
+import type { ServiceState } from "../../services/core/records.ts";
 import { conflict } from "../../spec/errors.ts";
 import { resolveName } from "../../spec/names.ts";
 import { isHostPath, type KeptCopy, type Volume, volumeId } from "../../spec/volumes.ts";
@@ -55,10 +56,9 @@ export type ServiceRestoreRecord = Operation<ServiceRestoreIntent, ServiceRestor
 
 const unfinishedMsMax = 86_400_000;
 
-/** The services that `previous` has stopped, and that nothing has started since. */
-function leftStoppedBy(previous: ServiceRestoreRecord | undefined, catalog: Catalog): Counts {
-  const stopped = Object.entries(previous?.result.stopped ?? {});
-  return Object.fromEntries(stopped.filter(([name]) => catalog.state(name)?.rollout.stoppedBy));
+/** The services that restores of `service` keep stopped. */
+export function stoppedFor(service: string, catalog: Catalog): ServiceState[] {
+  return catalog.states().filter(({ stoppedBy }) => stoppedBy?.service === service);
 }
 
 /**
@@ -68,7 +68,7 @@ function leftStoppedBy(previous: ServiceRestoreRecord | undefined, catalog: Cata
 function unfinishedSince(previous: ServiceRestoreRecord | undefined, cluster: Cluster): number | undefined {
   if (!previous || previous.result.phase === "resuming") return undefined;
   const { request, result, startedAt, finishedAt } = previous;
-  const isStopped = Object.keys(leftStoppedBy(previous, cluster.catalog)).length > 0;
+  const isStopped = stoppedFor(request.service, cluster.catalog).length > 0;
   if (!isStopped && cluster.wallMs - finishedAt! > unfinishedMsMax) return undefined;
   const hasReplaced =
     result.replaced + result.loads > 0 || (result.task && Object.keys(result.stopped).length > 0);
@@ -93,8 +93,10 @@ export function planServiceRestore(
     throw conflict(
       `the last restore of ${given.service} did not finish, so later backups may be incomplete; to use the same one, pass --at ${repeatTime(previous!)}`,
     );
-  const stopped = leftStoppedBy(previous, cluster.catalog);
-  const clients = [...new Set([...clientsOf(given, cluster.catalog), ...Object.keys(stopped)])];
+  const held = stoppedFor(given.service, cluster.catalog).map(({ name }) => name);
+  const counts = Object.entries(previous?.result.stopped ?? {});
+  const stopped = Object.fromEntries(counts.filter(([name]) => held.includes(name)));
+  const clients = [...new Set([...clientsOf(given, cluster.catalog), ...held])];
   const at = given.at ?? Math.floor(cluster.wallMs);
   return {
     holds: [...new Set([...clients, given.service])],
@@ -155,7 +157,7 @@ function intentOf(
   const running = clients.map((name) => [name, countOf(name)] as const).filter(([, each]) => each > 0);
   return {
     ...request,
-    followsFailure: Object.keys(leftStopped).length > 0,
+    followsFailure: stoppedFor(service, catalog).length > 0,
     replicas: { ...Object.fromEntries(running), [service]: count },
     members: [...Map.groupBy(volumes, ({ slot }) => slot).values()].map((own) => own.map(volumeId)),
   };

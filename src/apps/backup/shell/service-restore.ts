@@ -2,8 +2,9 @@
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import { servicePrefixOf } from "../../../trust/core/service-access.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { decideScale } from "../../services/core/commands.ts";
+import { decideScale, stateOf } from "../../services/core/commands.ts";
 import { hostName, isExiting } from "../../services/core/observe.ts";
+import { goalOf } from "../../services/core/records.ts";
 import type { ServiceStatus } from "../../services/core/views.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -24,6 +25,7 @@ import {
   repeatTime,
   type ServiceRestoreIntent,
   type ServiceRestoreResult,
+  stoppedFor,
 } from "../core/service-restore.ts";
 import { backupsOf, fileNames, isoTime } from "../core/snapshots.ts";
 import type { LoadResult } from "../host/dump.ts";
@@ -111,7 +113,7 @@ export class ServiceRestore {
     await volumes.step((change) => {
       signal.throwIfAborted();
       const names = Object.keys(replicas);
-      for (const name of names) if (name !== service) this.#stop(change, name);
+      for (const name of this.#operation.record.holds!) if (name !== service) this.#stop(change, name);
       this.#operation.save(
         change.write,
         { phase: "replacing", backups, stopped: replicas },
@@ -253,19 +255,27 @@ export class ServiceRestore {
     return this.#leader.volumes.step((change) => {
       const stopped = Object.entries(this.#result.stopped).filter(([name]) => this.#isStopped(name));
       for (const [name, count] of stopped) scale(change, name, count);
+      for (const { stoppedBy: _stoppedBy, ...state } of stoppedFor(
+        this.#request.service,
+        change.cluster.catalog,
+      ))
+        if (!stopped.some(([name]) => name === state.name)) change.write.edit({ state });
       this.#operation.save(change.write, { stopped: {} }, ...stopped.map(([name]) => `starting ${name}`));
     });
   }
 
+  /** Also holds a service that is stopped already, unless the restore of another service does. */
   #stop({ cluster, write }: Change, name: string): void {
-    const stoppedBy = this.#operation.record.id;
-    for (const { state, ...edit } of decideScale(name, 0, cluster).edits)
-      write.edit({ ...edit, state: { ...state, rollout: { ...state.rollout, stoppedBy } } });
+    const { service } = this.#request;
+    const [edit = { state: stateOf(name, cluster.catalog) }] = decideScale(name, 0, cluster).edits;
+    if (edit.state.stoppedBy && edit.state.stoppedBy.service !== service) return;
+    const stoppedBy = { service, operation: this.#operation.record.id };
+    write.edit({ ...edit, state: { ...edit.state, stoppedBy } });
   }
 
   #isStopped(name: string): boolean {
     const state = this.#leader.volumes.cluster.catalog.state(name);
-    return state?.target.replicas === 0 && !state.removing;
+    return state !== undefined && goalOf(state)?.replicas === 0 && !state.removing;
   }
 
   #assertStopped(names: readonly string[]): void {

@@ -147,8 +147,8 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas, cluster),
       ...memberWarnings(state, replicas, cluster),
       ...oneOffWarnings(state.name, cluster),
-      ...(state.rollout.stoppedBy
-        ? [`a restore has stopped it; see agent operation status ${state.rollout.stoppedBy}`]
+      ...(state.stoppedBy
+        ? [`a restore has stopped it; see agent operation status ${state.stoppedBy.operation}`]
         : []),
       ...(spec ? [...limitWarnings(spec, replicas, cluster), ...skippedTickWarnings(spec, state)] : []),
     ],

@@ -157,9 +157,9 @@ export function assertPortsFree(
   }
 }
 
-export function assertNotRestoring({ name, rollout: { stoppedBy } }: ServiceState): void {
+export function assertNotRestoring({ name, stoppedBy }: ServiceState): void {
   if (stoppedBy)
     throw conflict(
-      `a restore has stopped ${name}, and the data may be incomplete; see agent operation status ${stoppedBy} and finish the restore, or add --force`,
+      `a restore has stopped ${name}, and the data may be incomplete; see agent operation status ${stoppedBy.operation} and finish the restore, or start it anyway with agent service scale or agent deploy --force`,
     );
 }

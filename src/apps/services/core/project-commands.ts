@@ -8,7 +8,7 @@ import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, deployedSpec } from "./commands.ts";
 import { dependsOn, outageOf } from "./dependencies.ts";
-import { assertIdle } from "./guards.ts";
+import { assertIdle, assertNotRestoring } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, planCounts, scaleDraft } from "./project-plan.ts";
@@ -80,6 +80,7 @@ export function decideSwitch(states: readonly ServiceState[], stops: boolean, cl
   const drafts = states.map(({ stoppedFrom, ...state }) => {
     const { replicas } = deployedSpec(state.name, cluster);
     if (stops) return scaleDraft({ ...state, stoppedFrom: replicas }, 0, cluster);
+    assertNotRestoring(state);
     return scaleDraft(
       { ...state, lastTick: Math.max(state.lastTick, cluster.wallMs) },
       stoppedFrom!,

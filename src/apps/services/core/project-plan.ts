@@ -181,7 +181,9 @@ export function planCounts(drafts: readonly Draft[], cluster: Cluster): Outcome 
       `scaled from ${version.spec.replicas} to ${replicas}`,
       changes[index]!.warnings ?? [],
     );
-    return { state: { ...before, stable, target: stable, rollout }, event };
+    // A number of replicas other than 0 ends a restore's hold.
+    const { stoppedBy: _stoppedBy, ...started } = before;
+    return { state: { ...(replicas === 0 ? before : started), stable, target: stable, rollout }, event };
   });
   return { changes, edits };
 }
@@ -320,7 +322,6 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
     ...fresh,
     ...(before && startingPoint(before, version, cluster)),
     ...(stoppedFrom !== undefined && { stoppedFrom }),
-    ...(replicas === 0 && { stoppedBy: before?.rollout.stoppedBy }),
   };
   const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
   const base = { ...(before ?? { ...firstState(name, target, rollout), nextSerial }), ...draft.restores };

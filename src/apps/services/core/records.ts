@@ -85,8 +85,6 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly needsPrimary?: true;
   /** Replaces the `stoppedFrom` of a stopped service when the rollout succeeds. With 0, a start leaves the service out. */
   readonly stoppedFrom?: Target["replicas"];
-  /** The ID of the restore that has scaled the service to 0. It stays there if that fails, because the data may be incomplete. */
-  readonly stoppedBy?: number | undefined;
 }
 
 /** The files that last deployed a service. The fields are those of `Application`. */
@@ -116,6 +114,8 @@ export interface ServiceState {
   readonly previous: number | null;
   /** The ID of the rollout that made that version the stable one. Earlier releases do not record it. */
   readonly changedBy?: string;
+  /** The restore of `service` that keeps this one stopped, because the data may be incomplete. It ends when this one gets replicas. */
+  readonly stoppedBy?: { readonly service: string; readonly operation: number } | undefined;
   /** The number of replicas before `agent project stop`. */
   readonly stoppedFrom?: Target["replicas"] | undefined;
   /** What the latest rollout deploys, or tried to. */

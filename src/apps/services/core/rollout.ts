@@ -181,6 +181,7 @@ function followPeers(plan: Plan): void {
       ...(plan.state.stoppedFrom && {
         stoppedFrom: (target.replicas === 0 && (rollout.stoppedFrom ?? plan.state.stoppedFrom)) || undefined,
       }),
+      ...(plan.state.stoppedBy && target.replicas !== 0 && { stoppedBy: undefined }),
       ...(stable?.version !== target.version && { changedBy: rollout.id }),
       previous: stable && stable.version !== target.version ? stable.version : previous,
       failed: plan.state.failed.filter((version) => version !== target.version),

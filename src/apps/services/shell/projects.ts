@@ -264,7 +264,7 @@ export class Projects {
       ...healthOf(
         services,
         operation?.kind,
-        states.some(({ rollout }) => rollout.stoppedBy),
+        states.some(({ stoppedBy }) => stoppedBy),
       ),
       stopped,
       source,

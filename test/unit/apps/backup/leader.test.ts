@@ -575,3 +575,21 @@ test(
     t.equal(planLater().request.firstAttemptAt, undefined);
   },
 );
+
+test(
+  "a failed restore holds a client that was stopped before, until the next one succeeds",
+  options,
+  async (t) => {
+    const { world, ended, reset, restore } = await shopWithCopies(t);
+    await reset("db.shop/data@2");
+    const switchProject = (stops) => ended(world.call("switchProject", "shop", stops));
+    await switchProject(true);
+    world.faults.set("h1", { health: "starting" });
+    t.match(await ended(restore()), { state: "failed" });
+    world.faults.clear();
+    await t.rejects(switchProject(false), /a restore has stopped web.shop/);
+    t.match(await ended(restore()), { state: "succeeded" });
+    t.match(await switchProject(false), { state: "succeeded" });
+    t.match(await world.call("project", "shop"), { status: "healthy" });
+  },
+);
