@@ -32,6 +32,7 @@ import type { Cluster } from "../core/observe.ts";
 import { type OneOffRequest, startOneOff } from "../core/one-off.ts";
 import { Plan } from "../core/plan.ts";
 import { statesIn } from "../core/project-commands.ts";
+import { assertNoneOf } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
 import { prunedIn, putProject, storedProject } from "../core/project-record.ts";
 import type { ProjectStatus, ProjectSummary } from "../core/project-status.ts";
@@ -50,7 +51,7 @@ import type {
 import type { Write } from "../core/writes.ts";
 import { type Controller, freesSpace, NotWrittenError, type WriteOptions } from "./controller.ts";
 import { Deploys, type OperationPorts, userName } from "./deploys.ts";
-import { awaitRecords } from "./project-intents.ts";
+import { awaitRecords, operationsOn } from "./project-intents.ts";
 import { ProjectProcedures } from "./project-procedures.ts";
 import { assertSecretsKept, Projects, type RemovalOptions } from "./projects.ts";
 import { writeOutcome } from "./write-outcome.ts";
@@ -219,6 +220,7 @@ export class Operations {
     }
     await assertSecretsKept(rollbackVersion(name, wanted, this.#controller.cluster.catalog), this.#ports);
     const { changes } = await this.#change((cluster): Outcome => {
+      assertNoneOf(operationsOn(projectOf(name), this.#controller, "remove"));
       const version = rollbackVersion(name, wanted, cluster.catalog);
       if (this.#grant) assertClaimsFree(version.spec, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);

@@ -1,9 +1,10 @@
 /** Finishes the operations on projects. Each procedure may start again at any step (see operations/DESIGN.md). */
 
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { sleep } from "../../../base/sleep.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { conflict } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
 import { ingressFlagOfSecret } from "../../spec/ingress.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
@@ -46,6 +47,7 @@ type Removal = RunningOperation<RemovalRequest, RemovalResult>;
 const removalsMax = 10;
 /** How long a removal waits for processes to exit before it goes on. */
 const exitMsMax = 60_000;
+const saving = { attempts: 60, retryMs: 2000 } as const;
 
 export class ProjectProcedures {
   readonly #controller: Controller;
@@ -256,8 +258,17 @@ export class ProjectProcedures {
     await operation.until(
       () => isLost() || !removed.some((name) => this.#catalog.hasStopping(name, machine)),
     );
-    if (!isLost() && savesImageData(machine, this.#controller.cluster))
-      await this.#ports.saveImageData(machine, this.#catalog.registry.revision, operation.signal);
+    const { signal } = operation;
+    // The host may be restarting, or about to count as lost.
+    for (let attempt = 1; !isLost() && savesImageData(machine, this.#controller.cluster); attempt++) {
+      try {
+        return await this.#ports.saveImageData(machine, this.#catalog.registry.revision, signal);
+      } catch (error) {
+        if (!(error instanceof ServiceError) || attempt === saving.attempts) throw error;
+        await sleep(this.#ports.clock, saving.retryMs, signal);
+        signal.throwIfAborted();
+      }
+    }
   }
 
   /** A volume that has been imported since the user confirmed stays. */

@@ -3,6 +3,7 @@ import { test } from "tap";
 import { operationKey, operationLimits } from "../../../../src/apps/operations/core/records.ts";
 import { OperationCommands } from "../../../../src/apps/operations/shell/commands.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
+import { unavailable } from "../../../../src/apps/spec/errors.ts";
 import { put, remove } from "../../../../src/units/core/registry-writes.ts";
 import { databaseWorld } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";
@@ -304,12 +305,14 @@ test("a removal with its volumes waits for a host that is slow to save the image
   await world.run("switchProject", true);
   const saved = Promise.withResolvers();
   const volume = { owner: "cache.shop", name: "image-1-1798946482.data" };
+  let attempts = 0;
   world.disks.saveImageData = async (machine) => {
+    if (++attempts === 1) throw unavailable("the agent is stopping");
     await saved.promise;
     world.disks.disk(machine, volume).active = { rows: ["order"] };
   };
   const removal = await world.call("removeProject", "shop", { volumes: true, confirm: "shop" });
-  await world.pass(1000);
+  await world.pass(3000);
   await world.replaceLeader(10_000);
   t.match(world.operation(removal), { state: "running" });
   saved.resolve();
