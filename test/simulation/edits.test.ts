@@ -198,6 +198,11 @@ const regressions: Record<string, (Command | Step)[]> = {
     { type: "remove", services: ["cron"] },
     deployAs({ project: null, directory: "new/app" }, cron),
   ],
+  "a moved file finds the volume of a service that it has pruned": [
+    deployAs({ project: null }, web, db),
+    { ...deployAs({ project: null, directory: "new/app" }, db), prune: true },
+    deployAs({ project: null, directory: "new/app" }, cron),
+  ],
   "the first slot returns to a drained host": [deploy(db), drain, scale("db", 0), scale("db", 2)],
   "an advised move avoids a drained host": [
     deploy(service("db", ["data:/a"]), web),

@@ -106,7 +106,7 @@ function volumesOfProject(project: string, { application, orphans = [] }: Files,
     return (
       project !== defaultProject ||
       hasSource(provenance, application.source) ||
-      application.services.some(isSibling)
+      [...application.services, ...orphans].some(isSibling)
     );
   };
   return catalog
