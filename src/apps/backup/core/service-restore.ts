@@ -84,7 +84,7 @@ export function repeatTime({ request, result: { backups } }: ServiceRestoreRecor
 
 /** `previous` is the last restore of the service. No other command may change the services in `holds` meanwhile. */
 export function planServiceRestore(
-  given: ServiceRestoreRequest,
+  { requestedAt, ...given }: ServiceRestoreRequest & { readonly requestedAt: number },
   previous: ServiceRestoreRecord | undefined,
   cluster: Cluster,
 ): Pick<ServiceRestoreRecord, "request" | "result"> & { readonly holds: readonly string[] } {
@@ -97,7 +97,7 @@ export function planServiceRestore(
   const counts = Object.entries(previous?.result.stopped ?? {});
   const stopped = Object.fromEntries(counts.filter(([name]) => held.includes(name)));
   const clients = [...new Set([...clientsOf(given, cluster.catalog), ...held])];
-  const at = given.at ?? Math.floor(cluster.wallMs);
+  const at = given.at ?? requestedAt;
   return {
     holds: [...new Set([...clients, given.service])],
     request: intentOf({ ...given, at, firstAttemptAt }, clients, stopped, cluster),

@@ -137,6 +137,7 @@ export class BackupOperations {
   }
 
   async restoreService(given: ServiceRestoreRequest, user?: string): Promise<{ operation: number }> {
+    const requestedAt = Math.floor(this.#leader.modules.clock.wallMs());
     const operation = await this.#leader.begin((cluster) => {
       const service = resolveName(given.service, cluster.catalog.names);
       const previous = this.#runner
@@ -144,7 +145,11 @@ export class BackupOperations {
         .findLast(({ kind, subject }) => kind === "restore" && subject === service);
       if (previous && isActive(previous))
         throw conflict(`${service} is already being restored; see agent operation follow ${previous.id}`);
-      const plan = planServiceRestore({ ...given, service }, previous as ServiceRestoreRecord, cluster);
+      const plan = planServiceRestore(
+        { ...given, service, requestedAt },
+        previous as ServiceRestoreRecord,
+        cluster,
+      );
       // They would start or stop a client in the middle of the restore.
       assertNoneOf([
         ...this.#runner.holding(plan.holds),

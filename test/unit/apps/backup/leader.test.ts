@@ -567,7 +567,7 @@ test(
     await t.rejects(deploy(), /a restore has stopped web.shop.*--force/);
     const planLater = () => {
       const cluster = { ...world.cluster(), wallMs: failed.finishedAt + 2 * 86_400_000 };
-      return planServiceRestore({ service: "db.shop" }, failed, cluster);
+      return planServiceRestore({ service: "db.shop", requestedAt: cluster.wallMs }, failed, cluster);
     };
     t.throws(planLater, /did not finish/);
     t.match(await deploy(true), { state: "succeeded" });
