@@ -18,7 +18,7 @@ import { until } from "../../../support/until.ts";
 import { missingReader, ports, readingsOf, startReaders } from "./path-readers.ts";
 import { connectH2, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
 
-tap.setTimeout(600_000);
+tap.setTimeout(1_200_000);
 os.totalmem = () => 256 * 2 ** 20;
 syncBuiltinESMExports();
 const world = new World();

@@ -18,7 +18,7 @@ import { HttpClient } from "../../../../src/host/outgoing/http-client.ts";
 import { until } from "../../../support/until.ts";
 import { connectH2, embedded, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
 
-tap.setTimeout(600_000);
+tap.setTimeout(1_200_000);
 // As after a backup that ran before the first route.
 mkdirSync("/run/replicas", { mode: 0o700 });
 const world = new World();

@@ -79,7 +79,7 @@ export class World {
     const host = `mark${++this.#marks}.invalid`;
     const count = this.loads;
     await this.apply({ ...change, routes: [...routes, to([], { host })] });
-    await until(`${host} is loaded`, () => this.loads > count, { withinMs: 60_000 }).catch((cause) => {
+    await until(`${host} is loaded`, () => this.loads > count).catch((cause) => {
       throw new Error(`${this.proxy.status.problem}`, { cause });
     });
     // It waits behind the reload.

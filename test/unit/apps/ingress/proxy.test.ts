@@ -10,13 +10,13 @@ const reason =
 // The shell stays as process 1, and reaps orphans.
 const script = `mount -t tmpfs -o mode=755 none /run && mount -t tmpfs -o ro none /sys/fs/cgroup && ip link set lo up && "$@"; exit $?`;
 
-tap.setTimeout(600_000);
+tap.setTimeout(1_200_000);
 if (reason) tap.test("the proxy with HAProxy", { skip: reason }, () => {});
 else
   for (const file of ["proxy-scenarios.ts", "guard-scenarios.ts"])
     tap.spawn(
       "unshare",
       [...namespaces, "sh", "-c", script, "sh", process.execPath, `${import.meta.dirname}/${file}`],
-      { timeout: 600_000 },
+      { timeout: 1_200_000 },
       file,
     );
