@@ -160,6 +160,6 @@ export function assertPortsFree(
 export function assertNotRestoring({ name, stoppedBy }: ServiceState): void {
   if (stoppedBy)
     throw conflict(
-      `a restore has stopped ${name}, and the data may be incomplete; see agent operation status ${stoppedBy.operation} and finish the restore, or start it anyway with agent service scale or agent deploy --force`,
+      `a restore has stopped ${name}, and the data may be incomplete; see agent operation status ${stoppedBy.operation} and finish the restore, or start it anyway with agent service scale ${name} 1 or agent deploy --force`,
     );
 }
