@@ -40,7 +40,8 @@ export interface DnsModules extends ZoneSources {
 }
 
 const refreshMs = 1000;
-const peerWaitMs = 150;
+/** Hosts are busy during a deploy, and a replica without a second server loses its names whenever this agent is slow to restart. */
+const peerWaitMs = { first: 2000, others: 150 } as const;
 
 export class DnsServer {
   readonly #options: DnsOptions;
@@ -104,13 +105,21 @@ export class DnsServer {
     const own = sorted.indexOf(gateway);
     const candidates = [...sorted.slice(own + 1), ...sorted.slice(0, own)].slice(0, 3);
     // musl queries all servers at once, so another program on a host's port 53 could respond first, with NXDOMAIN.
-    const checks = candidates.map(async (address) => {
-      const server = { address, port: this.#options.port, from: gateway };
-      const asking = this.#forwarder.ask(newQuery(serviceDomain, "SOA"), [server]);
-      const response = await Promise.race([asking, sleep(this.#modules.clock, peerWaitMs)]);
-      return response && rcodeOf(response) === rcodes.ok ? [address] : [];
-    });
-    return [gateway, ...(await Promise.all(checks)).flat()].slice(0, 3);
+    const working = new Set<string>();
+    const first = Promise.withResolvers<void>();
+    const checks = Promise.all(
+      candidates.map(async (address) => {
+        const server = { address, port: this.#options.port, from: gateway };
+        const response = await this.#forwarder.ask(newQuery(serviceDomain, "SOA"), [server]);
+        if (!response || rcodeOf(response) !== rcodes.ok) return;
+        working.add(address);
+        first.resolve();
+      }),
+    );
+    const { clock } = this.#modules;
+    await Promise.race([checks, first.promise, sleep(clock, peerWaitMs.first)]);
+    await Promise.race([checks, sleep(clock, working.size > 0 ? peerWaitMs.others : 0)]);
+    return [gateway, ...candidates.filter((address) => working.has(address))].slice(0, 3);
   }
 
   async close(): Promise<void> {

@@ -294,6 +294,16 @@ test("a port that is taken, and other hosts' servers", async (t) => {
   t.equal(server.problem, null);
 });
 
+test("a replica gets a second server although that host is slow to respond", async (t) => {
+  const world = await worldOf(t);
+  world.peers = ["127.21.2.1"];
+  const slow = await udpSocket(t, world.peers[0], world.port);
+  slow.once("message", (query, { port, address }) =>
+    setTimeout(() => slow.send(upstreamResponse(query), port, address), 300),
+  );
+  t.same(await (await world.start()).nameservers(), [gateway, "127.21.2.1"]);
+});
+
 test("a public SkyDNS domain is served only while an admin allows it", async (t) => {
   const world = await worldOf(t);
   world.resolvers(mock);
