@@ -142,7 +142,13 @@ export class ProcessSite implements Site {
     if (!child?.pid || !running(child)) return async () => undefined;
     moveWallClock(child.pid, stepSeconds);
     return async () => {
-      if (running(child)) moveWallClock(child.pid!, 0);
+      try {
+        if (running(child)) moveWallClock(child.pid!, 0);
+      } catch (error) {
+        // Another lane may have stopped the member, whose exit is reported only later. Its clock is gone with it.
+        await Promise.race([gone(child), pause(goodOrderMs, undefined, { ref: false })]);
+        if (running(child)) throw error;
+      }
     };
   }
 
