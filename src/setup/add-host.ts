@@ -102,6 +102,15 @@ export async function prepareHost(
     await installPodman(options.destination, facts, ports);
   else if (!facts.hasPodman)
     ports.progress.note("To run containers on this host, repeat this with --install-podman");
+  if (options.installsPodman && !facts.hasBtrfs && facts.packageManager) {
+    ports.progress.working("Installing btrfs-progs");
+    const { code } = await ports.shell.run(`${facts.packageManager.installBtrfs} && sync -f /usr /etc /var`);
+    ports.progress.note(
+      code === 0
+        ? "Installed btrfs-progs"
+        : "Could not install btrfs-progs, so this host cannot take part in a standby",
+    );
+  }
   return executable;
 }
 

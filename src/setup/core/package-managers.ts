@@ -4,6 +4,8 @@ export interface PackageManager {
   /** Fetches the package lists. It fails if any source does, so the installation is tried regardless. */
   readonly refresh?: string;
   readonly install: string;
+  /** For standbys. It may fail, because some distributions have no btrfs. */
+  readonly installBtrfs: string;
   readonly lockedExitCode?: number;
   /** For locks that have no exit code of their own. The commands run in the C locale. */
   readonly lockedMessage?: RegExp;
@@ -20,16 +22,23 @@ export const packageManagers: Readonly<Record<string, PackageManager>> = {
     refresh: `${apt} update`,
     // apt's own timeout covers neither the lock of the lists nor that of the archives.
     install: `${apt} -y -o DPkg::Lock::Timeout=0 ${keepConfiguration} install ${packages}`,
+    installBtrfs: `${apt} -y -o DPkg::Lock::Timeout=60 ${keepConfiguration} install btrfs-progs`,
     lockedMessage: /Could not get lock|locked by another process/,
   },
   dnf: {
     install: `LC_ALL=C dnf -y --setopt=exit_on_lock=True install ${packages}`,
+    installBtrfs: "LC_ALL=C dnf -y --setopt=exit_on_lock=True install btrfs-progs",
     lockedExitCode: 200,
     lockedMessage: /Failed to obtain rpm transaction lock|transaction lock .*temporarily unavailable/,
   },
-  zypper: { install: `zypper --non-interactive install ${packages}`, lockedExitCode: 7 },
+  zypper: {
+    install: `zypper --non-interactive install ${packages}`,
+    installBtrfs: "zypper --non-interactive install btrfsprogs",
+    lockedExitCode: 7,
+  },
   pacman: {
     install: `LC_ALL=C pacman -S --needed --noconfirm ${packages}`,
+    installBtrfs: "LC_ALL=C pacman -S --needed --noconfirm btrfs-progs",
     lockedMessage: /unable to lock database/,
   },
 };

@@ -12,6 +12,7 @@ export interface RemoteFacts {
   readonly hasSystemd: boolean;
   readonly hasPodman: boolean;
   readonly hasNft: boolean;
+  readonly hasBtrfs: boolean;
   readonly packageManager: PackageManager | undefined;
   readonly machineId: string;
   /** The executable of argosy.service; empty without that service. */
@@ -35,6 +36,7 @@ export const factsScript: string = Object.entries({
   systemd: "ls -d /run/systemd/system",
   podman: "command -v podman",
   nft: "command -v nft",
+  btrfs: "command -v btrfs",
   packageManager: Object.keys(packageManagers)
     .map((name) => `command -v ${name}`)
     .join(" || "),
@@ -58,6 +60,7 @@ export function parseFacts(output: string): RemoteFacts {
     hasSystemd: fact("systemd") !== "",
     hasPodman: fact("podman") !== "",
     hasNft: fact("nft") !== "",
+    hasBtrfs: fact("btrfs") !== "",
     packageManager: Object.entries(packageManagers).find(([name]) =>
       fact("packageManager").endsWith(name),
     )?.[1],

@@ -34,7 +34,7 @@ async function add(
   const lines = Object.entries({ ...fresh, ...facts }).map(([name, value]) => `argosy-fact ${name} ${value}`);
   const run = async (script: string, input: unknown) => {
     if (script === factsScript) return { code: 0, stdout: `Welcome!\n${lines.join("\n")}\n`, stderr: "" };
-    const step = script.includes("podman") ? "podman" : script.includes("'join'") ? "join" : "copy";
+    const step = /podman|btrfs|(?<=')join(?=')/.exec(script)?.[0] ?? "copy";
     if (step === "podman" && clock.now() < lockedMs) {
       setImmediate(() => clock.agenda.runUntil(clock.now() + 60_000));
       return { code: 7, stdout: "", stderr: "locked by 12\n" };
@@ -73,11 +73,15 @@ async function add(
 test("steps", async (t) => {
   const service = { service: "/usr/bin/agent" };
   t.equal(await add({}), "copy, join, joined");
-  t.equal(await add({}, { installsPodman: true }), "copy, podman, join, joined");
-  t.equal(await add({ sha256: "ab", podman: "/p", nft: "/n" }, { installsPodman: true }), "join, joined");
+  t.equal(await add({}, { installsPodman: true }), "copy, podman, btrfs, join, joined");
+  t.equal(await add({}, { installsPodman: true }, { failing: "btrfs" }), "copy, podman, btrfs, join, joined");
+  t.equal(
+    await add({ sha256: "ab", podman: "/p", nft: "/n", btrfs: "/b" }, { installsPodman: true }),
+    "join, joined",
+  );
   t.equal(await add(service), "join, joined", "the executable of a service is never replaced");
   t.equal(await add(service, {}, { isMember: true }), "unchanged");
-  t.equal(await add(service, { installsPodman: true }, { isMember: true }), "podman, unchanged");
+  t.equal(await add(service, { installsPodman: true }, { isMember: true }), "podman, btrfs, unchanged");
   t.match(await add(service, { role: "worker" }, { isMember: true }), /^u@h2 is already server h2/);
 });
 
