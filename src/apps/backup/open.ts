@@ -65,10 +65,11 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
       const { BackupOperations } = await import("./shell/operations.ts");
       // Opening cleans the run directory, so it must come before this agent's own restic uses that.
       await hostBackups();
-      const volumeLeader = (await volumes.local())?.leader;
+      const { leader: volumeLeader, standbys } = (await volumes.local()) ?? {};
       if (!volumeLeader || controller.isClosed) throw new NotWrittenError();
       if (!server) throw unavailable("the leader is not a server; check agent status");
       return new BackupOperations(volumeLeader, {
+        standbys,
         ...repositoryModules,
         clock,
         logger,

@@ -1,4 +1,5 @@
 /** From the files of a deploy to validated specs. */
+
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { basename, dirname, extname, resolve } from "node:path";
@@ -6,8 +7,9 @@ import { type Application, withDependencies } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
+import { withStandby } from "../spec/standby.ts";
 import { checkedSpecs } from "../spec/validate.ts";
-import type { ComposeOptions } from "./compose/compose.ts";
+import type { ComposeOptions, ComposeServices } from "./compose/compose.ts";
 import type { Draft, ImageSource } from "./draft.ts";
 import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
 import { fileError, located, type Origin, Problems, reject, ServiceFileError } from "./problems.ts";
@@ -61,7 +63,7 @@ export async function readServiceFiles(
   problems.throwIfAny();
   const locate: ServiceFiles["locate"] = (message, at) =>
     withPosition(drafts, problems.concealed(message), at);
-  const specs = specsOf(drafts, problems, locate);
+  const specs = specsOf(drafts, models, problems, locate);
   const selected = withDependencies(options.only ?? [], specs).map(({ name }) => name);
   for (const { missingEnvFiles = [] } of drafts.filter(({ name }) => selected.includes(name)))
     for (const { file, origin } of missingEnvFiles)
@@ -83,6 +85,7 @@ export async function readServiceFiles(
     directory: basename(dirname(first)).replace(/\p{Cc}/gu, ""),
     path: oneLine(models.length > 0 ? first : dirname(first)),
     profiles: [...new Set(models.flatMap(({ profiles }) => profiles))].slice(0, 32).map(oneLine),
+    readsStandby: true,
     services: [...new Set([...drafts.map(({ name }) => name), ...models.flatMap(({ defined }) => defined)])],
     sharedNetworks: [...new Set(drafts.flatMap(({ sharedNetworks }) => sharedNetworks))],
     expectedData: drafts.flatMap(({ name, expectedData }) =>
@@ -111,16 +114,27 @@ export async function readServiceFiles(
 
 function specsOf(
   drafts: readonly Draft[],
-  { notes }: Problems,
+  models: readonly ComposeServices[],
+  problems: Problems,
   locate: ServiceFiles["locate"],
 ): ServiceSpec[] {
   try {
-    return checkedSpecs(drafts.map((draft) => draft.toJson()));
+    let specs = checkedSpecs(drafts.map((draft) => draft.toJson()));
+    for (const { standby, drafts: own } of models.filter((model) => model.standby)) {
+      const marked = withStandby(specs, standby);
+      const next = specs.map((spec, index) => (own.includes(drafts[index]!) ? marked[index]! : spec));
+      if (!next.some((spec) => spec.standby))
+        problems.note(
+          "Standby has no effect: no service has a volume, other than databases that replicate themselves",
+        );
+      specs = checkedSpecs(next);
+    }
+    return specs;
   } catch (error) {
     if (error instanceof ServiceError)
       throw new ServiceFileError([
         locate(error.message, error.detail.at),
-        ...notes.filter((note) => note.startsWith("warning")),
+        ...problems.notes.filter((note) => note.startsWith("warning")),
       ]);
     throw error;
   }

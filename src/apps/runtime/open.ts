@@ -47,7 +47,9 @@ import type {
 } from "../replicas/host/replica-host.ts";
 import { Directory } from "../services/shell/directory.ts";
 import type { LeaderAccess } from "../services/shell/leader-access.ts";
+import { volumesDirectory } from "../spec/volumes.ts";
 import { isSoleWriter } from "./core/sole-writer.ts";
+import { switchoverOf } from "./core/switchover.ts";
 
 /** Systemd gives a service 90 s to stop, unless it is told otherwise. */
 const leaveMs = 60_000;
@@ -111,7 +113,6 @@ export async function openRuntime(context: Context): Promise<Opened> {
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
   context.onOverlay(overlay.resolve);
   const replicas = replicaOptions(config.dataDir, (await usesSystemd(config)) ? "systemd" : "embedded");
-  const local = new LocalReplicas();
   const cluster: ClusterView = {
     machine: options.machineId,
     get registry() {
@@ -119,6 +120,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
     },
     isSoleWriter: (service, version, path) => isSoleWriter(units.view.registry, service, version, path),
   };
+  const local = new LocalReplicas(volumesDirectory, cluster);
   const imageChecker = lazy(async () => {
     const { ImageIntegrity } = await import("../replicas/host/image-integrity.ts");
     return new ImageIntegrity({ clock, logger });
@@ -196,7 +198,9 @@ export async function openRuntime(context: Context): Promise<Opened> {
   const fleetRoutes = [fleetApi({ version: fleetVersion }, { units }), serveRoutes(unitRoutes, { units })];
   let leaving: Promise<void> | null = null;
   const leave = (): Promise<void> => {
-    leaving ??= units.leave(leaveMs).finally(() => ingressUnit.leave());
+    leaving ??= units
+      .leave(leaveMs, () => switchoverOf(units.view.registry, machineId))
+      .finally(() => ingressUnit.leave());
     return leaving;
   };
   const hosts: HostsService = {

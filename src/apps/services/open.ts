@@ -32,7 +32,9 @@ interface Context extends AgentContext {
 /** What a deploy asks of the volumes and the images. */
 export interface DeployExtensions {
   readonly volumeSearch: ExtensionPoint<
-    Required<Pick<OperationPorts, "findVolumes" | "hasFiles" | "removeVolume" | "saveImageData">>
+    Required<
+      Pick<OperationPorts, "findVolumes" | "hasFiles" | "removeVolume" | "saveImageData" | "prepareStandby">
+    >
   >;
   readonly imageLookup: ExtensionPoint<NonNullable<OperationPorts["lookUpImage"]>>;
 }
@@ -75,6 +77,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     hasFiles: (machine, paths) => points.volumeSearch.get().hasFiles(machine, paths),
     removeVolume: (...request) => points.volumeSearch.get().removeVolume(...request),
     saveImageData: (...request) => points.volumeSearch.get().saveImageData(...request),
+    prepareStandby: (...request) => points.volumeSearch.get().prepareStandby(...request),
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });

@@ -31,6 +31,9 @@ const application = object({
   directory: line.default("").describe("The last part of the files' directory"),
   path: line.optional().describe("The first Compose file on the client, or the directory of other files"),
   profiles: list(line, 32).optional().describe("The active profiles"),
+  readsStandby: flag
+    .optional()
+    .describe("A spec without `standby` should lose its standby. Otherwise it keeps the one that it has."),
   services: list(serviceName, listMax).describe("All that the files define, also in inactive profiles"),
   sharedNetworks: list(networkName, listMax).describe("Networks that do not get the project's prefix"),
   expectedData: list(object({ service: serviceName, target: absolutePath, path: line }), listMax).describe(

@@ -24,6 +24,8 @@ const withAnyValue: readonly string[] = [
     backupCommand replicaSet aliases constraints replicasPerHost resolvesToReplicas limitsOnly reservedCpuMillis reservedMemoryBytes
     mayComplete rebalance=off files.target files.content networks.aliases networks.internal`,
   ),
+  // services/core/standby.ts gives a deployer's specs the setting that the project has.
+  ...settings("standby.", "sizeBytes failover=automatic failover=manual"),
   ...settings(
     "container.",
     `entrypoint command environment.name environment.value user workingDirectory readOnly stopGraceMs init hostName capDrop

@@ -2,7 +2,7 @@
 import { shortDurationText } from "../../base/duration.ts";
 import { ServiceError } from "./errors.ts";
 import { isBlock, withoutLabelPasswords } from "./proxy-labels.ts";
-import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec } from "./spec.ts";
+import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec, standbyBytes } from "./spec.ts";
 
 interface SpecWithSecrets {
   readonly spec: ServiceSpec;
@@ -15,11 +15,11 @@ export function identityOf({ spec, secretVersions }: SpecWithSecrets): string {
   return JSON.stringify([{ ...normalized(spec), replicas: spec.replicas === "all" }, secrets]);
 }
 
-/** True if two versions differ at most in their routes, in the secrets of these, and in label passwords that `other` hides. */
+/** True if two versions differ at most in their routes and the secrets of these, the size of their standby, and label passwords that `other` hides. */
 export function haveSameReplicas(one: SpecWithSecrets, other: SpecWithSecrets): boolean {
   const withoutRoutes = ({ spec: { routes: _routes, ...spec }, secretVersions }: SpecWithSecrets): string =>
     identityOf({
-      spec,
+      spec: spec.standby ? { ...spec, standby: { ...spec.standby, sizeBytes: standbyBytes.min } } : spec,
       secretVersions: Object.fromEntries(spec.secrets.map(({ name }) => [name, secretVersions[name]!])),
     });
   return [one, { ...one, spec: withoutLabelPasswords(one.spec) }]
@@ -149,6 +149,7 @@ function fieldLines(prefix: string, fields: object): string[] {
     if (Array.isArray(value)) return `${prefix}${key}: ${JSON.stringify(value)}`;
     if (typeof value === "object") return fieldLines(`${prefix}${key}.`, value);
     if (key === "memoryBytes") return `memory: ${memoryText(value as number)}`;
+    if (key === "sizeBytes") return `${prefix}size: ${memoryText(value as number)}`;
     if (key === "cpuMillis") return `cpu: ${(value as number) / 1000}`;
     if (key.endsWith("Ms")) return `${prefix}${key.slice(0, -2)}: ${shortDurationText(value as number)}`;
     return `${prefix}${key}: ${value}`;

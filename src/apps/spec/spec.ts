@@ -198,6 +198,9 @@ const replicaCount = integer(
   `a number from 0 to ${serviceLimits.replicas}, or all`,
 );
 
+export const standbyBytes = { min: 2 ** 30, max: 2 ** 44 } as const;
+const standbySize = integer(standbyBytes.min, standbyBytes.max, "from 1G to 16T").example(20 * 2 ** 30);
+
 const service = object(
   {
     name: serviceName,
@@ -288,6 +291,14 @@ const service = object(
     replicaSet: text(/^\w[\w.-]{0,62}$/, 'a name of at most 63 letters, digits, ".", "-" and "_"', "orders")
       .optional()
       .describe("The services of a project with the same name here are members of one database"),
+    standby: object({
+      sizeBytes: standbySize,
+      failover: choice("automatic", "manual").default("automatic"),
+    })
+      .optional()
+      .describe(
+        "Keeps a copy of the volumes on a second host, with those of the project's other such services",
+      ),
   },
   "ServiceSpec",
 );

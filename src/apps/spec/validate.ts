@@ -9,6 +9,7 @@ import { sharingProblem } from "./mounts.ts";
 import { defaultProject, isProjectName } from "./names.ts";
 import { ingressPorts, routeId, routeProblem } from "./route.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, serviceLimits } from "./spec.ts";
+import { standbyProblem } from "./standby.ts";
 
 /** The field, as a path such as `volumes.0`, and what is wrong with it. */
 type Problem = readonly [field: string, message: string];
@@ -116,6 +117,8 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
   }
   const sharing = sharingProblem(spec, spec.replicas);
   if (sharing) yield ["replicas", sharing];
+  const standby = standbyProblem(spec);
+  if (standby) yield [...standby];
   if (spec.backupCommand && (spec.backup || spec.mode === "job"))
     yield ["backupCommand", "BackupCommand= cannot be used with Backup=no or in a job"];
   if (spec.replicaSet && (spec.primary || spec.mode === "job" || spec.replicas === "all"))

@@ -26,7 +26,12 @@ export interface Place {
    * is all that earlier releases create.
    */
   readonly generation: number;
+  /** Set if the directory is in its project's pool (standby.ts): the generation of the subvolume that holds it. */
+  readonly subvolume?: number | undefined;
 }
+
+/** The cause of a kept copy whose every write the next host has. The leader deletes it once a standby has them too. */
+export const switchoverCause = "switchover";
 
 /** Data that a move, an import or a restore has replaced. No replica uses it, and only `agent volume remove` deletes it. */
 export interface KeptCopy extends Place {
@@ -36,7 +41,7 @@ export interface KeptCopy extends Place {
   readonly sizeBytes: number | null;
 }
 
-export type TaskKind = "move" | "import" | "export" | "restore" | "reset" | "remove";
+export type TaskKind = "move" | "import" | "export" | "restore" | "reset" | "remove" | "failover";
 
 /** No replica may use the volume while its task is `stopping` or `finishing`. */
 export type TaskPhase = "copying" | "stopping" | "finishing" | "done" | "failed";
@@ -53,6 +58,8 @@ export interface Task {
   readonly problem: string | null;
   /** The move stops its member of a replica set only while the others are stable. */
   readonly inTurn?: true;
+  /** The volume's `subvolume` if the task succeeds. */
+  readonly subvolume?: number;
 }
 
 export type Sharing = NonNullable<VolumeSpec["sharing"]>;
@@ -78,11 +85,47 @@ export interface Volume extends VolumeName, Place {
   readonly task: Task | null;
 }
 
+/** `copying`: the standby has no complete copy of the present data yet. `waiting`: the primary is lost, and only a command replaces it. */
+export const standbyStates = ["current", "copying", "stale", "missing", "waiting"] as const;
+
+export interface Failover {
+  readonly time: number;
+  readonly from: string;
+  readonly to: string;
+  /** Writes between this time and the failover are only in the kept copies. */
+  readonly lostSince: number;
+}
+
+export function lossText({ time, from, to, lostSince }: Failover): string {
+  const [since, until] = [lostSince, time].map((ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`);
+  return `failed over from ${from} to ${to}; any writes from ${since} to ${until} are only in the kept copy on ${from}`;
+}
+
+export interface StandbyRecord {
+  /** The machine that has the volumes. */
+  readonly primary: string;
+  /** The generation of the subvolume that holds them there. */
+  readonly subvolume: number;
+  readonly standby: string | null;
+  /** Other machines that may still have a pool. */
+  readonly former: readonly string[];
+  /** Of each pool. It never shrinks. */
+  readonly sizeBytes: number;
+  readonly state: (typeof standbyStates)[number];
+  readonly problem: string | null;
+  /** The machines whose pool is short of space. */
+  readonly lowSpace: readonly string[];
+  /** The latest one that may have lost writes. */
+  readonly failover: Failover | null;
+}
+
 /** It stays when its last volume is removed, so that no generation repeats. */
 export interface OwnerRecord {
   readonly format: 1;
   readonly lastGeneration: number;
   readonly volumes: readonly Volume[];
+  /** Only in the record of a `standbyOwner`, which has no volumes. */
+  readonly standby?: StandbyRecord | undefined;
 }
 
 export function isOwnerRecord(value: unknown): value is OwnerRecord {
@@ -136,17 +179,18 @@ export function isHeld({ task }: Volume): boolean {
 
 /** The record after a task has given the volume other data. A host path is the user's, so no copy of it is listed. */
 export function relocated(volume: Volume, place: Place, cause: string, wallMs: number): Volume {
-  const { machine, host, generation, sizeBytes, copies } = volume;
+  const { machine, host, generation, subvolume, sizeBytes, copies } = volume;
   const id = Math.max(0, ...copies.map((copy) => copy.id)) + 1;
   const kept = isHostPath(volume)
     ? []
-    : [{ id, machine, host, generation, keptAt: wallMs, cause, sizeBytes }];
-  return { ...volume, ...place, sizeBytes: null, copies: [...copies, ...kept] };
+    : [{ id, machine, host, generation, keptAt: wallMs, cause, sizeBytes, ...(subvolume && { subvolume }) }];
+  return { ...volume, ...place, subvolume: place.subvolume, sizeBytes: null, copies: [...copies, ...kept] };
 }
 
 /** The end of every message about data that is out of reach. */
 export function waysOut(
-  volume: VolumeName & Partial<Pick<Volume, "instance" | "machine" | "copies" | "lastBackupAt">>,
+  volume: VolumeName &
+    Partial<Pick<Volume, "instance" | "machine" | "copies" | "lastBackupAt" | "subvolume">>,
   isReplicated = false,
 ): string {
   const id = volumeId(volume);
@@ -156,6 +200,7 @@ export function waysOut(
   if (isHostPath(volume))
     return `restore your own backup on another host and run agent volume move ${id} --to HOST --already-copied, or ${empty}`;
   const ways = [
+    ...(volume.subvolume ? [`use the standby with agent volume promote ${id}`] : []),
     ...(volume.lastBackupAt === null ? [] : [`restore a backup with agent volume restore ${id}`]),
     ...(copy
       ? [`return to the kept copy on ${copy.host} with agent volume restore ${id} --copy ${copy.id}`]

@@ -39,6 +39,7 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
   context.volumeSearch.provide({
     findVolumes: async () => (await volumes.leader.local())?.find(),
     removeVolume: async (...request) => (await volumes.leader.local())?.removeFor(...request),
+    prepareStandby: async (...request) => (await volumes.leader.local())?.standbys.beforeDeploy(...request),
     saveImageData: async (...request) => (await hosts()).saveImageData(...request),
     async hasFiles(machine, paths) {
       const [remote, signal] = [await hosts(), AbortSignal.timeout(pathCheckMs)];

@@ -36,6 +36,11 @@ export const atOption: Readonly<Record<string, Option>> = {
 
 export const restoreOptions: Readonly<Record<string, Option>> = {
   ...atOption,
+  from: {
+    type: "string",
+    describe: "Use a snapshot of this volume, whose project has a standby",
+    noVariable: true,
+  },
   only: flag("Do not restore the other volumes of the replica"),
   all: flag("Restore every volume whose host is down or whose directory is missing"),
 };

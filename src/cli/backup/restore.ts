@@ -33,13 +33,14 @@ interface RestoreOutput extends Report {
 export const handleRestore: Handler = async (given, terminal) => {
   const [id, at, to, only] = [given.maybe("volume"), atOf(given), given.maybe("to"), given.flag("only")];
   if (given.flag("all") === (id !== undefined)) throw usageError("name one volume, or pass --all");
-  if (id === undefined && (to !== undefined || only))
-    throw usageError("--all cannot be combined with --to or --only");
+  const from = given.maybe("from");
+  if (id === undefined && ((to ?? from) !== undefined || only))
+    throw usageError("--all cannot be combined with --to, --from or --only");
   const client = await connect(given, terminal);
   const context = { client, given, terminal };
   const job = await (id === undefined
     ? client.call("POST /argosy/v1/backup/restore", { body: { at } })
-    : client.call("POST /argosy/v1/volumes/:id/restore", { ...ofVolume(id), body: { at, to, only } }));
+    : client.call("POST /argosy/v1/volumes/:id/restore", { ...ofVolume(id), body: { at, to, only, from } }));
   const {
     backups,
     tasks,

@@ -29,11 +29,13 @@ export async function submit(
     const { application, ...plain } = body;
     if (
       application?.path !== undefined &&
-      /^application\.(path|profiles)$/.test(error.detail.at?.field ?? "")
+      /^application\.(path|profiles|readsStandby)$/.test(error.detail.at?.field ?? "")
     ) {
-      const { path: _path, profiles: _profiles, ...known } = application;
+      const { path: _path, profiles: _profiles, readsStandby: _readsStandby, ...known } = application;
       return submit({ ...body, application: known }, client, terminal, simplify);
     }
+    if (error.detail.at?.field === "standby" && error.message.includes("is not a known field"))
+      throw failure("the server runs a release without Standby; upgrade all servers");
     if (error.detail.at?.field === "application.only")
       throw failure("the server runs a release that can only deploy whole files; upgrade all servers");
     // Those releases have no error code for this.

@@ -1,6 +1,12 @@
 /** `agent project list`, `status` and `remove`. */
 import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
-import type { DeployView, ProjectStatus, ProjectSummary } from "../../apps/services/core/project-status.ts";
+import {
+  type DeployView,
+  type HostLoss,
+  lossOutcomeText,
+  type ProjectStatus,
+  type ProjectSummary,
+} from "../../apps/services/core/project-status.ts";
 import { assertDeletesData } from "../../apps/spec/grant.ts";
 import { defaultProject } from "../../apps/spec/names.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
@@ -73,12 +79,24 @@ export const handleStatus: Handler = async (given, terminal) => {
   });
   const volumes = columns(project.volumes, { VOLUME: ({ id }) => id, HOST: ({ host }) => host });
   const parts = [services, project.volumes.length > 0 && volumes, ...(record ? recordTexts(record) : [])];
-  return show(given, terminal, { ...project, deploys: record?.deploys ?? [] }, () =>
+  const { deploys = [], hostLoss, standby } = record ?? {};
+  return show(given, terminal, { ...project, deploys, hostLoss, standby }, () =>
     parts.filter(Boolean).join("\n"),
   );
 };
 
-function recordTexts({ status, stopped, source, operation, deploys, services }: ProjectStatus): string[] {
+function hostLossText(losses: readonly HostLoss[]): string {
+  const table = columns(losses, {
+    "IF LOST": ({ host }) => host,
+    "THE PROJECT": lossOutcomeText,
+    "AND LOSES": ({ loses }) => loses.join("; ") || "nothing",
+  });
+  const advice = [...new Set(losses.flatMap((each) => each.advice))];
+  return table + advice.map((text) => escaping`To survive that, ${text}\n`).join("");
+}
+
+function recordTexts(record: ProjectStatus): string[] {
+  const { status, stopped, source, operation, deploys, services, hostLoss = [], standby } = record;
   const changesOf = ({ added, changed, pruned }: DeployView): string =>
     Object.entries({ added, changed, pruned })
       .flatMap(([verb, names]) => (names.length > 0 ? `${verb} ${names.join(", ")}` : []))
@@ -96,12 +114,20 @@ function recordTexts({ status, stopped, source, operation, deploys, services }: 
   const facts = {
     Status: stopped && !status.includes("stop") ? `stopped; ${status}` : status,
     "Never deployed": failed && `${failed}; deploy a fix, or run agent service remove ${failed}`,
+    Standby:
+      standby &&
+      `${standby.state}; the volumes are on ${standby.primary}${standby.host ? `, and their copy on ${standby.host}` : ""}`,
     "Deployed from": source?.path,
     Profiles: source?.profiles.join(", "),
     Operation: operation && `${operation}; follow it with agent operation follow ${operation}`,
   };
   const lines = Object.entries(facts).map(([title, value]) => (value ? escaping`${title}: ${value}\n` : ""));
-  return [deploys.length > 0 ? history : "", lines.join("")];
+  const problems = standby?.problems.map((text) => escaping`Problem: ${text}\n`) ?? [];
+  return [
+    hostLoss.length > 0 ? hostLossText(hostLoss) : "",
+    deploys.length > 0 ? history : "",
+    [...lines, ...problems].join(""),
+  ];
 }
 
 export const handleRemove: Handler = async (given, terminal) => {

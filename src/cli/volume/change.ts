@@ -1,4 +1,4 @@
-/** `agent volume move`, `restore` and `remove`. */
+/** `agent volume move`, `promote`, `restore` and `remove`. */
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
@@ -23,15 +23,28 @@ export const handleMove: Handler = async (given, terminal) => {
   return showResult(await completeMove(start, body, context), context);
 };
 
+export const handlePromote: Handler = async (given, terminal) => {
+  const body = { to: given.maybe("to"), force: given.flag("force"), dryRun: given.flag("dry-run") };
+  const client = await connect(given, terminal);
+  const start = await client.call("POST /argosy/v1/volumes/:id/promote", {
+    ...ofVolume(given.text("volume")),
+    body,
+  });
+  if (!body.dryRun) return followTask(start, `promoted on ${start.host}`, { client, given, terminal });
+  const lines = [`${start.volumes.join(", ")} would be promoted on ${start.host}`, ...(start.warnings ?? [])];
+  return show(given, terminal, start, () => lines.map((line) => escaping`${line}\n`).join(""));
+};
+
 export const handleRestore: Handler = async (given, terminal) => {
   const [copy, isEmpty] = [copyOf(given), given.flag("empty")];
   if (copy === undefined && !isEmpty)
     return (await import("../backup/restore.ts")).handleRestore(given, terminal);
   const id = given.maybe("volume");
-  const hasOthers = given.flag("all") || (given.maybe("at") ?? given.maybe("only")) !== undefined;
+  const hasOthers =
+    given.flag("all") || (given.maybe("at") ?? given.maybe("from") ?? given.maybe("only")) !== undefined;
   if (id === undefined || hasOthers || (isEmpty && copy !== undefined))
     throw usageError(
-      "--empty and --copy need one volume, and cannot be combined with each other, --at, --all or --only",
+      "--empty and --copy need one volume, and cannot be combined with each other, --at, --from, --all or --only",
     );
   const [named, to] = [ofVolume(id), given.maybe("to")];
   const client = await connect(given, terminal);

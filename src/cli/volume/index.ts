@@ -89,10 +89,27 @@ export const volume: Group = {
       ],
       load: async () => (await import("./change.ts")).handleMove,
     },
+    {
+      name: "promote",
+      summary: "Start a project's services on its standby; the writes that it lacks stay in a kept copy",
+      positionals: "<volume>",
+      options: {
+        to: to("the host with the newest copy"),
+        force: flag("Go on if the volume's host is up, but cannot send its last writes"),
+        "dry-run": flag("Show the age of the copy, and change nothing"),
+        ...taskOptions,
+      },
+      examples: [
+        ["volume promote db.shop/data --dry-run", "Show what a promotion would lose"],
+        ["volume promote db.shop/data", "Run shop on its standby, with all of its volumes"],
+      ],
+      load: async () => (await import("./change.ts")).handlePromote,
+    },
     volumeBackup,
     {
       name: "restore",
-      summary: "Replace a volume with a backup, a kept copy or an empty directory; the previous data is kept",
+      summary:
+        "Replace a volume with a backup, snapshot, kept copy or empty directory; the previous data is kept",
       positionals: "[volume]",
       options: {
         to: to("its current host, or another if that is down"),
@@ -104,6 +121,8 @@ export const volume: Group = {
       examples: [
         ["volume restore db/data", "Restore the newest backup"],
         ["volume restore db/data --at 2026-03-01T04:00:00Z --to h2", "Restore an earlier backup on h2"],
+        ["volume restore db.shop/data --at 10m", "Return a volume with a standby to ten minutes ago"],
+        ["volume restore db.test/data --from db.shop/data", "Fill another project from the newest snapshot"],
         ["volume restore --all", "Restore the volumes of all lost hosts"],
         ["volume restore db/data --empty", "Start db without its data"],
       ],

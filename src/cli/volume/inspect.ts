@@ -1,5 +1,6 @@
 /** `agent volume list` and `status`. */
-import type { TaskView } from "../../apps/volumes/core/views.ts";
+import { lossText } from "../../apps/spec/volumes.ts";
+import type { StandbyView, TaskView, VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import type { Handler } from "../command.ts";
@@ -19,6 +20,9 @@ export const handleList: Handler = async (given, terminal) => {
       VOLUME: ({ id }) => id,
       SERVICES: ({ services }) => services.join(","),
       HOST: ({ host }) => host,
+      ...(volumes.some(({ standby }) => standby) && {
+        STANDBY: ({ standby }: VolumeView) => standby?.host ?? null,
+      }),
       STATE: ({ state }) => state,
       SIZE: ({ sizeBytes }) => sizeOf(sizeBytes),
       "LAST BACKUP": ({ lastBackupAt }) => timeText(lastBackupAt),
@@ -42,6 +46,7 @@ export const handleStatus: Handler = async (given, terminal) => {
     ["Last backup", volume.type === "named" ? timeText(volume.lastBackupAt) || "none" : ""],
     ["Sharing", volume.sharing ?? ""],
     ["Slot", `${volume.slot ?? ""}`],
+    ...(volume.standby ? standbyFacts(volume.standby) : []),
     ["Operation", volume.task ? taskText(volume.task) : ""],
     ...volume.problems.map((problem) => ["Problem", problem] as const),
   ];
@@ -60,6 +65,18 @@ export const handleStatus: Handler = async (given, terminal) => {
     () => lines.join("") + (volume.copies.length > 0 ? `\n${copies}` : ""),
   );
 };
+
+function standbyFacts(standby: StandbyView): (readonly [label: string, value: string])[] {
+  const { host, state, ageMs, failover, sizeBytes, freeBytes, snapshots, lastFailover } = standby;
+  const age = ageMs === null ? "" : `, had every write ${Math.ceil(ageMs / 1000)} s ago`;
+  const range = `, from ${timeText(snapshots[0] ?? null)} to ${timeText(snapshots.at(-1) ?? null)}`;
+  return [
+    ["Standby", host === null ? "none" : `${host}, ${state}${age}`],
+    ["Failover", `${failover}${lastFailover ? `; last ${lossText(lastFailover)}` : ""}`],
+    ["Pool", `${sizeOf(sizeBytes)}${freeBytes === null ? "" : `, ${sizeOf(freeBytes)} free`}`],
+    ["Snapshots", `${snapshots.length}${snapshots.length > 0 ? range : ""}`],
+  ];
+}
 
 function taskText({ kind, phase, host, startedAt, bytes, problem }: TaskView): string {
   const copied = bytes ? `, ${binarySizeText(bytes)} copied` : "";

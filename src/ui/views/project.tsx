@@ -11,6 +11,7 @@ import { usePoll } from "../live.ts";
 import { type Project as ProjectView, projectsOf, total } from "../model/projects.ts";
 import { routeState, serviceState } from "../model/states.ts";
 import { count, plural } from "../model/text.ts";
+import { HostLossCard } from "./host-loss.tsx";
 import { RouteLink, RouteTable, useRoutes } from "./routes.tsx";
 import { ServiceTable } from "./services.tsx";
 import { cpuText, sizeText, UsageCharts, useUsage } from "./usage.tsx";
@@ -121,6 +122,7 @@ export function Project({ name, services }: Cluster & { name: string }): JSX.Ele
                   <RouteTable routes={routes} />
                 </Card>
               )}
+              <HostLossCard project={name} />
               <UsageCharts of={{ project: name }} usage={usage} />
             </>
           ) : (

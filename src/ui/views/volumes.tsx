@@ -89,7 +89,16 @@ function VolumeTable({
           ),
         },
         { title: "State", cell: (volume) => <Badge {...volumeState(volume)} /> },
-        { title: "Machine", kind: "optional", cell: ({ host }) => <Name text={host} /> },
+        {
+          title: "Machine",
+          kind: "optional",
+          cell: ({ host, standby }) => (
+            <>
+              <Name text={host} />
+              {standby?.host && <small>{visible(`standby on ${standby.host}: ${standby.state}`)}</small>}
+            </>
+          ),
+        },
         {
           title: "Size",
           kind: "optional",

@@ -16,6 +16,8 @@ export interface LeavingOptions {
   readonly isAlone: boolean;
   /** Longest that all of it may take; what still stops then is left to the service manager. */
   readonly withinMs: number;
+  /** Whether the leader is moving data off this machine, or will once it sees the drain. */
+  readonly dataMove?: (() => "none" | "expected" | "running") | undefined;
 }
 
 export interface LeavingModules {
@@ -39,12 +41,25 @@ export async function leaveMachine(options: LeavingOptions, modules: LeavingModu
   logger.info({ units: machine.holds }, "draining machine");
   machine.drain();
   if (options.isAlone) logger.info({}, "no other machine to move units to; stopping them");
-  else await handOver(options.machineId, end, modules);
+  else {
+    await awaitDataMove(options, end, clock);
+    await handOver(options.machineId, end, modules);
+  }
   machine.letGo();
   const stopped = await isThrough(() => machine.holds === 0, end, clock);
   if (stopped) await sayFarewell(options.machineId, end, modules);
   else logger.warn({ units: machine.holds }, "drain timed out; some units are still stopping");
   logger.info({}, "drain finished");
+}
+
+/** A move that has not begun within `contactMs` has no target, or there is no leader. */
+async function awaitDataMove({ dataMove }: LeavingOptions, end: Instant, clock: Clock): Promise<void> {
+  if (!dataMove) return;
+  const limit = Instant(end - contactMs);
+  while (await isThrough(() => dataMove() !== "expected", earlier(limit, contactMs, clock), clock)) {
+    if (dataMove() === "none") return;
+    if (!(await isThrough(() => dataMove() !== "running", limit, clock))) return;
+  }
 }
 
 /** Until the engine takes nothing away any more. */

@@ -28,7 +28,7 @@ import type { UnitOption } from "../core/unit-file.ts";
 import { EngineAccess } from "./engine-access.ts";
 import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { EngineLoop } from "./engine-loop.ts";
-import { leaveMachine } from "./leaving.ts";
+import { type LeavingOptions, leaveMachine } from "./leaving.ts";
 import { MachineLoop } from "./machine-loop.ts";
 import { NameOrder } from "./name-order.ts";
 import type { CheckIns, FindHost, LeaderLocator, PeerHttp, WatchedHosts } from "./ports.ts";
@@ -219,14 +219,14 @@ export class UnitsModule implements UnitsService {
   }
 
   /** Hands this machine's units over to the others; see leaveMachine. Resolves at once where none are run. */
-  async leave(withinMs: number): Promise<void> {
+  async leave(withinMs: number, dataMove?: LeavingOptions["dataMove"]): Promise<void> {
     const { kv, clock, logger } = this.#modules;
     const machine = this.#machine;
     if (!machine) return;
     const { machineId } = this.#options;
     const machines = await this.machines().catch(() => null);
     const isAlone = machines?.every(({ id, condition }) => id === machineId || condition !== "live") ?? false;
-    const options = { machineId, isAlone, withinMs };
+    const options = { machineId, isAlone, withinMs, dataMove };
     await leaveMachine(options, { machine, view: this.view, kv, clock, logger });
   }
 

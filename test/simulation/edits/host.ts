@@ -22,6 +22,7 @@ interface Replica {
 }
 
 export const ttlMs = 12_000;
+const fenceMs = (ttlMs * 2) / 3;
 const watchMs = 10;
 const stableMs = 200;
 const stopMs = { usual: 100, slow: 9000 } as const;
@@ -82,8 +83,30 @@ export class Host {
     });
   }
 
+  /** The service, and the directory of each of its mounts, for every process. */
+  get writers(): { settings: ReplicaSettings; directories: readonly Files[] }[] {
+    return [...this.#replicas.values()].flatMap(({ settings, process }) =>
+      process ? { settings, ...process } : [],
+    );
+  }
+
+  /** The fence stops the units with Lost=stop, unless the host is back in time. */
+  cutOff(registry: Registry): void {
+    if (this.stale) return;
+    this.stale = registry;
+    const { agenda } = this.#world.clock;
+    agenda.at(agenda.now + fenceMs, () => {
+      for (const replica of this.stale === registry ? this.#replicas.values() : []) {
+        if (replica.unit.requirements.lost !== "stop") continue;
+        if (replica.process) this.#exit(replica);
+        this.#replicas.delete(replica.name);
+      }
+    });
+  }
+
   powerOff(): void {
     this.isOn = false;
+    this.#world.pools.reboot(this.id);
     this.#hasRegistry = false;
     for (const { process } of this.#replicas.values())
       if (process) this.#world.events.push({ type: "kill", id: process.id });
@@ -106,6 +129,7 @@ export class Host {
       if (assigned.get(replica.name)?.content.hash !== replica.unit.content.hash) this.#stop(replica);
     for (const [name, unit] of assigned) {
       const { options } = unit.content;
+      if (this.stale && unit.requirements.lost === "stop") continue;
       if (!this.#replicas.has(name))
         this.#replicas.set(name, {
           name,

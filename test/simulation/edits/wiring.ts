@@ -8,6 +8,7 @@ export const features = [
   "overlay",
   "systemd",
   "volumes",
+  "btrfs",
   "ports",
   ...settingFeatures.filter(
     (name) =>

@@ -8,6 +8,7 @@ import { openOperations, type VolumeOperations } from "../../../src/apps/volumes
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
 import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
+import { FakePools } from "../../support/fake-pools.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { FakeRestic } from "./backups.ts";
@@ -45,6 +46,10 @@ export class World {
   readonly disks = new FakeDisks({
     registryOf: (machine) => this.host(machine).registry,
     isInUse: (machine, files) => this.host(machine).uses(files),
+  });
+  readonly pools = new FakePools(this.disks, {
+    now: () => this.clock.now(),
+    registryOf: (machine) => this.host(machine).registry,
   });
   readonly restic = new FakeRestic(this);
   /** By service, the unit that its members have elected. */
@@ -136,7 +141,7 @@ export class World {
     agenda.at(start, () => {
       if (type === "leader change") this.electLeader();
       if (type === "power loss") host.powerOff();
-      if (type === "partition") host.stale ??= this.store.snapshot();
+      if (type === "partition") host.cutOff(this.store.snapshot());
       if (type === "slow stops") host.stopsSlowly = true;
       this.electPrimaries();
     });
@@ -184,12 +189,13 @@ export class World {
         throw new ServiceError("services.unavailable", `${name} is not responding`);
       return work();
     };
-    const hosts = this.disks.hosts(on);
+    const hosts = this.pools.extend(this.disks.hosts(on), on);
     const volumes = openOperations(controller, { clock, logger: silent, serverNames, hosts });
     this.volumes = volumes;
     this.backups = new BackupOperations(volumes.leader, {
       clock,
       logger: silent,
+      standbys: volumes.standbys,
       secrets: { readInternal: async () => Buffer.from("{}") },
       callHost: (machine, call) => on(machine, () => this.restic.onHost(machine, call)),
     });
@@ -200,6 +206,7 @@ export class World {
       secrets: { currentVersions: async () => new Map(), list: async () => [] },
       removeVolume: volumes.removeFor,
       saveImageData: (machine) => on(machine, () => this.host(machine).collectImageVolumes()),
+      prepareStandby: (specs, isDryRun) => volumes.standbys.beforeDeploy(specs, isDryRun),
       findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
       hasFiles: (machine, paths) =>

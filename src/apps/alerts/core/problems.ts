@@ -19,6 +19,7 @@ import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
 import { addressFindings, routeFindings, unprovenRoutes } from "./routes.ts";
 import { serviceFindings } from "./services.ts";
+import { standbyFindings } from "./standby.ts";
 import { unitFindings } from "./units.ts";
 import type { AlertView, ClusterProblem } from "./views.ts";
 
@@ -77,6 +78,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   outages.keepOnly(cluster.catalog.names);
   all.push(...routeFindings(table.routes, down, cluster), ...(yield* unitFindings(cluster)));
   all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, [...table.secureHosts]));
+  all.push(...standbyFindings(cluster, lost));
   const findings = all.filter((each) => typeof each !== "string");
   // An outage must not wait for the long hold of a drained host.
   const urgent = new Set(findings.map(({ severity, causedBy }) => severity === "critical" && causedBy));

@@ -156,13 +156,15 @@ export const backupRoutes = {
     }),
     route("POST /argosy/v1/volumes/:id/restore", {
       summary: "Start restoring a volume, with the other volumes of its replica",
-      description: "It uses the newest backup, or the newest up to `at`. The previous data is kept.",
+      description:
+        "It uses the newest backup, or the newest snapshot or backup up to `at`. The previous data is kept.",
       ...starting,
       body: closed(
         {
           at,
           to: where(optional(text("h2", "A host name or machine ID")), { maxLength: 256 }),
           only: optional(flag(false, "Leave out the other volumes of the replica")),
+          from: where(optional(text("db.shop/data", "Use a snapshot of this volume")), { maxLength: 256 }),
         },
         { to: "h2" },
       ),

@@ -46,8 +46,8 @@ export interface RestoreResult extends Report {
   readonly isPlanned: boolean;
 }
 
-export function backupView({ volume, time, kind, snapshot, host }: BackupView): BackupView {
-  return { volume, time, kind, snapshot, host };
+export function backupView({ volume, time, kind, snapshot, host, snapshotOf }: BackupView): BackupView {
+  return { volume, time, kind, snapshot, host, ...(snapshotOf && { snapshotOf }) };
 }
 
 /** Never empty for an operation that has failed or was cancelled. */

@@ -44,7 +44,7 @@ export interface Settings {
 }
 
 /** `idle`: no replica was writing. `freeze`: a live pass and a frozen one. `dump`: the output of a command. */
-export type Method = "idle" | "reflink" | "freeze" | "dump";
+export type Method = "idle" | "reflink" | "freeze" | "dump" | "snapshot";
 
 export interface Pause {
   readonly method: Method;

@@ -25,11 +25,11 @@ import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
 import { policyOf } from "./status.ts";
 import type { BackupView, RestoreRequest } from "./views.ts";
 
-export interface RestorePlan {
+export interface RestorePlan<Source extends BackupView = BackupView> {
   /** All that the task replaces. Those without a backup in `backups` start empty. */
   readonly volumes: readonly Volume[];
   readonly to: string;
-  readonly backups: readonly Backup[];
+  readonly backups: readonly Source[];
   /** The replica's volumes that are not restored. */
   readonly others: readonly Volume[];
 }
@@ -45,7 +45,7 @@ export function planRestore(
   { at, to: host, only, takesTied }: PlanRequest,
   listed: readonly Backup[],
   cluster: Cluster,
-): RestorePlan {
+): RestorePlan<Backup> {
   const { catalog } = cluster;
   const all = underPresentIds(listed, catalog.allVolumes()).filter(({ isExtra }) => !isExtra);
   const volume = volumeToRestore(text, all, cluster);
@@ -144,7 +144,9 @@ export function chooseAgain({ task, to, generations, wasLive }: RestorePart, clu
   return { volumes, to };
 }
 
-export function usingText({ volume, time, snapshot }: BackupView): string {
+export function usingText({ volume, time, snapshot, snapshotOf }: BackupView): string {
+  if (snapshotOf)
+    return `${volume}: using the snapshot of ${snapshotOf === volume ? "" : `${snapshotOf} from `}${isoTime(time)}`;
   return `${volume}: using the backup of ${isoTime(time)} (snapshot ${snapshot.slice(0, 8)})`;
 }
 

@@ -47,6 +47,8 @@ export interface RestoreRequest {
   readonly to?: string | undefined;
   /** Leaves out the other volumes of the replica. */
   readonly only?: boolean | undefined;
+  /** Reads the snapshots of this volume. */
+  readonly from?: string | undefined;
 }
 
 export interface ServiceRestoreRequest {
@@ -60,7 +62,10 @@ export interface ServiceRestoreRequest {
   readonly stop?: readonly string[] | undefined;
 }
 
-export type BackupView = Pick<Backup, "volume" | "time" | "kind" | "snapshot" | "host">;
+export interface BackupView extends Pick<Backup, "volume" | "time" | "kind" | "snapshot" | "host"> {
+  /** Set if `snapshot` is one of a pool: the volume to read there. */
+  readonly snapshotOf?: string;
+}
 
 /** Work that the leader does for a request. Without an operation, it is lost when the leader changes. */
 export interface JobView {

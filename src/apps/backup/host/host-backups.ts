@@ -1,4 +1,5 @@
 /** What the leader has a host do. Each request carries the credentials, and the host keeps nothing of them. */
+
 import { existsSync } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
 import { messageOf } from "../../../base/errors.ts";
@@ -15,6 +16,7 @@ import type { Dump } from "../core/status.ts";
 import { Capture } from "./capture.ts";
 import { type DumpHost, dumpOf, type LoadResult, loadInto } from "./dump.ts";
 import { thawAll } from "./freezer.ts";
+import { fromSnapshot } from "./pool-capture.ts";
 import { Restic } from "./restic.ts";
 import type { ResticHost } from "./restic-process.ts";
 
@@ -118,11 +120,10 @@ export class HostBackups {
         .map((replica) => ({ name: replica.unit.name, suspend: () => replica.suspend() }));
     const sources = volumes.map((volume) => ({ ...volume, path: directories.activePath(volume) }));
     await assertActive();
-    const captured = await new Capture(
-      { ...transfer, sources, writers, host, freezeLimitMs },
-      restic,
-      this.#host,
-    ).run();
+    const request = { ...transfer, sources, writers, host, freezeLimitMs };
+    const captured =
+      (await fromSnapshot(request, restic, directories.pools)) ??
+      (await new Capture(request, restic, this.#host).run());
     await assertActive();
     return captured;
   }
@@ -183,7 +184,7 @@ export class HostBackups {
           `snapshot ${snapshot.slice(0, 8)} does not contain ${volumeId(staged)}; choose another with --at`,
         );
       // restic has created NAME inside the staged directory, and NAME takes its place.
-      const aside = directories.sidePath(staged, { kind: "trash", generation });
+      const aside = directories.beside(path, staged, { kind: "trash", generation });
       await directories.exclusively(staged, async () => {
         await rename(`${path}/${name}`, aside);
         await rename(aside, path);

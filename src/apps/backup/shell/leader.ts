@@ -12,7 +12,9 @@ import { ServiceError } from "../../spec/errors.ts";
 import { projectOfVolume } from "../../spec/grant.ts";
 import { defaultProject } from "../../spec/names.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
+import { findVolume } from "../../volumes/core/groups.ts";
 import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";
+import type { Standbys } from "../../volumes/standby/shell/standbys.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
 import type { BackupView } from "../core/views.ts";
@@ -22,6 +24,7 @@ import { openRepository, type Repository, type RepositoryModules, requireSetting
 export interface BackupModules extends RepositoryModules {
   /** The images of restic that hosts may fetch although the settings do not name them yet. */
   readonly imagesInSetup?: Set<string>;
+  readonly standbys?: Pick<Standbys, "snapshotsOf" | "restore"> | undefined;
   /** The store's cluster ID. */
   readonly storeId: string;
   readonly admin: Pick<AdminClient, "snapshot">;
@@ -67,12 +70,12 @@ export class BackupLeader {
   }
 
   /** Records an operation, and returns its ID. */
-  begin(decide: (cluster: Cluster) => Omit<Intent, "project">): Promise<number> {
+  begin(decide: (cluster: Cluster) => Omit<Intent, "project">, needsRepository = true): Promise<number> {
     const { operations } = this.volumes.controller;
     return this.#begins.run(() =>
       this.volumes.step(({ cluster, write }) => {
         const intent = decide(cluster);
-        requireSettings(this.registry);
+        if (needsRepository) requireSettings(this.registry);
         const { length } = operations.active("backup", "restore");
         if (length >= jobLimits.running)
           throw new ServiceError("services.busy", `${length} backup operations are running; try again later`);
@@ -106,6 +109,7 @@ export class BackupLeader {
 
   /** Restores those of the task's volumes that have one of `backups` into their staged directories, and returns them. */
   fill(task: RunningTask, backups: readonly BackupView[]): Promise<Volume[]> {
+    if (backups.some(({ snapshotOf }) => snapshotOf)) return this.#fillFromSnapshots(task, backups);
     const { to } = task.volumes[0]!.task!;
     const restore = async (): Promise<Volume[]> => {
       const repository = await this.open();
@@ -123,6 +127,15 @@ export class BackupLeader {
       if (damage !== null) await this.jobs.attempt(() => this.updateState(() => ({ damage })));
       throw error;
     });
+  }
+
+  async #fillFromSnapshots(task: RunningTask, backups: readonly BackupView[]): Promise<Volume[]> {
+    for (const volume of task.volumes) {
+      const { snapshot, snapshotOf } = backups.find((backup) => backup.volume === volumeId(volume))!;
+      const source = findVolume(snapshotOf!, this.volumes.cluster.catalog);
+      await this.modules.standbys!.restore(volume, source, snapshot, task);
+    }
+    return [...task.volumes];
   }
 
   /** Waits until each host with volumes has reported to this leader or counts as down. */

@@ -1,4 +1,5 @@
 /** The backup commands as the leader performs them. The routes have checked the types of the arguments. */
+
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../operations/shell/runner.ts";
@@ -12,6 +13,7 @@ import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../c
 import { backupKeys } from "../core/records.ts";
 import { listedId, projectAndName, underPresentIds } from "../core/renames.ts";
 import { planServiceRestore, type ServiceRestoreRecord } from "../core/service-restore.ts";
+import { snapshotSourceOf } from "../core/snapshot-restore.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
 import type {
@@ -168,13 +170,15 @@ export class BackupOperations {
     user: string | undefined,
   ): Promise<JobView> {
     const requestedAt = Math.floor(this.#leader.modules.clock.wallMs());
+    const mayUseSnapshot =
+      volume !== null && snapshotSourceOf(volume, given, this.#leader.volumes.cluster) !== undefined;
     const id = await this.#leader.begin((cluster) => {
       const machines = new Set(cluster.catalog.allVolumes().map(({ machine }) => machine));
       const live = [...machines].filter((machine) => isLive(machine, cluster));
       const request: RestoreIntent = { ...given, volume, requestedAt, live };
       const result: RestoreResult = { backups: [], problems: [], parts: [], isPlanned: false };
       return { kind: "restore", subject: volume ?? "all lost volumes", user, request, result };
-    });
+    }, !mayUseSnapshot);
     return this.#job(id);
   }
 

@@ -1,4 +1,5 @@
 /** Runs the operation that restores volumes. It records one task for each replica, together with its snapshots, and then follows them all. */
+
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RecordWrite } from "../../../records/core/record.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
@@ -16,6 +17,7 @@ import {
   type RestorePart,
   type RestoreResult,
 } from "../core/operations.ts";
+import { settingsIn } from "../core/records.ts";
 import { underPresentIds } from "../core/renames.ts";
 import {
   assertHostUnchanged,
@@ -25,6 +27,12 @@ import {
   type RestorePlan,
   restoredLines,
 } from "../core/restore.ts";
+import {
+  chooseSnapshot,
+  noSnapshotError,
+  planSnapshotRestore,
+  snapshotSourceOf,
+} from "../core/snapshot-restore.ts";
 import { type Backup, backupsOf } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
 import { problemLengthMax } from "./jobs.ts";
@@ -84,11 +92,30 @@ export class VolumeRestore {
       at = this.#isInherited ? requestedAt : undefined,
     } = record.request;
     if (volume !== null && this.#result.parts.length > 0) return;
+    if (volume !== null && (await this.#planSnapshot(volume, at))) return;
     show("listing the backups");
     const backups = backupsOf(await (await this.#leader.open()).restic(signal).snapshots());
     if (this.#isInherited) await this.#leader.awaitHosts(this.#operation);
     if (volume === null) await this.#planAll(at, backups);
     else await this.#addPart((cluster) => planRestore(volume, { at, to, only }, backups, cluster));
+  }
+
+  /** False if the restore needs a backup instead. */
+  async #planSnapshot(volume: string, at: number | undefined): Promise<boolean> {
+    const { signal, record } = this.#operation;
+    const { request } = record;
+    const leader = this.#leader;
+    if (this.#isInherited) await leader.awaitHosts(this.#operation);
+    const source = snapshotSourceOf(volume, request, leader.volumes.cluster);
+    if (!source) return false;
+    const snapshots = await leader.modules.standbys!.snapshotsOf(source, signal);
+    const snapshot = chooseSnapshot(snapshots, at);
+    if (!snapshot && request.from === undefined && settingsIn(leader.registry)) return false;
+    if (!snapshot) throw noSnapshotError(source, snapshots);
+    await this.#addPart((cluster) =>
+      planSnapshotRestore(volume, source, snapshot, request.only === true, cluster),
+    );
+    return true;
   }
 
   /** Every volume whose host is not live, or whose directory is missing. */

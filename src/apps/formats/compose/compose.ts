@@ -1,10 +1,12 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
+
 import { basename, join, resolve } from "node:path";
-import { serviceLimits } from "../../spec/spec.ts";
+import { serviceLimits, standbyBytes } from "../../spec/spec.ts";
+import type { StandbySetting } from "../../spec/standby.ts";
 import { readAlias } from "../container-options.ts";
 import { Draft, serviceNameOf } from "../draft.ts";
-import { fileError, type Problems, reject } from "../problems.ts";
-import { boolean, choice } from "../values.ts";
+import { fileError, type Problems, reject, suggestion } from "../problems.ts";
+import { boolean, bytes, choice } from "../values.ts";
 import { type ComposeModel, type LoadOptions, loadCompose, serviceNamesOf } from "./load.ts";
 import { joinNetwork } from "./networks.ts";
 import { readService } from "./service.ts";
@@ -27,6 +29,7 @@ export interface ComposeServices {
   readonly profiles: readonly string[];
   /** Those that have a profile. */
   readonly optional: readonly string[];
+  readonly standby: StandbySetting | undefined;
 }
 
 /** Without -f, files that have no service in common stand alone, each with its own directory and .env. */
@@ -52,7 +55,16 @@ function readModel(
   if (!root.entries().has("services"))
     throw fileError(root.origin, "a Compose file needs the top-level key services");
   // The specification defines `version` as informative.
-  const top = root.fields("version", "name", "services", "volumes", "networks", "secrets", "configs");
+  const top = root.fields(
+    "version",
+    "name",
+    "services",
+    "volumes",
+    "networks",
+    "secrets",
+    "configs",
+    "x-argosy",
+  );
   const all = top.services?.entries() ?? new Map<string, ComposeValue>();
   const profiles = options.profiles?.length
     ? options.profiles
@@ -108,10 +120,36 @@ function readModel(
   return {
     name,
     optional,
+    standby: top["x-argosy"] && standbyOf(top["x-argosy"]),
     profiles: profiles.filter(Boolean),
     drafts: [...drafts.values()],
     defined: [...all.keys()].map(serviceNameOf),
   };
+}
+
+/** Earlier releases ignore this block, and files keep anchors there, so only a key that resembles a setting is an error. */
+function standbyOf(block: ComposeValue): StandbySetting | undefined {
+  if (block.kind === "text" && /standby/i.test(block.node.value as string))
+    block.attempt(() => reject("expected a mapping such as { Standby: 20G }, with a space after the colon"));
+  if (block.kind !== "mapping") return undefined;
+  const entries = block.entries();
+  for (const [key, value] of entries) {
+    const meant = suggestion(key, ["Standby", "Failover"]);
+    if (meant && key !== "Standby" && key !== "Failover") value.attempt(() => reject(`unknown key${meant}`));
+  }
+  let setting: StandbySetting | undefined;
+  entries.get("Standby")?.attempt((value) => {
+    const sizeBytes = Math.ceil(bytes(value.text()) / 2 ** 20) * 2 ** 20;
+    if (sizeBytes < standbyBytes.min || sizeBytes > standbyBytes.max)
+      reject("expected a size from 1G to 16T, about twice that of the data");
+    setting = { sizeBytes, failover: "automatic" };
+  });
+  entries.get("Failover")?.attempt((value) => {
+    const failover = choice("automatic", "manual")(value.text());
+    if (!entries.has("Standby")) reject("it needs Standby, such as Standby: 20G");
+    setting &&= { ...setting, failover };
+  });
+  return setting;
 }
 
 function profilesOf(service: ComposeValue): string[] {

@@ -14,6 +14,7 @@ export const operationKinds = [
   "reset",
   "revert",
   "import",
+  "promote",
   "remove-volume",
   "backup",
   "restore",
@@ -109,6 +110,7 @@ const nouns: Partial<Record<OperationKind, string>> = {
   remove: "removal",
   "remove-volume": "removal",
   revert: "restore",
+  promote: "promotion",
 };
 
 /** Such as `the removal of shop`. */

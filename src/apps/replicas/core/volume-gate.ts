@@ -1,8 +1,10 @@
 /** Whether a replica may launch now, as far as its volumes are concerned: one writer, and never on the wrong directory. */
+import { jsonOrNull } from "../../../base/json.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { contestedVolume, type Writer } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
+import { standbyOwner } from "../../spec/standby.ts";
 import {
   asPrefix,
   isOwnerRecord,
@@ -10,6 +12,7 @@ import {
   mountVerdict,
   nameOfMount,
   overlaps,
+  type StandbyRecord,
   type Volume,
   volumeId,
   volumeKeyPrefix,
@@ -46,6 +49,11 @@ export function recordsOf(
     // Reported below.
   }
   return `cannot read the record of the volumes of ${owner}; if a later release wrote it, upgrade this host`;
+}
+
+export function standbyIn({ records }: ClusterView["registry"], project: string): StandbyRecord | undefined {
+  const record: unknown = jsonOrNull(records.get(volumeKeyPrefix + standbyOwner(project))?.value ?? "null");
+  return isOwnerRecord(record) ? record.standby : undefined;
 }
 
 /** `running` are the other replicas on this host that may have a process. One that waits here is not among them, so there is no deadlock. */

@@ -20,6 +20,7 @@ import {
   newRecord,
   recordsAfterUse,
 } from "../core/disks.ts";
+import { poolsPath } from "../core/pool-layout.ts";
 
 /** As in path_resolution(7). */
 const linksMax = 40;
@@ -96,7 +97,9 @@ export class Disks {
     const mounted = new Map<string, string | null>();
     const records: DiskRecord[] = [];
     for (const point of visited) {
-      if (own.has(point) || systemMount.test(point)) continue;
+      // The agent mounts pools itself.
+      if (own.has(point) || systemMount.test(point) || point.startsWith(`${poolsPath(this.#root)}/`))
+        continue;
       const type = table.get(point);
       if (type && type !== "autofs") mounted.set(point, await diskId(point, type));
       const text = await unlessMissing(readFile(this.#fileOf(point), "utf8"));

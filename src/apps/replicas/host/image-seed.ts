@@ -1,4 +1,5 @@
 /** Copies the data of an image's VOLUME into the named volume that takes its place. The original stays, for a rollback. */
+
 import { existsSync } from "node:fs";
 import { chmod, lstat, mkdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
@@ -8,6 +9,7 @@ import { syncDirectory } from "../../../host/sync-directory.ts";
 import type { VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, type Volume } from "../../spec/volumes.ts";
 import { deployedAt, type ImageData, pathsIn } from "../core/image-data.ts";
+import { parsePooledPath, pooledPath } from "../core/pool-layout.ts";
 import type { ImageVolume, ReplicaUnit } from "../core/unit.ts";
 import { seedMarkerPath } from "../core/volume-layout.ts";
 import { hasFiles } from "./disks.ts";
@@ -104,15 +106,16 @@ async function place({ origin }: ImageData, seeding: Seeding, host: ReplicaHost)
   const isVacant = !isOccupied && !existsSync(complete);
   const isUsed = !mount.readOnly && !mount.options?.includes("nocopy") && (isVacant || mayDisplace);
   const taken = (await directories.read(name)).sides.map((side) => side.generation + 1);
-  const kept = directories.sidePath(name, {
-    kind: "kept",
-    generation: Math.max(Math.floor(host.clock.wallMs()), generation + 1, ...taken),
-  });
+  const keptGeneration = Math.max(Math.floor(host.clock.wallMs()), generation + 1, ...taken);
+  const entry = directories.sidePath(name, { kind: "kept", generation: keptGeneration });
+  const subvolume = parsePooledPath(directories.root, directory)?.subvolume;
+  const kept = subvolume ? pooledPath(directories.root, name, subvolume, keptGeneration) : entry;
+  if (subvolume && (isOccupied || !isUsed)) await directories.link(entry, kept);
   if (isUsed) {
     await replaceFile(markerPath, marker, { mode: 0o600 });
     await directories.removeTree(complete);
     if (isOccupied) {
-      await mkdir(kept);
+      await mkdir(kept, { recursive: true });
       await moveEntries(directory, kept);
     }
   } else host.logger.warn({ unit: unit.name, path: kept }, "data of an image's VOLUME saved as a kept copy");

@@ -1,9 +1,11 @@
 /** The replicas of this host and their volumes, as other subsystems see them. It outlasts a driver that is lost and opened again. */
+
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../../spec/volumes.ts";
 import type { ImageData } from "../core/image-data.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
+import type { ClusterView } from "../core/volume-gate.ts";
 import type { VolumeDirectories } from "./volume-directories.ts";
 
 export interface LocalReplica {
@@ -32,18 +34,20 @@ export class LocalReplicas {
   readonly attached = new Set<LocalReplica>();
   /** The driver sets it. Saves the data in an image's VOLUME that no replica can inherit. */
   saveImageData: () => Promise<void> = async () => {};
+  readonly #cluster: ClusterView | undefined;
   readonly #listeners = new Set<() => void>();
   #replicas: Replicas | null = null;
   #directories: Promise<VolumeDirectories> | null = null;
 
-  constructor(root: string = volumesDirectory) {
+  constructor(root: string = volumesDirectory, cluster?: ClusterView) {
     this.root = root;
+    this.#cluster = cluster;
   }
 
   /** Loaded at the first use. */
   directories(): Promise<VolumeDirectories> {
     this.#directories ??= import("./volume-directories.ts").then(
-      ({ VolumeDirectories }) => new VolumeDirectories(this.root),
+      ({ VolumeDirectories }) => new VolumeDirectories(this.root, this.#cluster),
     );
     return this.#directories;
   }

@@ -63,20 +63,22 @@ export async function prepareMounts(
       continue;
     }
     const name = nameOfMount(service, mount);
-    const directory = directories.activePath(name);
-    await checkDisks(directory, volume, directories.disks);
+    const active = directories.activePath(name);
+    await checkDisks(active, volume, directories.disks);
     const { hasActive, marker: generation } = await directories.settle(name, {
       machine: host.cluster.machine,
       volumes: () => knownVolumes(host.cluster, name.owner),
       users: () => host.local.usersOf(name).flatMap((user) => (user.unit === unit ? [] : user.unit.name)),
     });
     if (!hasActive && volume?.hasData) return missing(volume);
-    if (!hasActive) await directories.create(name, directory);
-    await directories.disks.remember(directory);
+    const directory = await (hasActive
+      ? directories.resolve(active)
+      : directories.createAsRecorded(name, active, generation));
+    await directories.disks.remember(active);
     if (!container)
       await giveToProgram(unit, directory, { isNew: !hasActive, isOwn: name.owner === service });
-    const partial = directories.sidePath(name, { kind: "partial", generation });
-    const complete = directories.sidePath(name, { kind: "image", generation });
+    const partial = directories.beside(directory, name, { kind: "partial", generation });
+    const complete = directories.beside(directory, name, { kind: "image", generation });
     if (!container || mount.target === podMountPoint) continue;
     const filling = { target: mount.target, directory, partial, complete };
     const seeding = own && { unit, own, image: image ?? container.image, mount, volume, generation, filling };

@@ -8,11 +8,12 @@ import { Commands } from "../../../host/command/commands.ts";
 import { formatGate } from "../../../host/format-gate.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import { checksFeature } from "../../../units/core/host-checks.ts";
-import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
+import { type HostOffer, type MissingFeature, settingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { addressFormat } from "../../spec/ingress.ts";
 import { oneOffFeature, operationsFeature } from "../../spec/replica-unit.ts";
 import { settingFeatures } from "../../spec/settings.ts";
+import { poolFeature } from "../../spec/standby.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
 import { missingFeatures } from "../core/requirements.ts";
 import { HostInspector } from "./host-facts.ts";
@@ -21,6 +22,7 @@ import type { ReplicaHostModules, ReplicaHostOptions } from "./replica-host.ts";
 /** As OCI names it. */
 export const hostArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
+const standbyFeature = settingFeature("standby.sizeBytes");
 const refreshMs = 5000;
 /** While the cluster has no service, and the host waits for nothing. */
 const idleRefreshMs = 60_000;
@@ -84,6 +86,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
     podman: canPrepare && has("podman"),
     overlay: canPrepare && attacher?.hasSubnet() === true && has("unshare"),
     systemd: canPrepare && driver === "systemd",
+    [poolFeature]: canPrepare && has("btrfs") && has("mkfs.btrfs") && formatGate(dataDir)(standbyFeature),
   };
   return {
     cpuMillis: availableParallelism() * 1000,

@@ -1,6 +1,17 @@
 /** Reads and changes the directories of core/volume-layout.ts. An agent has one instance, which serializes the changes per owner. */
 
-import { chmod, mkdir, opendir, readdir, readFile, realpath, rename, rm, rmdir } from "node:fs/promises";
+import {
+  chmod,
+  lstat,
+  mkdir,
+  opendir,
+  readdir,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+} from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { unlessMissing } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
@@ -9,7 +20,10 @@ import { guardSpace } from "../../../host/disk-reserve.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import { projectOf } from "../../spec/names.ts";
 import { type Volume, type VolumeName, volumeId } from "../../spec/volumes.ts";
+import { parsePooledPath, pooledPath, subvolumeFor } from "../core/pool-layout.ts";
+import { type ClusterView, recordsOf, standbyIn } from "../core/volume-gate.ts";
 import {
   activePath,
   hasSide,
@@ -24,6 +38,7 @@ import {
   sidePath,
 } from "../core/volume-layout.ts";
 import { Disks, mountTable } from "./disks.ts";
+import { Pools } from "./pools.ts";
 import { runToEnd } from "./programs.ts";
 
 export interface SettleRequest {
@@ -44,12 +59,17 @@ export interface FillOptions {
 export class VolumeDirectories {
   readonly root: string;
   readonly disks: Disks;
+  readonly pools: Pools;
+  readonly #cluster: ClusterView | undefined;
   readonly #commands = new Commands();
   readonly #queue = new SerialQueue();
   #recovered: Promise<void> | null = null;
 
-  constructor(root: string) {
+  /** Without `cluster`, no directory is created in a pool. */
+  constructor(root: string, cluster?: ClusterView) {
     this.root = root;
+    this.#cluster = cluster;
+    this.pools = new Pools(root, this.#commands);
     this.disks = new Disks(root);
   }
 
@@ -59,6 +79,17 @@ export class VolumeDirectories {
 
   sidePath(volume: VolumeName, side: Side): string {
     return sidePath(this.root, checked(volume), side);
+  }
+
+  /** As `sidePath`, but on the file system of `directory`, so that entries can be renamed between the two. */
+  beside(directory: string, volume: VolumeName, side: Side): string {
+    const isPooled = parsePooledPath(this.root, directory) !== null;
+    return sidePath(isPooled ? dirname(dirname(directory)) : this.root, checked(volume), side);
+  }
+
+  /** The directory behind an entry of the layout, which is a link if the directory is in a pool. */
+  async resolve(path: string): Promise<string> {
+    return (await this.pools.reach(path)) ?? path;
   }
 
   async read(volume: VolumeName): Promise<OnDisk> {
@@ -75,6 +106,12 @@ export class VolumeDirectories {
 
   /** The active or kept directory of this generation, or null. The active one may be newer than a store that was restored. */
   async find(volume: VolumeName, generation: number): Promise<string | null> {
+    const path = await this.#find(volume, generation);
+    if (path !== null) await this.pools.reach(path);
+    return path;
+  }
+
+  async #find(volume: VolumeName, generation: number): Promise<string | null> {
     await this.disks.assertMounted(this.activePath(volume), { hasData: true });
     const disk = await this.read(volume);
     if (disk.hasActive && disk.marker === generation) return this.activePath(volume);
@@ -87,7 +124,31 @@ export class VolumeDirectories {
     const side = { kind: "staged", generation } as const;
     await this.disks.assertMounted(this.activePath(volume));
     if (isFresh) await this.remove(volume, side);
-    return this.create(volume, this.sidePath(volume, side));
+    return this.createAsRecorded(volume, this.sidePath(volume, side), generation);
+  }
+
+  /** As `create`, but in the project's pool if the records say so. Returns the resolved path. */
+  async createAsRecorded(volume: VolumeName, path: string, generation: number): Promise<string> {
+    const { registry, machine = "" } = this.#cluster ?? {};
+    const volumes = registry ? recordsOf(registry, volume.owner) : [];
+    const subvolume =
+      typeof volumes === "string" ? undefined : subvolumeFor(volumes, volume, generation, machine);
+    if (subvolume === undefined) return this.resolve(await this.create(volume, path));
+    const project = projectOf(volume.owner);
+    const { sizeBytes } = standbyIn(registry!, project) ?? {};
+    if (sizeBytes && (await this.pools.sizeOf(project)) === 0) await this.pools.prepare(project, sizeBytes);
+    await this.exclusively(volume, () =>
+      this.link(path, pooledPath(this.root, volume, subvolume, generation)),
+    );
+    return this.resolve(path);
+  }
+
+  /** Makes an entry of the layout a link to a directory in a pool, unless it exists. The caller holds the volume's lock. */
+  async link(path: string, target: string): Promise<void> {
+    if (await unlessMissing(lstat(path))) return;
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    await this.pools.link(path, target);
+    await syncDirectory(this.root);
   }
 
   /**
@@ -136,7 +197,7 @@ export class VolumeDirectories {
   create(volume: VolumeName, path: string): Promise<string> {
     return this.exclusively(volume, async () => {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-      if ((await mkdir(path, { recursive: true })) === undefined) return path;
+      if ((await this.pools.targetOf(path)) || !(await mkdir(path, { recursive: true }))) return path;
       await chmod(path, 0o755);
       for (const parent of [dirname(path), this.root, dirname(this.root)]) await syncDirectory(parent);
       return path;
@@ -238,6 +299,7 @@ export class VolumeDirectories {
   /** Node's `rm` holds whole directories in memory, and would descend into mounts. */
   async removeTree(path: string): Promise<void> {
     await refuseIfMounted(path);
+    await this.pools.deleteTarget(path);
     await runToEnd(this.#commands, ["rm", "-rf", "--one-file-system", "--", path]);
   }
 

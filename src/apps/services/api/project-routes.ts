@@ -1,8 +1,10 @@
 /** The routes of whole projects. */
+
 import type { FastifyRequest } from "fastify";
 import { deployers, projectViewers, readsUnits } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import {
+  choice,
   flag,
   list,
   nullable,
@@ -15,7 +17,8 @@ import {
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { operationId } from "../../operations/api/schemas.ts";
-import type { DeployView, ProjectStatus, ProjectSummary } from "../core/project-status.ts";
+import { standbyStates } from "../../spec/volumes.ts";
+import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
 import { serviceErrors } from "./errors.ts";
 import { changed, closed, force, name, serviceSummary } from "./schemas.ts";
@@ -61,6 +64,14 @@ const deploy = view<DeployView>("ProjectDeploy", {
   pruned: list(name),
 });
 
+const hostLoss = view<HostLoss>("HostLoss", {
+  host: text("h1"),
+  outcome: choice("continues", "restarts", "waits", "stops"),
+  services: list(name, "Those that would be interrupted"),
+  loses: list(text("the last seconds of writes")),
+  advice: list(text("remove Lost=wait from web.shop")),
+});
+
 const stepwise = {
   ...changing,
   description:
@@ -91,9 +102,22 @@ export const projectRoutes = {
       handle: (_request, { leader }) => leader.call("projects"),
     }),
     route("GET /argosy/v1/projects/:name", {
-      summary: "Get a project and its earlier deploys",
+      summary: "Get a project, its earlier deploys, and what the loss of each host would do to it",
       ...reading,
-      response: view<ProjectStatus>("Project", { ...summary, deploys: list(deploy, "Newest first") }),
+      dashboard: {},
+      response: view<ProjectStatus>("Project", {
+        ...summary,
+        hostLoss: list(hostLoss, "A host that is not listed has nothing of the project"),
+        standby: nullable(
+          object({
+            primary: text("h1"),
+            host: nullable(text("h2")),
+            state: choice(...standbyStates),
+            problems: list(text("the standby of shop is over a minute behind; run agent volume list")),
+          }),
+        ),
+        deploys: list(deploy, "Newest first"),
+      }),
       errors: { 404: "Not found" },
       handle: ({ params }, { leader }) => leader.call("project", params.name),
     }),

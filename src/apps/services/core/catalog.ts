@@ -8,7 +8,14 @@ import { isMembership, type Membership } from "../../spec/membership.ts";
 import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import { isOwnerRecord, type OwnerRecord, type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
+import { projectOfStandbyOwner, standbyOwner } from "../../spec/standby.ts";
+import {
+  isOwnerRecord,
+  type OwnerRecord,
+  type StandbyRecord,
+  type Volume,
+  volumeKeyPrefix,
+} from "../../spec/volumes.ts";
 import { NetworkIndex } from "./networks.ts";
 import {
   goalOf,
@@ -56,6 +63,7 @@ export class Catalog {
         this.#owners[this.registry.records.has(key) ? "add" : "delete"](owner);
         for (const name of [
           owner,
+          ...this.#projects.get(projectOfStandbyOwner(owner) ?? ""),
           ...(this.volumes(owner)?.volumes.flatMap(({ services }) => services) ?? []),
         ])
           touched.add(name);
@@ -171,6 +179,10 @@ export class Catalog {
 
   volumesRevision(owner: string): number {
     return this.registry.records.get(recordKeys.volumes(owner))?.revision ?? 0;
+  }
+
+  standby(project: string): StandbyRecord | undefined {
+    return this.volumes(standbyOwner(project))?.standby;
   }
 
   allVolumes(): Volume[] {

@@ -1,8 +1,10 @@
 /** The answers to list, status, history and explain. */
+
 import { sizeText } from "../../../base/size-text.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type Endpoints, portsIn } from "../../spec/endpoints.ts";
 import { keepsData } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -292,6 +294,7 @@ function tieOf(
   if (report?.health === "succeeded") return "it has completed, and does not run again";
   if (isDrainedHost(pin ?? "", cluster.catalog) && stopsForDrain(cluster.catalog.goalVersion(state)?.spec))
     return null;
+  if (version.spec.standby && cluster.catalog.standby(projectOf(state.name))?.standby) return null;
   if (keepsData({ ...version.spec, replicas: goalOf(state)?.replicas ?? 1 }))
     return "its volume is on this host";
   if (pin !== null) return version.spec.replicas === "all" ? "Replicas=all" : `MachineID=${pin}`;

@@ -44,6 +44,7 @@ import { type PathSearch, recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
 import { expiringWith } from "./slots/image-data.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
+import { assertStandbyPossible } from "./standby.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
 import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
@@ -98,6 +99,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     );
   const pruned = facts.application?.prune || facts.isRollback ? facts.orphans : [];
   const versions = changed.map(({ version }) => version);
+  assertStandbyPossible(specs, pruned ?? [], cluster.catalog);
   assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
   assertRoutesFree(versions, cluster.catalog, pruned);
   // A stored version does not say which of its networks were declared external.
@@ -168,6 +170,7 @@ export function planCounts(drafts: readonly Draft[], cluster: Cluster): Outcome 
   const specs = drafts.map((draft) => goalOfDraft(draft).spec);
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
   assertNoRivals(drafts, cluster);
+  assertStandbyPossible(specs, [], cluster.catalog);
   const changes = drafts.map((draft) => compared(draft, { placement, specs, onlyScales: true }));
   const edits = drafts.flatMap(({ before, version, replicas, action }, index): Edit | [] => {
     if (!before || action === "none") return [];

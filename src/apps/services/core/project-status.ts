@@ -1,4 +1,5 @@
 /** The bodies of the project routes, and the one rule for a project's health. */
+import type { StandbyRecord } from "../../spec/volumes.ts";
 import type { Source } from "./project-record.ts";
 import type { ServiceSummary } from "./views.ts";
 
@@ -27,6 +28,14 @@ export interface ImageDataView {
   readonly paths: readonly string[];
 }
 
+export interface ProjectStandbyView {
+  readonly primary: string;
+  readonly host: string | null;
+  readonly state: StandbyRecord["state"];
+  /** Each says what is wrong and what to do. */
+  readonly problems: readonly string[];
+}
+
 export interface DeployView {
   readonly time: number;
   readonly cause: string;
@@ -38,7 +47,34 @@ export interface DeployView {
   readonly pruned: readonly string[];
 }
 
+/** What the loss of one host would do to a project. */
+export interface HostLoss {
+  readonly host: string;
+  /** The worst among its services. `restarts`: on another host, by itself. `waits`: for `agent volume promote`. `stops`: until the host returns. */
+  readonly outcome: "continues" | "restarts" | "waits" | "stops";
+  /** Those that would be interrupted. */
+  readonly services: readonly string[];
+  /** The data that is gone if the host does not return. */
+  readonly loses: readonly string[];
+  readonly advice: readonly string[];
+}
+
+/** Such as `stops db.shop, web.shop`. */
+export function lossOutcomeText({ outcome, services }: HostLoss): string {
+  const names = services.join(", ");
+  return {
+    continues: "keeps running",
+    restarts: `survives; restarts ${names} elsewhere`,
+    waits: `down until a promotion (${names})`,
+    stops: `down until the host returns (${names})`,
+  }[outcome];
+}
+
 export interface ProjectStatus extends ProjectSummary {
+  /** A host that is not listed has nothing of the project. */
+  readonly hostLoss: readonly HostLoss[];
+  /** Null without one. */
+  readonly standby: ProjectStandbyView | null;
   /** Newest first. */
   readonly deploys: readonly DeployView[];
 }

@@ -74,7 +74,9 @@ function replicaOptions(
     // The first MachineID= and the last Lost= count.
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
     ...spec.unit.filter(({ section }) => section === "X-Fleet"),
-    ...(isTiedOncePlaced(spec) || staysWithData ? [fleet("Lost", "wait")] : []),
+    ...(isTiedOncePlaced(spec) || staysWithData
+      ? [fleet("Lost", spec.standby?.failover === "automatic" ? "stop" : "wait")]
+      : []),
     ...replicaNeedsOptions({
       ...needs,
       ...{ avoid: avoid ?? [], pullOnly: pullOnly === true },

@@ -1,5 +1,12 @@
 /** The volume records as one decision reads and changes them. Its transaction compares the revision of every record that it read. */
-import { isSameName, type OwnerRecord, type Volume, type VolumeName } from "../../spec/volumes.ts";
+import { standbyOwner } from "../../spec/standby.ts";
+import {
+  isSameName,
+  type OwnerRecord,
+  type StandbyRecord,
+  type Volume,
+  type VolumeName,
+} from "../../spec/volumes.ts";
 
 export interface VolumeCatalog {
   volumes(owner: string): OwnerRecord | undefined;
@@ -57,7 +64,7 @@ export class VolumeRecords {
   /** Adds a directory for the first slot from `slot` that has none. */
   add(
     name: VolumeName,
-    fields: Pick<Volume, "machine" | "host" | "generation" | "createdAt">,
+    fields: Pick<Volume, "machine" | "host" | "generation" | "subvolume" | "createdAt">,
     slot = 1,
   ): Volume {
     const others = this.instances(name);
@@ -95,6 +102,14 @@ export class VolumeRecords {
 
   delete(volume: Volume): void {
     this.#replace(volume, []);
+  }
+
+  standby(project: string): StandbyRecord | undefined {
+    return this.of(standbyOwner(project)).standby;
+  }
+
+  putStandby(project: string, standby: StandbyRecord | undefined): void {
+    this.changed.set(standbyOwner(project), { ...this.of(standbyOwner(project)), standby });
   }
 
   /** The wall clock keeps generations growing after the store was restored from an earlier snapshot. */

@@ -1,5 +1,6 @@
 /** A deploy on the leader: gathers images, secrets and the hosts' files, and writes what core/deploy.ts decides. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Grant } from "../../../api/core/access.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { SerialQueue } from "../../../base/serial-queue.ts";
@@ -19,6 +20,7 @@ import { withLabelRoutes } from "../core/label-routes.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import { planProject, selectionOf } from "../core/projects.ts";
+import { settingOf, standbyNotes, withPresentStandby } from "../core/standby.ts";
 import type { DeployRequest, DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
@@ -41,6 +43,8 @@ export interface OperationPorts extends PathSearchPorts {
   readonly removeVolume: (operation: RunningOperation, id: string, forget: boolean) => Promise<void>;
   /** Resolves when the host has turned the data that removed services left in an image's VOLUME into volumes. */
   readonly saveImageData: (machine: string, revision: number, signal: AbortSignal) => Promise<void>;
+  /** Rejects if the hosts cannot hold the standby that the specs want. Then it takes the snapshot before a deploy, unless that is a dry run. */
+  readonly prepareStandby?: (specs: readonly ServiceSpec[], isDryRun: boolean) => Promise<void>;
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
     | ((
@@ -92,7 +96,9 @@ export class Deploys {
     const pull = new Map(Object.entries(policies ?? {}));
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     await awaitRecords(this.#controller);
-    return this.apply(() => specs, {
+    const standby = ({ catalog }: Cluster): readonly ServiceSpec[] =>
+      settingOf(specs) ? specs : checkedSpecs(withPresentStandby(specs, [], catalog));
+    return this.apply(standby, {
       cause: "deploy",
       user: userName(user),
       skipsDownMembers: force === true,
@@ -129,7 +135,12 @@ export class Deploys {
       const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
       if (this.#grant) assertDeployAllowed(unrouted, application, cluster.catalog);
       const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
-      const plan = { ...unrouted, specs: routed.specs, notes: [...unrouted.notes, ...routed.notes] };
+      const standby = this.#withStandby(routed.specs, unrouted.orphans, application);
+      const plan = {
+        ...unrouted,
+        specs: standby.specs,
+        notes: [...unrouted.notes, ...routed.notes, ...standby.notes],
+      };
       const { project, provenance, orphans, notes } = plan;
       const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
         new Map([...map].map(([name, value]) => [fullName(name, project), value]));
@@ -169,6 +180,21 @@ export class Deploys {
         () => deploy(false),
       );
     });
+  }
+
+  /** A standby reserves disk space on two hosts, so a deployer cannot change it. An earlier client does not read the setting. */
+  #withStandby(
+    given: readonly ServiceSpec[],
+    orphans: readonly string[],
+    { readsStandby }: Application,
+  ): { specs: readonly ServiceSpec[]; notes: string[] } {
+    const { catalog } = this.#controller.cluster;
+    const isStated = readsStandby === true || settingOf(given) !== undefined;
+    const specs = isStated && !this.#grant ? given : withPresentStandby(given, orphans, catalog);
+    const notes = standbyNotes(specs, this.#ports.serverNames().length, catalog);
+    if (isStated && !isDeepStrictEqual(settingOf(given), settingOf(specs)))
+      notes.push("the file's Standby setting is ignored, because only an operator can change it");
+    return { specs, notes };
   }
 
   get contents(): DeployContents {
@@ -230,6 +256,9 @@ export class Deploys {
     const secretVersions = new Map([...(await this.#secretVersions(specsOf(cluster))), ...ownSecrets]);
     const bound = (): readonly ServiceSpec[] => boundSpecs(specsOf(cluster), how, cluster);
     await searchVolumes(bound(), cluster, this.#ports);
+    const isDeploy = how.cause === "deploy" || how.cause === "auto-update";
+    if (isDeploy && bound().some(({ name, standby }) => standby ?? cluster.catalog.standby(projectOf(name))))
+      await this.#ports.prepareStandby?.(bound(), how.dryRun === true);
     const facts = {
       ...how,
       isDeployer: this.#grant !== undefined,
@@ -240,7 +269,6 @@ export class Deploys {
       agentPorts: this.#ports.agentPorts,
       serverNames: this.#ports.serverNames(),
     };
-    const isDeploy = how.cause === "deploy" || how.cause === "auto-update";
     const intent = { ...how, grant: this.#grant, pruned: (how.application?.prune && how.orphans) || [] };
     const { changes, operation } = await writeOutcome(this.#controller, this.#grant, (now, write) => {
       for (const project of new Set(specsOf(now).map(({ name }) => projectOf(name))))

@@ -1,4 +1,5 @@
 /** The commands on a whole project. Each checks its whole plan, and stores an operation that project-procedures.ts finishes. */
+
 import type { Grant } from "../../../api/core/access.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
@@ -12,6 +13,7 @@ import {
 } from "../core/confinement.ts";
 import { summaryOf } from "../core/describe.ts";
 import { decideStep, projectRecord } from "../core/earlier-releases.ts";
+import { hostLossOf } from "../core/host-loss.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
 import {
   assertDeletable,
@@ -49,6 +51,8 @@ import {
   type ProjectSummary,
 } from "../core/project-status.ts";
 import type { Version } from "../core/records.ts";
+import { latestSpecsOf, settingOf } from "../core/standby.ts";
+import { standbyProblems } from "../core/standby-problems.ts";
 import type { DeployResponse, ServiceSummary } from "../core/views.ts";
 import type { Write } from "../core/writes.ts";
 import { type Controller, freesSpace } from "./controller.ts";
@@ -91,8 +95,21 @@ export class Projects {
         "services.not-found",
         `project ${JSON.stringify(project)} not found; run agent project list`,
       );
+    const record = cluster.catalog.standby(project);
+    const hasRole = record && (record.standby !== null || settingOf(latestSpecsOf(project, cluster.catalog)));
     return {
       ...this.#summaryOf(project, services, volumes),
+      hostLoss: hostLossOf(statesIn(project, cluster.catalog), this.#ports.serverNames(), cluster),
+      standby: hasRole
+        ? {
+            primary: hostName(record.primary, cluster),
+            host: record.standby && hostName(record.standby, cluster),
+            state: record.state,
+            problems: standbyProblems(project, cluster).map(
+              ({ message, command }) => `${message}; run ${command}`,
+            ),
+          }
+        : null,
       deploys: this.#recordOf(project).deploys.map(viewOf),
     };
   }

@@ -101,6 +101,22 @@ export const volumeRoutes = {
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("revert", params.id, body.copy, body, connectionUser(raw.socket)),
     }),
+    route("POST /argosy/v1/volumes/:id/promote", {
+      summary: "Start a project's services on its standby",
+      description:
+        "If their host is lost, so are the writes that the standby lacks. The previous data is kept.",
+      ...starting,
+      body: closed(
+        {
+          to,
+          force: optional(flag(false, "Go on if their host is up, but cannot send its last writes")),
+          dryRun,
+        },
+        {},
+      ),
+      handle: ({ params, body, raw }, { volumes }) =>
+        volumes.leader.call("promote", params.id, body, connectionUser(raw.socket)),
+    }),
     route("POST /argosy/v1/volumes/:id/import", {
       summary: "Start replacing a volume's files, or creating the volume",
       description:

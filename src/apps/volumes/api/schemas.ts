@@ -6,6 +6,7 @@ import {
   list,
   machineId,
   nullable,
+  object,
   optional,
   text,
   time,
@@ -13,6 +14,7 @@ import {
 } from "../../../api/openapi/schema.ts";
 import { operationId } from "../../operations/api/schemas.ts";
 import { host } from "../../services/api/schemas.ts";
+import { standbyStates } from "../../spec/volumes.ts";
 import type * as views from "../core/views.ts";
 
 export const id = text("db/data");
@@ -47,12 +49,24 @@ export const volume = view<views.VolumeView>("Volume", {
   task: nullable(
     view<views.TaskView>("VolumeTask", {
       id: taskId,
-      kind: choice("move", "import", "export", "restore", "reset", "remove"),
+      kind: choice("move", "import", "export", "restore", "reset", "remove", "failover"),
       phase: choice("done", "copying", "stopping", "finishing", "failed"),
       host,
       startedAt: time,
       bytes: nullable(integer(2 ** 20)),
       problem: nullable(text("h2 has no space left")),
+    }),
+  ),
+  standby: optional(
+    view<views.StandbyView>("VolumeStandby", {
+      host: nullable(host),
+      state: choice(...standbyStates),
+      ageMs: nullable(integer(3000, "The time since the standby had every write")),
+      failover: choice("automatic", "manual"),
+      sizeBytes: integer(20 * 2 ** 30, "Of the project's pool"),
+      freeBytes: nullable(integer(2 ** 30)),
+      snapshots: list(time, "Oldest first"),
+      lastFailover: nullable(object({ time, from: host, to: host, lostSince: time })),
     }),
   ),
 });

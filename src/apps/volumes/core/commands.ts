@@ -41,7 +41,10 @@ export function chooseMove(id: string, request: MoveRequest, { cluster, records 
   // A rollback may need the volumes that the owner no longer mounts.
   const unused = catalog
     .allVolumes()
-    .filter((each) => each.machine === volume.machine && !isHostPath(each) && !group.includes(each))
+    .filter(
+      (each) =>
+        each.machine === volume.machine && !isHostPath(each) && !each.subvolume && !group.includes(each),
+    )
     .filter((each) => group.some(({ owner }) => owner === each.owner) && usersOf(each, catalog).length === 0);
   const volumes = [...group, ...unused];
   const path = volumes.find(isHostPath);

@@ -1,6 +1,9 @@
 /** The answers to `agent volume list` and `status`. */
+
 import { isGone } from "../../../units/core/host-state.ts";
 import { type Cluster, hasPrimaryElsewhere, hostName } from "../../services/core/observe.ts";
+import { standbyProblems } from "../../services/core/standby-problems.ts";
+import { projectOf } from "../../spec/names.ts";
 import {
   isHostPath,
   isRunning,
@@ -41,6 +44,11 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
         : [
             `its host ${host} ${cluster.table.isRemoved(machine) ? "was removed;" : `is ${condition}; if it will not return,`} turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`,
           ]),
+      ...(volume.subvolume
+        ? standbyProblems(projectOf(owner), cluster).map(
+            ({ message, command }) => `${message}; run ${command}`,
+          )
+        : []),
       ...(backupProblem ? [`its last backup failed: ${backupProblem}`] : []),
     ],
     copies: volume.copies.map(({ id, host, keptAt, cause, sizeBytes }) => ({

@@ -10,8 +10,9 @@ import { followsRecords, latestSpec } from "../../services/core/slots/placement.
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { podMountPoint, sharesVolume, sharingOf } from "../../spec/mounts.ts";
-import { localName } from "../../spec/names.ts";
+import { localName, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import { poolFeature } from "../../spec/standby.ts";
 import {
   isHostPath,
   isRunning,
@@ -105,7 +106,7 @@ export function activeUsersOf(volume: Volume, catalog: Catalog, isHostRemoved = 
   });
 }
 
-/** The volumes that must stay on one host with this one, which comes first: a chain of replicas mounts them, or last did. */
+/** The volumes that must stay on one host with this one, which comes first: a chain of replicas mounts them or last did, or they share a pool. */
 export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
   const linksOf = (each: Volume): readonly string[] => {
     const users = usersOf(each, catalog).map(({ name }) => name);
@@ -124,8 +125,13 @@ export function groupOf(volume: Volume, catalog: Catalog): Volume[] {
       other.name === member.name
         ? isHostPath(other)
         : other.owner === member.owner && overlaps(other, member);
+    const sharesPool = (other: Volume): boolean =>
+      Boolean(member.subvolume && other.subvolume) && projectOf(other.owner) === projectOf(member.owner);
     for (const other of others)
-      if ((isNested(other) || linksOf(other).some((name) => links.includes(name))) && others.delete(other))
+      if (
+        (isNested(other) || sharesPool(other) || linksOf(other).some((name) => links.includes(name))) &&
+        others.delete(other)
+      )
         group.push(other);
   }
   return group;
@@ -254,7 +260,12 @@ export function assertReachable(
 }
 
 /** Why a host that does not have these volumes cannot take them with their replicas. */
-function obstacleOn(machine: string, volumes: readonly Volume[], cluster: Cluster): string | null {
+export function obstacleOn(
+  machine: string,
+  volumes: readonly Volume[],
+  cluster: Cluster,
+  users: readonly ServiceState[] = usersOfAll(volumes, cluster.catalog),
+): string | null {
   const { catalog, table, engine } = cluster;
   const described = table.machines.get(machine)?.report.machine;
   if (!described || !isLive(machine, cluster)) return "down or not responding";
@@ -269,7 +280,17 @@ function obstacleOn(machine: string, volumes: readonly Volume[], cluster: Cluste
         isTaken(other) && volumes.some((each) => isSameName(each, other) && each.instance !== other.instance),
     );
   if (twin) return `already has ${volumeId(twin)}`;
-  const versions = usersOfAll(volumes, catalog).flatMap((state) => catalog.goalVersion(state) ?? []);
+  const versions = users.flatMap(
+    (state) =>
+      catalog.goalVersion(state) ??
+      catalog
+        .versionsInUse(state)
+        .slice(-1)
+        .filter(({ spec }) => spec.standby),
+  );
+  const needsPool = volumes.some(({ subvolume }) => subvolume) || versions.some(({ spec }) => spec.standby);
+  const lacksPool = needsPool && poolObstacleOn(machine, cluster);
+  if (lacksPool) return lacksPool;
   const host = { id: machine, metadata: catalog.registry.metadataOf(described) };
   for (const { spec } of versions) {
     if (spec.replicas === "all") return `${spec.name} has Replicas=all, so each host has its own volume`;
@@ -283,10 +304,18 @@ function obstacleOn(machine: string, volumes: readonly Volume[], cluster: Cluste
     );
     return Array.from({ length }, (_, index) => trialUnit(version, index, { machine }));
   });
-  const refused = engine.tryPlacing({ units }).find((result) => result.machine === null);
+  const without = users
+    .flatMap(({ name }) => catalog.replicasOf(name))
+    .flatMap(({ name, target }) => (needsPool && target === machine ? name : []));
+  const refused = engine.tryPlacing({ units, without }).find((result) => result.machine === null);
   return refused
     ? obstacleText(refused.verdicts.find(({ id }) => id === machine)?.obstacle ?? "not eligible")
     : null;
+}
+
+export function poolObstacleOn(machine: string, { table }: Cluster): string | null {
+  const isOffered = table.machines.get(machine)?.report.machine.offer?.features.includes(poolFeature);
+  return isOffered ? null : "btrfs-progs is not installed, or the agent is too old for a standby";
 }
 
 export function machineNamed(text: string, cluster: Cluster): string {
@@ -304,7 +333,7 @@ export function machineNamed(text: string, cluster: Cluster): string {
   );
 }
 
-/** The host that the user named, or else the eligible one with the fewest siblings, volumes and units. Throws ServiceError. */
+/** The host that the user named, or else the standby, or else the eligible one with the fewest siblings, volumes and units. Throws ServiceError. */
 export function targetFor(volumes: readonly Volume[], to: string | undefined, cluster: Cluster): string {
   const { table, catalog } = cluster;
   const all = catalog.allVolumes();
@@ -314,9 +343,17 @@ export function targetFor(volumes: readonly Volume[], to: string | undefined, cl
   const siblings = usersOfAll(volumes, catalog).flatMap((state) => siblingsOf(state, catalog));
   const taken = siblingHosts(siblings, catalog).reverse();
   const others = [...table.machines.keys()].filter((id) => id !== volumes[0]?.machine);
+  const pooled = volumes.find(({ subvolume }) => subvolume);
+  const standby = pooled && catalog.standby(projectOf(pooled.owner))?.standby;
   const candidates =
     to === undefined
-      ? others.sort((a, b) => taken.indexOf(a) - taken.indexOf(b) || load(a) - load(b) || (a < b ? -1 : 1))
+      ? others.sort(
+          (a, b) =>
+            Number(b === standby) - Number(a === standby) ||
+            taken.indexOf(a) - taken.indexOf(b) ||
+            load(a) - load(b) ||
+            (a < b ? -1 : 1),
+        )
       : [machineNamed(to, cluster)];
   const obstacles: string[] = [];
   for (const id of candidates) {

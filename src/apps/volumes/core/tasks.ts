@@ -6,6 +6,7 @@
  *
  * Only `commit` changes which data a volume has, so a task that fails at any point leaves the old data in use.
  */
+
 import { type Cluster, hostName, observe, replicasOf } from "../../services/core/observe.ts";
 import type { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Write } from "../../services/core/writes.ts";
@@ -15,6 +16,7 @@ import {
   isRunning,
   type Place,
   relocated,
+  switchoverCause,
   type Task,
   type TaskKind,
   type TaskPhase,
@@ -22,9 +24,15 @@ import {
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
+import { recordRoles, subvolumeAfter } from "../standby/core/roles.ts";
 import { mounts, usersOfAll } from "./groups.ts";
 
-export const volumeLimits = { copies: 20, volumesPerTask: 64, runningTasks: 100 } as const;
+export const volumeLimits = {
+  copies: 20,
+  copiesAtFailover: 100,
+  volumesPerTask: 64,
+  runningTasks: 100,
+} as const;
 
 /** What one transaction decides on. */
 export interface Change {
@@ -49,7 +57,8 @@ export function assertNoTask(volumes: readonly Volume[], kind: TaskKind): void {
     const id = volumeId(volume);
     if (isRunning(volume.task))
       throw conflict(`the ${volume.task.kind} of ${id} is still running; see agent volume status ${id}`);
-    if (replacesData(kind) && volume.copies.length >= volumeLimits.copies)
+    const copiesMax = kind === "failover" ? volumeLimits.copiesAtFailover : volumeLimits.copies;
+    if (replacesData(kind) && volume.copies.length >= copiesMax)
       throw conflict(
         `${id} has ${volume.copies.length} kept copies; delete some with agent volume remove ${id} --copy N`,
       );
@@ -90,7 +99,10 @@ export function begin(
     ...(inTurn && { inTurn }),
   };
   write.event(volumes[0]!.owner, `${kind} of ${idsOf(volumes)} started`);
-  return volumes.map((volume) => records.put({ ...volume, task }));
+  return volumes.map((volume) => {
+    const subvolume = replacesData(kind) && subvolumeAfter(volume, task, records, cluster.catalog);
+    return records.put({ ...volume, task: { ...task, ...(subvolume && { subvolume }) } });
+  });
 }
 
 export function idsOf(volumes: readonly Volume[]): string {
@@ -141,20 +153,34 @@ export interface Outcome {
   readonly filled: ReadonlySet<string>;
   /** Their old host has no directory to keep. */
   readonly missing: ReadonlySet<string>;
+  /** Of the kept copies, if it is not the task's kind. */
+  readonly cause?: string;
 }
 
 /** Switches the volumes to the task's data. Their slots follow. */
-export function commit(change: Change, volumes: readonly Volume[], { filled, missing }: Outcome): void {
+export function commit(
+  change: Change,
+  volumes: readonly Volume[],
+  { filled, missing, cause }: Outcome,
+): void {
   const { cluster, records, write } = change;
   const done = advance(change, volumes, "done");
   const { machine: from, task } = done[0]!;
   const { id, kind, to } = task!;
   const place = { machine: to, host: hostName(to, cluster), generation: id };
+  recordRoles(done, records, cluster.catalog, kind === "move" || cause === switchoverCause);
   for (const volume of done) {
     const twin = from === to ? undefined : records.on(to, volume);
     if (twin) throw conflict(`${place.host} has got ${volumeId(twin)} meanwhile; choose another host`);
-    const next = relocated(volume, place, kind, cluster.wallMs);
-    const isMoved = kind === "move";
+    const { subvolume } = volume.task!;
+    const isSwitchover = kind === "move" && subvolume === id;
+    const next = relocated(
+      volume,
+      { ...place, subvolume },
+      cause ?? (isSwitchover ? switchoverCause : kind),
+      cluster.wallMs,
+    );
+    const isMoved = kind === "move" || kind === "failover";
     records.put({
       ...next,
       hasData: filled.has(volumeId(volume)) || (kind !== "reset" && isHostPath(volume) && volume.hasData),

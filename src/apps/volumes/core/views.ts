@@ -1,5 +1,11 @@
 /** The JSON bodies of the volume routes under /argosy/v1. Times are milliseconds since 1970. */
-import type { TaskKind, TaskPhase } from "../../spec/volumes.ts";
+import {
+  type Failover,
+  type StandbyRecord,
+  switchoverCause,
+  type TaskKind,
+  type TaskPhase,
+} from "../../spec/volumes.ts";
 
 export interface TaskView {
   readonly id: number;
@@ -19,6 +25,20 @@ export interface CopyView {
   readonly keptAt: number;
   readonly cause: string;
   readonly sizeBytes: number | null;
+}
+
+/** The same for all volumes of a pool. */
+export interface StandbyView {
+  readonly host: string | null;
+  readonly state: StandbyRecord["state"];
+  /** The time since the standby had every write. Null until this leader has seen a round. */
+  readonly ageMs: number | null;
+  readonly failover: "automatic" | "manual";
+  readonly sizeBytes: number;
+  readonly freeBytes: number | null;
+  /** Their times, oldest first. */
+  readonly snapshots: readonly number[];
+  readonly lastFailover: Failover | null;
 }
 
 export interface VolumeView {
@@ -43,6 +63,8 @@ export interface VolumeView {
   readonly problems: readonly string[];
   readonly copies: readonly CopyView[];
   readonly task: TaskView | null;
+  /** Absent unless the volume is in its project's pool. */
+  readonly standby?: StandbyView;
 }
 
 /** The response to a request that starts a task. */
@@ -101,7 +123,7 @@ export function phaseText({ kind, phase, host }: Pick<TaskView, "kind" | "phase"
 /** One line for each copy that the volume's last task has kept. */
 export function keptCopyLines({ id, copies, task }: VolumeView): string[] {
   return copies
-    .filter(({ keptAt }) => task !== null && keptAt >= task.startedAt)
+    .filter(({ keptAt, cause }) => task !== null && cause !== switchoverCause && keptAt >= task.startedAt)
     .map(
       (copy) =>
         `${id}: the previous data is kept on ${copy.host}; delete it with agent volume remove ${id} --copy ${copy.id}`,

@@ -1,4 +1,5 @@
 /** Performs the operations of requests.ts on this host. */
+
 import { readdir } from "node:fs/promises";
 import { messageOf, unlessMissing } from "../../../base/errors.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
@@ -11,6 +12,7 @@ import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts"
 import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
+import { Snapshots } from "../standby/host/snapshots.ts";
 import { digestStaged, importArchive, receiveChanged, receiveRemoved } from "./receiver.ts";
 import type { Operation, RequestOf, ResultOf } from "./requests.ts";
 import { asServiceError, type Call } from "./respond.ts";
@@ -32,11 +34,13 @@ export interface HostVolumesModules extends DiskModules {
   readonly images?: () => Promise<PinnedImages>;
   /** Resolves when `cluster` has this revision. */
   readonly reached: (revision: number) => Promise<void>;
+  /** For the age of each standby copy. It must be emptied by a reboot. */
+  readonly standbyDirectory?: string;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
 }
 
-export type HostOperation = Exclude<Operation, "copy">;
+export type HostOperation = Exclude<Operation, "copy" | "pool-copy">;
 type Handlers = {
   readonly [Name in HostOperation]: (
     request: RequestOf<Name>,
@@ -51,6 +55,7 @@ const operationsMax = 256;
 
 export class HostVolumes {
   readonly #modules: HostVolumesModules;
+  readonly #snapshots: Snapshots;
   readonly #pulls = new Map<string, Promise<Failure | null>>();
   /** The operation that writes to each staged directory. */
   readonly #writers = new Map<
@@ -84,10 +89,28 @@ export class HostVolumes {
       this.#write(request, call, (own) => receiveChanged(request, own, modules)),
     "digest-source": digestSource,
     "digest-staged": digestStaged,
+    "pool-inspect": ({ project }) => this.#snapshots.inspect(project),
+    "pool-prepare": async (request, { signal }, { reached }) => {
+      await unlessAborted(reached(request.revision), signal);
+      return this.#snapshots.prepare(request);
+    },
+    "pool-snapshot": (request) => this.#snapshots.take(request),
+    "pool-send": (request, call) => this.#snapshots.send(request, call),
+    "pool-receive": (request, call) => this.#snapshots.receive(request, call),
+    "pool-confirm": (request) => this.#snapshots.confirm(request),
+    "pool-prune": (request) => this.#snapshots.prune(request),
+    "pool-promote": (request) => this.#snapshots.promote(request),
+    "pool-clone": (request, call) =>
+      this.#write(request.to, call, (own) => this.#snapshots.clone(request, own)),
+    "pool-delete": async ({ project, revision }, { signal }, { reached }) => {
+      await unlessAborted(reached(revision), signal);
+      return this.#snapshots.delete(project);
+    },
   };
 
   constructor(modules: HostVolumesModules) {
     this.#modules = modules;
+    this.#snapshots = new Snapshots(modules, modules.standbyDirectory ?? "/run/argosy-standby");
   }
 
   /** Rejects with ServiceError. */

@@ -1,14 +1,20 @@
 /** The operations that a server can request of a host, and the validation of their arguments and results. */
+import { isSnapshotName } from "../../replicas/core/pool-layout.ts";
 import { isDirectoryName } from "../../replicas/core/volume-layout.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { isProjectName } from "../../spec/names.ts";
 import type { VolumeName } from "../../spec/volumes.ts";
-import type { Directory, FoundDirectory } from "../shell/ports.ts";
+import type { FoundDirectory } from "../core/survey.ts";
+import { type PooledDirectory, type PoolReport, poolLimits } from "../standby/core/pool.ts";
 import { malformed } from "./frames.ts";
 
 type Check<Value> = (value: unknown) => value is Value;
 type Checked<Checks> = {
-  readonly [Key in keyof Checks]: Checks[Key] extends Check<infer Value> ? Value : never;
-};
+  readonly [Key in keyof Checks as Key extends OptionalKey<Checks> ? never : Key]: ValueOf<Checks[Key]>;
+} & { readonly [Key in OptionalKey<Checks>]?: ValueOf<Checks[Key]> };
+type OptionalKey<Checks> = {
+  [Key in keyof Checks]: undefined extends ValueOf<Checks[Key]> ? Key : never;
+}[keyof Checks];
 
 const matching =
   (pattern: RegExp): Check<string> =>
@@ -36,8 +42,18 @@ const flag = oneOf(true, false);
 const nothing = (value: unknown): value is undefined => value === undefined || value === null;
 const pass = matching(/^[\da-f]{32}$/);
 const named = { owner: isDirectoryName, name: isDirectoryName };
+const listOf =
+  <Value>(check: Check<Value>, lengthMax: number): Check<readonly Value[]> =>
+  (value): value is Value[] =>
+    Array.isArray(value) && value.length <= lengthMax && value.every(check);
+const machine = matching(/^[ -~]{1,128}$/);
 const directory = { ...named, generation: count };
-const placed: Check<Directory> = fields({ ...directory, machine: matching(/^[ -~]{1,128}$/) });
+/** With `snapshot`, the generation does not count. */
+const readable = {
+  ...directory,
+  snapshot: (value: unknown): value is string | undefined => value === undefined || isSnapshotName(value),
+};
+const placed = fields({ ...readable, machine });
 const nameOrPath: Check<VolumeName> = fields({
   owner: isDirectoryName,
   name: (value): value is string => isDirectoryName(value) || matching(/^\/\P{Cc}{0,1023}$/u)(value),
@@ -48,7 +64,26 @@ const found: Check<FoundDirectory> = fields({
   sizeBytes: orNull(count),
 });
 /** `to` is the generation that the copy gets on its target. */
-const source = { ...directory, to: count };
+const source = { ...readable, to: count };
+
+export const isManifest: Check<readonly PooledDirectory[]> = listOf(
+  fields(directory),
+  poolLimits.directories,
+);
+const pool = {
+  project: (value: unknown): value is string => typeof value === "string" && isProjectName(value),
+};
+const inPool = { ...pool, snapshot: isSnapshotName };
+const poolReport: Check<PoolReport> = fields({
+  problem: orNull(matching(/^[ -~]{1,200}$/)),
+  spareBytes: count,
+  sizeBytes: count,
+  freeBytes: count,
+  snapshots: listOf(isSnapshotName, poolLimits.snapshots),
+  directories: isManifest,
+  ageMs: orNull(count),
+  uptimeMs: count,
+});
 
 /** The check of each operation's request, and of its result. */
 const operations = {
@@ -88,6 +123,35 @@ const operations = {
   "digest-staged": [fields(directory), matching(/^[\da-f]{64}$/)],
   /** Has a server that is the source or the target run the pass, which saves the relay. */
   copy: [fields({ from: placed, to: placed, isFinal: flag }), nothing],
+  "pool-inspect": [fields(pool), poolReport],
+  /** Creates or grows the pool, once the host has seen `revision`. */
+  "pool-prepare": [fields({ ...pool, sizeBytes: count, revision: count }), nothing],
+  "pool-snapshot": [
+    fields({
+      ...pool,
+      subvolume: count,
+      time: count,
+      volumes: listOf(fields({ ...directory, hasData: flag }), poolLimits.directories),
+    }),
+    poolReport,
+  ],
+  "pool-send": [fields({ ...inPool, parent: orNull(isSnapshotName) }), nothing],
+  "pool-receive": [fields(inPool), nothing],
+  /** At that uptime of this host, the primary had nothing newer than the snapshot. */
+  "pool-confirm": [fields({ ...inPool, uptimeMs: count }), poolReport],
+  "pool-prune": [fields({ ...pool, snapshots: listOf(isSnapshotName, poolLimits.snapshots) }), poolReport],
+  "pool-promote": [
+    fields({ ...inPool, generation: count, volumes: listOf(fields(named), poolLimits.directories) }),
+    listOf(fields(named), poolLimits.directories),
+  ],
+  "pool-clone": [
+    fields({ from: fields({ ...named, snapshot: isSnapshotName }), to: fields(directory) }),
+    nothing,
+  ],
+  /** False if the pool is still needed. */
+  "pool-delete": [fields({ ...pool, revision: count }), flag],
+  /** As `copy`, for a snapshot. */
+  "pool-copy": [fields({ ...inPool, parent: orNull(isSnapshotName), from: machine, to: machine }), nothing],
 } as const;
 
 export type Operation = keyof typeof operations;

@@ -10,6 +10,7 @@ import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { refuseIfUsed, type VolumeDirectories } from "../../replicas/host/volume-directories.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type VolumeName, volumeId } from "../../spec/volumes.ts";
+import { snapshotDirectory } from "../standby/host/manifest.ts";
 import type { RequestOf, ResultOf } from "./requests.ts";
 import type { Call } from "./respond.ts";
 import { runScript, type ScriptModules } from "./run-script.ts";
@@ -33,7 +34,7 @@ export async function listChanges(
 ): Promise<ResultOf<"list">> {
   const { directories, clock } = modules;
   const path = await sourcePath(request, modules);
-  if (request.isFinal) refuseIfUsed(request, usersOf(request, modules));
+  if (request.isFinal && !request.snapshot) refuseIfUsed(request, usersOf(request, modules));
   const pass = randomBytes(16).toString("hex");
   const base = `${listsOf(request, modules)}/${request.base}`;
   const isFull = request.base === null || !existsSync(`${base}/new`);
@@ -89,7 +90,12 @@ export async function exportArchive(
   call: Call,
   modules: DiskModules,
 ): Promise<undefined> {
-  await runScript(exportScript, [await sourcePath(request, modules)], withoutInput(call), modules);
+  await runScript(
+    exportScript,
+    [await sourcePath({ ...request, snapshot: undefined }, modules)],
+    withoutInput(call),
+    modules,
+  );
 }
 
 export async function digestSource(request: Source, call: Call, modules: DiskModules): Promise<string> {
@@ -99,7 +105,7 @@ export async function digestSource(request: Source, call: Call, modules: DiskMod
     call,
     modules,
   );
-  refuseIfUsed(request, usersOf(request, modules));
+  if (!request.snapshot) refuseIfUsed(request, usersOf(request, modules));
   return digest;
 }
 
@@ -158,7 +164,9 @@ async function createLists(source: Source, modules: DiskModules): Promise<string
   return path;
 }
 
-async function sourcePath(volume: RequestOf<"export">, { directories }: DiskModules): Promise<string> {
+async function sourcePath(volume: Omit<Source, "to">, { directories }: DiskModules): Promise<string> {
+  const { snapshot } = volume;
+  if (snapshot) return snapshotDirectory(directories.pools, { ...volume, snapshot });
   const path = await directories.find(volume, volume.generation);
   if (path !== null) return path;
   throw new ServiceError(

@@ -1,11 +1,14 @@
 /** Runs volume commands on the leader, whichever agent received them. The leader's side is loaded with the first volume. */
+
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { messageOf } from "../../../base/errors.ts";
 import { type AgentRequest, type PassHolder, readText, TokenClient } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
+import type { Catalog } from "../../services/core/catalog.ts";
 import { recordKeys } from "../../services/core/records.ts";
+import { latestSpec } from "../../services/core/slots/placement.ts";
 import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
@@ -32,10 +35,16 @@ export function leadVolumes(
     name: "volumes",
     isNeededFor: (key, catalog) =>
       key.startsWith(recordKeys.volumes("")) ||
-      (key.startsWith(statePrefix) && catalog.state(key.slice(statePrefix.length))?.imageData !== undefined),
+      (key.startsWith(statePrefix) && needsVolumeWork(key.slice(statePrefix.length), catalog)),
     operationKinds: ["drain"],
     open,
   });
+}
+
+function needsVolumeWork(service: string, catalog: Catalog): boolean {
+  return (
+    catalog.state(service)?.imageData !== undefined || latestSpec(service, catalog)?.standby !== undefined
+  );
 }
 
 export class VolumeAccess {

@@ -13,7 +13,8 @@ import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
 import { type Controller, freesSpace, type WriteOptions } from "../../services/shell/controller.ts";
-import { conflict } from "../../spec/errors.ts";
+import { conflict, unavailable } from "../../spec/errors.ts";
+import { projectOf } from "../../spec/names.ts";
 import {
   isHostPath,
   isRunning,
@@ -157,13 +158,9 @@ export class VolumeLeader {
       const { volumes, signal } = task;
       const { kind } = request;
       const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
-      const { catalog } = this.cluster;
-      const images = usersOfAll(volumes, catalog).flatMap((state) => {
-        const { version, spec } = catalog.goalVersion(state) ?? {};
-        return spec?.container ? { image: spec.container.image, service: state.name, version: version! } : [];
-      });
       for (const volume of volumes) if (!isHostPath(volume)) await hosts.checkTarget(to, volume, signal);
-      for (const image of to === from ? [] : images) await hosts.pullImage(to, image, signal);
+      if (to !== from) await this.pullImages(to, volumes, signal);
+      await this.#preparePool(task);
       const staged = await fill(task).catch((error: unknown) => {
         // No commit was proposed, so this need not wait until the store has recorded the failure.
         this.#deleteStaged(volumes);
@@ -179,6 +176,45 @@ export class VolumeLeader {
       await this.step((change) => commit(change, volumes, { filled, missing }));
       for (const machine of new Set([to, from])) await this.settle(machine, volumes);
     });
+  }
+
+  /** Has the machine fetch the images of the services that mount the volumes. */
+  async pullImages(machine: string, volumes: readonly Volume[], signal: AbortSignal): Promise<void> {
+    const { catalog } = this.cluster;
+    for (const state of usersOfAll(volumes, catalog)) {
+      const { version, spec } = catalog.goalVersion(state) ?? {};
+      if (!spec?.container) continue;
+      const image = { image: spec.container.image, service: state.name, version: version! };
+      await this.modules.hosts.pullImage(machine, image, signal);
+    }
+  }
+
+  /** A host stages a directory in a pool only if it has seen the task. */
+  async #preparePool({ volumes, signal }: RunningTask): Promise<void> {
+    const { catalog } = this.cluster;
+    const pooled = volumes.find(({ task }) => task!.subvolume);
+    if (!pooled) return;
+    const project = projectOf(pooled.owner);
+    const request = {
+      project,
+      sizeBytes: catalog.standby(project)!.sizeBytes,
+      revision: catalog.registry.revision,
+    };
+    await this.modules.hosts.pool(pooled.task!.to, "pool-prepare", request, signal);
+  }
+
+  /** Runs a call to a host with a time limit. Rejects with ServiceError. */
+  briefly<Result>(
+    machine: string,
+    ms: number,
+    call: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    return within(this.modules.clock, ms, (limit) =>
+      call(AbortSignal.any([this.signal, limit])).catch((error: unknown) => {
+        if (error instanceof AgentError || !(limit.aborted || this.signal.aborted)) throw error;
+        throw unavailable(`${hostName(machine, this.cluster)} did not respond in time`);
+      }),
+    );
   }
 
   /**
@@ -331,7 +367,12 @@ export class VolumeLeader {
         throw conflict(`its replicas on ${host} did not stop; see agent service status ${volumes[0]!.owner}`);
       await sleep(clock, pollMs);
     }
-    if (isLive(machine, this.cluster) && followsRecords(machine, this.cluster))
+    // A failover leaves the old directories alone, and their host may hang.
+    if (
+      volumes[0]!.task!.kind !== "failover" &&
+      isLive(machine, this.cluster) &&
+      followsRecords(machine, this.cluster)
+    )
       for (const volume of volumes) await hosts.awaitUnused(machine, volume, signal);
     await this.step((change) => advance(change, volumes, "finishing"));
   }
@@ -392,7 +433,7 @@ function startOf(
   cluster: Cluster,
 ): TaskStart {
   const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
-  const warnings = kind === "move" ? imageDataWarnings(volumes, cluster) : [];
+  const warnings = kind === "move" || kind === "failover" ? imageDataWarnings(volumes, cluster) : [];
   warnings.push(...siblingWarnings(volumes, to, cluster));
   for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
     if (path.machine !== to)

@@ -29,6 +29,8 @@ import {
   type TaskStart,
   type VolumeView,
 } from "../core/views.ts";
+import type { PromoteRequest } from "../standby/shell/handover.ts";
+import { Standbys } from "../standby/shell/standbys.ts";
 import { Archives } from "./archives.ts";
 import { beginDrain, type Drain, drain } from "./drain.ts";
 import {
@@ -50,18 +52,23 @@ const livePassesMax = 5;
 type Command =
   | ({ readonly kind: "move" | "reset" | "import" } & MoveRequest)
   | ({ readonly kind: "revert"; readonly copy: number } & MoveRequest)
+  | ({ readonly kind: "promote" } & PromoteRequest)
   | ({ readonly kind: "remove-volume" } & RemoveRequest);
 
 export class VolumeOperations {
   readonly leader: VolumeLeader;
   readonly archives: Archives;
+  readonly standbys: Standbys;
   readonly #surveys = new Map<string, Promise<void>>();
 
   constructor(leader: VolumeLeader, archives: Archives) {
     this.leader = leader;
     this.archives = archives;
+    this.standbys = new Standbys(leader, (choose) =>
+      leader.replace({ kind: "move", choose }, (task) => this.#copy(task)),
+    );
     const { operations } = leader.controller;
-    for (const kind of ["move", "reset", "revert", "import", "remove-volume"] as const)
+    for (const kind of ["move", "reset", "revert", "import", "promote", "remove-volume"] as const)
       operations.handle<Command, TaskProgress>(kind, (operation) => this.#finish(operation));
     operations.handle("drain", (operation: Drain) =>
       drain(operation, leader, (id, record) =>
@@ -106,6 +113,10 @@ export class VolumeOperations {
 
   revert(id: string, copy: number, request: MoveRequest, user?: string): Promise<TaskStart> {
     return this.#begin(id, { ...request, kind: "revert", copy }, user);
+  }
+
+  promote(id: string, request: PromoteRequest, user?: string): Promise<TaskStart> {
+    return this.#begin(id, { ...request, kind: "promote" }, user);
   }
 
   import(id: string, request: MoveRequest, user?: string): Promise<TaskStart> {
@@ -153,6 +164,8 @@ export class VolumeOperations {
   #start(id: string, command: Command, record: TaskRecorder): Promise<TaskStart> {
     if (command.kind === "remove-volume") return this.#remove(id, command, record);
     if (command.kind === "revert") return this.#revert(id, command.copy, command, record);
+    if (command.kind === "promote")
+      return this.standbys.of(findVolume(id, this.leader.cluster.catalog)).handover.promote(command, record);
     const { kind, to, dryRun } = command;
     const replace = (
       choose: Choose,
@@ -215,8 +228,12 @@ export class VolumeOperations {
     const { hosts } = this.leader.modules;
     const { signal } = task;
     await this.leader.settle(task.volumes[0]!.machine, task.volumes, signal);
+    // From one pool to another, a snapshot carries them all.
+    const isPooled = (volume: Volume): boolean => volume.task!.subvolume === task.id;
+    const handover = task.volumes.filter(isPooled).map((volume) => this.standbys.of(volume).handover)[0];
+    const plain = task.volumes.filter((volume) => !isPooled(volume));
     const volumes: Volume[] = [];
-    for (const volume of task.volumes) if (await this.#hasFiles(volume, signal)) volumes.push(volume);
+    for (const volume of plain) if (await this.#hasFiles(volume, signal)) volumes.push(volume);
     const pass = async (isFinal: boolean): Promise<number> => {
       let total = 0;
       const progress = (bytes: number): void => {
@@ -232,12 +249,13 @@ export class VolumeOperations {
       if (bytes < smallPassBytes || bytes >= previous) break;
       previous = bytes;
     }
+    await handover?.catchUp(task);
     await task.stopReplicas();
-    for (const volume of task.volumes)
+    for (const volume of plain)
       if (!volumes.includes(volume) && (await this.#hasFiles(volume, signal)))
         throw conflict(`a replica began to use ${volumeId(volume)} meanwhile; run the command again`);
     await pass(true);
-    return volumes;
+    return [...volumes, ...((await handover?.finish(task)) ?? [])];
   }
 
   /** A volume that never had a healthy replica may have no directory. */
@@ -247,7 +265,11 @@ export class VolumeOperations {
   }
 
   #view(volume: Volume): VolumeView {
-    const view = viewOf(volume, this.leader.bytesOf(volume), this.leader.cluster);
+    const standby = this.standbys.viewOf(volume);
+    const view = {
+      ...viewOf(volume, this.leader.bytesOf(volume), this.leader.cluster),
+      ...(standby && { standby }),
+    };
     return view.task ? withOneTask(view, this.leader.controller.operations.all()) : view;
   }
 

@@ -1,13 +1,22 @@
 /** What the leader can have a host do with its volume directories. Methods reject with ServiceError, whose text names the host. */
+
 import type { Readable } from "node:stream";
 import type { VolumeName } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../core/survey.ts";
+import type { Operation, RequestOf, ResultOf } from "../host/requests.ts";
 
 /** One directory of a named volume on one host. */
 export interface Directory extends VolumeName {
   readonly machine: string;
   readonly generation: number;
+  /** The source of a copy may be the volume as it was in this snapshot of its pool. */
+  readonly snapshot?: string | undefined;
 }
+
+export type PoolOperation = Exclude<
+  Extract<Operation, `pool-${string}`>,
+  `pool-${"send" | "receive" | "copy"}`
+>;
 
 export type { FoundDirectory };
 
@@ -33,6 +42,15 @@ export interface VolumeHosts {
   ): Promise<FoundDirectory[]>;
   /** Rejects if the host could not rename its present directory of the volume. */
   checkTarget(machine: string, volume: VolumeName, signal: AbortSignal): Promise<void>;
+  /** An operation on a project's pool; see host/requests.ts. */
+  pool<Name extends PoolOperation>(
+    machine: string,
+    name: Name,
+    request: RequestOf<Name>,
+    signal: AbortSignal,
+  ): Promise<ResultOf<Name>>;
+  /** Resolves when the target has the snapshot on disk. */
+  sendSnapshot(request: RequestOf<"pool-copy">, transfer: Transfer): Promise<void>;
   pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void>;
   /** Whether a host path is a file, or a directory that is not empty. */
   hasFiles(machine: string, path: string, signal: AbortSignal): Promise<boolean>;

@@ -14,7 +14,14 @@ import {
 } from "../host/requests.ts";
 import type { Call } from "../host/respond.ts";
 import { type HostCalls, onHost } from "./host-calls.ts";
-import type { Directory, FoundDirectory, Transfer, VersionImage, VolumeHosts } from "./ports.ts";
+import type {
+  Directory,
+  FoundDirectory,
+  PoolOperation,
+  Transfer,
+  VersionImage,
+  VolumeHosts,
+} from "./ports.ts";
 
 export interface RemoteHostsModules {
   readonly own: HostVolumes;
@@ -40,6 +47,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
 
   /** Performs an operation on this host. */
   async serve(name: Operation, given: unknown, call: Call): Promise<unknown> {
+    if (name === "pool-copy") return this.#relaySnapshot(checkedRequest(name, given), call);
     if (name !== "copy") return this.#modules.own.run(name, checkedRequest(name, given), call);
     const { from, to, isFinal } = checkedRequest(name, given);
     return this.#copy(from, to, isFinal, call);
@@ -138,11 +146,42 @@ export class RemoteVolumeHosts implements VolumeHosts {
     to: Directory,
     { isFinal, ...transfer }: Transfer & { readonly isFinal: boolean },
   ): Promise<void> {
-    const ends = [to.machine, from.machine];
-    const servers = ends.includes(this.#options.machineId) ? [] : await this.#modules.servers();
-    const server = ends.find((machine) => servers.includes(machine));
+    const server = await this.#serverAmong([to.machine, from.machine]);
     if (server === undefined) return this.#copy(from, to, isFinal, transfer);
     await this.#call(server, "copy", { from: bare(from), to: bare(to), isFinal }, transfer);
+  }
+
+  pool<Name extends PoolOperation>(
+    machine: string,
+    name: Name,
+    request: RequestOf<Name>,
+    signal: AbortSignal,
+  ): Promise<ResultOf<Name>> {
+    return this.#call(machine, name, request, { signal });
+  }
+
+  async sendSnapshot(request: RequestOf<"pool-copy">, transfer: Transfer): Promise<void> {
+    const server = await this.#serverAmong([request.to, request.from]);
+    await (server === undefined
+      ? this.#relaySnapshot(request, transfer)
+      : this.#call(server, "pool-copy", request, transfer));
+  }
+
+  /** Undefined if this host should pass the data on itself. */
+  async #serverAmong(ends: readonly string[]): Promise<string | undefined> {
+    const servers = ends.includes(this.#options.machineId) ? [] : await this.#modules.servers();
+    return ends.find((machine) => servers.includes(machine));
+  }
+
+  async #relaySnapshot(
+    { project, snapshot, parent, from, to }: RequestOf<"pool-copy">,
+    { signal, progress }: Call,
+  ): Promise<undefined> {
+    await relay(
+      (call) => this.#call(from, "pool-send", { project, snapshot, parent }, call),
+      (call) => this.#call(to, "pool-receive", { project, snapshot }, call),
+      { signal, ...(progress && { progress }) },
+    );
   }
 
   async #copy(from: Directory, to: Directory, isFinal: boolean, call: Call): Promise<undefined> {
@@ -251,6 +290,6 @@ async function writeTo(stream: PassThrough, bytes: Buffer, signal: AbortSignal):
 }
 
 /** Callers pass whole records, which must not end up in a URL. */
-function bare({ owner, name, machine, generation }: Directory): Directory {
-  return { owner, name, machine, generation };
+function bare({ owner, name, machine, generation, snapshot }: Directory): Directory {
+  return { owner, name, machine, generation, ...(snapshot && { snapshot }) };
 }

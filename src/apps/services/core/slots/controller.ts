@@ -28,6 +28,8 @@ export function positionOf(
   const data = plan.state.imageData?.find((each) => each.slot === slot);
   if (data && !avoid.includes(data.machine) && awaitsImageData(plan, version, data)) return null;
   if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
+  // The choice of the project's primary causes the next plan.
+  if (spec.standby) return null;
   const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
   const prefer = isInUse ? undefined : data?.machine;
   if (!keepsData(spec)) {

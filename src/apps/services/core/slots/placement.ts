@@ -4,6 +4,7 @@
  * 1. Slot N mounts directory N of a per-replica volume, and directory 1 of a shared one.
  * 2. A slot runs on the host of its directories. So do the slots of other services that mount one of them.
  * 3. Slots without a directory take a host that all of them may use, and that has no other directory of their volumes.
+ * 4. With a standby, that host is the project's primary.
  */
 import { offers } from "../../../../units/core/replica.ts";
 import type { MachineDescription } from "../../../../units/core/report.ts";
@@ -11,7 +12,14 @@ import { machineFits } from "../../../../units/core/requirements.ts";
 import { type DataMount, dataMountsOf, sharesVolume } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isRunning, overlaps, type Volume, type VolumeName, volumesFeature } from "../../../spec/volumes.ts";
+import {
+  isRunning,
+  overlaps,
+  type StandbyRecord,
+  type Volume,
+  type VolumeName,
+  volumesFeature,
+} from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { type Cluster, hostName } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
@@ -81,7 +89,11 @@ export class Placement {
   hostOf(spec: ServiceSpec, slot: number): string | undefined {
     if (spec.volumes.length === 0) return undefined;
     const own = this.mountsOf(spec, slot).find(({ directory }) => directory)?.directory;
-    return (own ?? this.groupOf(spec, slot).directories[0])?.machine;
+    return (own ?? this.groupOf(spec, slot).directories[0])?.machine ?? this.#standbyOf(spec)?.primary;
+  }
+
+  #standbyOf({ name, standby }: ServiceSpec): StandbyRecord | undefined {
+    return standby && this.records.standby(projectOf(name));
   }
 
   /** The hosts that the service cannot do without. */
@@ -121,7 +133,12 @@ export class Placement {
           records.of(mount.owner).lastGeneration && records.newGeneration([mount.owner], cluster.wallMs);
         const generation = followsRecords(machine, cluster) ? next : 0;
         const host = hostName(machine, cluster);
-        return records.add(mount, { machine, host, generation, createdAt: cluster.wallMs }, mount.slot);
+        const place = { machine, host, generation, createdAt: cluster.wallMs };
+        const standby = this.#standbyOf(spec);
+        if (standby?.primary !== machine) return records.add(mount, place, mount.slot);
+        // A failover that was decided without this volume then fails its comparison.
+        records.putStandby(projectOf(spec.name), standby);
+        return records.add(mount, { ...place, subvolume: standby.subvolume }, mount.slot);
       });
   }
 

@@ -1,0 +1,36 @@
+/** The problems of the projects' standbys. */
+import type { Cluster } from "../../services/core/observe.ts";
+import { standbyProblems } from "../../services/core/standby-problems.ts";
+import { projectOf } from "../../spec/names.ts";
+import type { Finding } from "./findings.ts";
+
+const holdMs = {
+  "standby-waiting": 10_000,
+  "standby-stale": 60_000,
+  "standby-space": 60_000,
+  "standby-failover": 0,
+} as const;
+
+/** `lost` has the problem ID of each lost host, by machine. */
+export function standbyFindings(cluster: Cluster, lost: ReadonlyMap<string, string>): Finding[] {
+  const { catalog } = cluster;
+  const projects = [...new Set([...catalog.names].map(projectOf))].filter((each) => catalog.standby(each));
+  return projects.flatMap((project) =>
+    standbyProblems(project, cluster).map(({ kind, message, command, machine }): Finding => {
+      const failover = kind === "standby-failover" ? catalog.standby(project)!.failover! : undefined;
+      return {
+        // Each failover gets a message of its own.
+        id: `${kind}:${project}${failover ? `:${failover.time}` : ""}`,
+        kind,
+        severity: kind === "standby-waiting" ? "critical" : "warning",
+        subject: project,
+        project,
+        message,
+        command,
+        causedBy: lost.get(machine ?? "") ?? null,
+        holdMs: holdMs[kind],
+        ...(failover && { since: failover.time }),
+      };
+    }),
+  );
+}

@@ -1,0 +1,90 @@
+/** Decides whether a restore reads a snapshot in a project's pool instead of a backup, and what it then replaces. */
+import type { Cluster } from "../../services/core/observe.ts";
+import { conflict } from "../../spec/errors.ts";
+import { projectOf } from "../../spec/names.ts";
+import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
+import {
+  assertReachable,
+  findVolume,
+  isLive,
+  machineNamed,
+  matchingVolume,
+  writtenWith,
+} from "../../volumes/core/groups.ts";
+import { snapshotAt } from "../../volumes/standby/core/pool.ts";
+import { pooledVolumes } from "../../volumes/standby/core/project.ts";
+import type { RestorePlan } from "./restore.ts";
+import { isoTime } from "./snapshots.ts";
+import type { RestoreRequest } from "./views.ts";
+
+/** The volume whose snapshots the request may use. Throws ServiceError. */
+export function snapshotSourceOf(
+  text: string,
+  { at, to, from }: RestoreRequest,
+  cluster: Cluster,
+): Volume | undefined {
+  if (from !== undefined) {
+    if (to !== undefined)
+      throw conflict("--from cannot be combined with --to; restore first, then use agent volume move ID");
+    const source = findVolume(from, cluster.catalog);
+    if (!source.subvolume)
+      throw conflict(`${volumeId(source)} has no snapshots, because its project has no Standby`);
+    return source;
+  }
+  const volume = at === undefined ? undefined : matchingVolume(text, cluster.catalog);
+  if (!volume?.subvolume || !isLive(volume.machine, cluster)) return undefined;
+  return to === undefined || machineNamed(to, cluster) === volume.machine ? volume : undefined;
+}
+
+/** As for backups, `at` includes the whole of its second. */
+export function chooseSnapshot(
+  snapshots: readonly string[],
+  at: number | undefined,
+): ReturnType<typeof snapshotAt> {
+  return snapshotAt(snapshots, at === undefined ? Number.POSITIVE_INFINITY : at - (at % 1000) + 999);
+}
+
+export function noSnapshotError(source: Volume, snapshots: readonly string[]): Error {
+  const oldest = Math.min(...snapshots.map((name) => Number(name.split("-")[1])));
+  const id = volumeId(source);
+  return conflict(
+    snapshots.length > 0
+      ? `${id} has no snapshot that old; its oldest is from ${isoTime(oldest)}`
+      : `${id} has no snapshot yet; see agent volume status ${id}`,
+  );
+}
+
+/** The replica's other volumes get the source's volumes of the same names. Throws ServiceError. */
+export function planSnapshotRestore(
+  text: string,
+  source: Volume,
+  { name: snapshot, time }: { readonly name: string; readonly time: number },
+  only: boolean,
+  cluster: Cluster,
+): RestorePlan {
+  const { catalog } = cluster;
+  const volume = findVolume(text, catalog);
+  if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; restore into a named volume`);
+  assertReachable(volume.machine, volume.host, cluster);
+  const pooled = pooledVolumes(projectOf(source.owner), catalog);
+  const sourceOf = (each: Volume): Volume | undefined => {
+    if (each === volume) return source;
+    if (only) return undefined;
+    if (volumeId(source) === volumeId(volume)) return pooled.find((other) => other === each);
+    const namesakes = pooled.filter(({ name }) => name === each.name);
+    return projectOf(source.owner) !== projectOf(volume.owner) && namesakes.length === 1
+      ? namesakes[0]
+      : undefined;
+  };
+  const own = writtenWith(volume, catalog);
+  const volumes = own.filter(sourceOf);
+  const backups = volumes.map((each) => ({
+    volume: volumeId(each),
+    time,
+    kind: "files" as const,
+    snapshot,
+    host: source.host,
+    snapshotOf: volumeId(sourceOf(each)!),
+  }));
+  return { volumes, to: volume.machine, backups, others: own.filter((each) => !volumes.includes(each)) };
+}

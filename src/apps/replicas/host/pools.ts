@@ -1,0 +1,210 @@
+/** Creates, mounts, grows and deletes the pools of core/pool-layout.ts. */
+import { existsSync } from "node:fs";
+import {
+  chmod,
+  lstat,
+  mkdir,
+  readdir,
+  readlink,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  symlink,
+  writeFile,
+} from "node:fs/promises";
+import { dirname } from "node:path";
+import { messageOf, unlessMissing } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
+import type { Commands } from "../../../host/command/commands.ts";
+import { assertSpace } from "../../../host/disk-reserve.ts";
+import { syncDirectory, syncPath } from "../../../host/sync-directory.ts";
+import { conflict, unavailable } from "../../spec/errors.ts";
+import { projectOf } from "../../spec/names.ts";
+import { parsePooledPath, poolsPath, subvolumePath } from "../core/pool-layout.ts";
+import { isDirectoryName } from "../core/volume-layout.ts";
+import { isMountPoint, mustRun, runToEnd } from "./programs.ts";
+
+/**
+ * - nodiscard: btrfs turns read-only if a write to a hole in the image finds the host's disk full.
+ * - flushoncommit: a snapshot that has a database's row also has the file that was written before it without fsync.
+ */
+const mountOptions = "loop,noatime,nodiscard,flushoncommit";
+
+export class Pools {
+  readonly root: string;
+  readonly #commands: Commands;
+  readonly #queue = new SerialQueue();
+
+  constructor(root: string, commands: Commands) {
+    this.root = root;
+    this.#commands = commands;
+  }
+
+  pathOf(project: string): string {
+    return `${poolsPath(this.root)}/${project}`;
+  }
+
+  /** 0 if this host has no pool of the project. */
+  async sizeOf(project: string): Promise<number> {
+    return (await unlessMissing(stat(this.imageOf(project))))?.size ?? 0;
+  }
+
+  /** Mounts the pool if necessary, and returns its mount point. */
+  async open(project: string): Promise<string> {
+    const path = this.pathOf(project);
+    if (!(await isMountPoint(path))) await this.exclusively(project, () => this.#mount(project));
+    return path;
+  }
+
+  /** Creates or grows the pool. It also allocates the blocks again that fstrim has released. */
+  prepare(project: string, sizeBytes: number): Promise<void> {
+    return this.exclusively(project, async () => {
+      const [image, before] = [this.imageOf(project), await this.sizeOf(project)];
+      if (sizeBytes > before) await assertSpace(image, sizeBytes - before);
+      if (before === 0) await this.#format(image, sizeBytes);
+      await this.#mount(project);
+      await this.run("fallocate", "--length", `${Math.max(sizeBytes, before)}`, image);
+      await syncPath(image);
+      await this.run("losetup", "--set-capacity", await this.#deviceOf(project));
+      await this.run("btrfs", "filesystem", "resize", "max", this.pathOf(project));
+    });
+  }
+
+  /** Creates the directory of a volume in a pool, and then `link` to it. Does nothing to a directory that exists. */
+  async link(link: string, target: string): Promise<void> {
+    const { project, subvolume } = parsePooledPath(this.root, target)!;
+    await this.open(project);
+    await this.exclusively(project, async () => {
+      const path = subvolumePath(this.root, project, subvolume);
+      if (!existsSync(path)) await this.run("btrfs", "subvolume", "create", path);
+      await mkdir(dirname(target), { recursive: true, mode: 0o700 });
+      if (await mkdir(target, { recursive: true })) await chmod(target, 0o755);
+      await this.sync(project);
+      await symlink(target, link);
+    });
+    await syncDirectory(dirname(link));
+  }
+
+  /** The directory in a pool that `path` is a link to, or null. */
+  async targetOf(path: string): Promise<string | null> {
+    const target = await readlink(path).catch(() => null);
+    return target !== null && parsePooledPath(this.root, target) ? target : null;
+  }
+
+  /** As `targetOf`, but it mounts the pool, and rejects if the directory is not there. */
+  async reach(path: string): Promise<string | null> {
+    const target = await this.targetOf(path);
+    if (target === null) return null;
+    await this.open(parsePooledPath(this.root, target)!.project);
+    if (await unlessMissing(lstat(target))) return target;
+    throw conflict(
+      `${target} is missing; use the standby with agent volume promote ID --force, or restore a backup`,
+    );
+  }
+
+  /** Deletes the directory that `link` leads to, or its whole subvolume if no other link leads there. The caller deletes the link. */
+  async deleteTarget(link: string): Promise<void> {
+    const target = await this.targetOf(link);
+    const { project, subvolume } = parsePooledPath(this.root, target ?? "") ?? {};
+    if (!target || !project || (await this.sizeOf(project)) === 0) return;
+    await this.open(project);
+    const path = subvolumePath(this.root, project, subvolume!);
+    const isShared = await this.exclusively(project, async () => {
+      const others = (await this.linksInto(project)).filter((each) => each.link !== link);
+      if (others.some((each) => each.target.startsWith(`${path}/`))) return true;
+      await this.deleteSubvolumes([path]);
+      return false;
+    });
+    if (isShared) await this.run("rm", "-rf", "--one-file-system", "--", target);
+  }
+
+  async linksInto(project: string): Promise<{ link: string; target: string }[]> {
+    const links: { link: string; target: string }[] = [];
+    const owners = (await readdir(this.root)).filter(
+      (each) => isDirectoryName(each) && projectOf(each) === project,
+    );
+    for (const owner of owners)
+      for (const entry of (await unlessMissing(readdir(`${this.root}/${owner}`))) ?? []) {
+        const link = `${this.root}/${owner}/${entry}`;
+        const target = await this.targetOf(link);
+        if (target !== null) links.push({ link, target });
+      }
+    return links;
+  }
+
+  /** Deletes the pool with its snapshots. False if it still holds a directory of a volume, such as a kept copy. */
+  destroy(project: string): Promise<boolean> {
+    return this.exclusively(project, async () => {
+      if (!existsSync(poolsPath(this.root))) return true;
+      if ((await this.linksInto(project)).length > 0) return false;
+      const path = this.pathOf(project);
+      if (await isMountPoint(path)) await this.run("umount", path);
+      for (const suffix of ["", ".new"]) await rm(this.imageOf(project) + suffix, { force: true });
+      await unlessMissing(rmdir(path));
+      return true;
+    });
+  }
+
+  async deleteSubvolumes(paths: readonly string[]): Promise<void> {
+    const present = paths.filter((path) => existsSync(path));
+    if (present.length > 0) await this.run("btrfs", "subvolume", "delete", ...present);
+  }
+
+  sync(project: string): Promise<void> {
+    return this.run("sync", "--file-system", this.pathOf(project));
+  }
+
+  /** Rejects with ServiceError. None of these programs prints the names of a volume's files. */
+  async run(...words: [string, ...string[]]): Promise<void> {
+    await runToEnd(this.#commands, words).catch((error: unknown) => {
+      throw unavailable(messageOf(error));
+    });
+  }
+
+  exclusively<Result>(project: string, work: () => Promise<Result>): Promise<Result> {
+    return this.#queue.run(work, project);
+  }
+
+  imageOf(project: string): string {
+    return `${this.pathOf(project)}.img`;
+  }
+
+  async #format(image: string, sizeBytes: number): Promise<void> {
+    const partial = `${image}.new`;
+    await mkdir(dirname(image), { recursive: true, mode: 0o700 });
+    await writeFile(partial, "", { mode: 0o600 });
+    try {
+      await this.run("fallocate", "--length", `${sizeBytes}`, partial);
+      await this.run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", partial);
+      await syncPath(partial);
+      await rename(partial, image);
+    } finally {
+      await rm(partial, { force: true });
+    }
+    for (const path of [dirname(image), this.root, dirname(this.root)]) await syncDirectory(path);
+  }
+
+  async #mount(project: string): Promise<void> {
+    const [path, image] = [this.pathOf(project), this.imageOf(project)];
+    if (await isMountPoint(path)) return;
+    if (!existsSync(image))
+      throw conflict(`the pool ${image} is missing; put it back, or see agent project status ${project}`);
+    await mkdir(path, { recursive: true });
+    await this.run("mount", "-t", "btrfs", "-o", mountOptions, image, path);
+    // Without direct I/O, each page is cached twice. Not every file system supports it.
+    await this.run("losetup", "--direct-io=on", await this.#deviceOf(project)).catch(() => {});
+  }
+
+  async #deviceOf(project: string): Promise<string> {
+    const words = [
+      "--noheadings",
+      "--first-only",
+      "--output",
+      "SOURCE",
+      "--mountpoint",
+      this.pathOf(project),
+    ];
+    return (await mustRun(this.#commands, "findmnt", words)).trim();
+  }
+}

@@ -1,0 +1,180 @@
+/** What would happen to a project if one host were lost. */
+import { dataMountsOf, isReplicated } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import { isHostPath, isSameName, type Volume, volumeId } from "../../spec/volumes.ts";
+import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
+import type { HostLoss } from "./project-status.ts";
+import type { ServiceState, Version } from "./records.ts";
+import { isUp, replicaSetOf } from "./replica-set.ts";
+import { constraintsOf, trialUnit } from "./template.ts";
+
+interface Effect {
+  readonly outcome: HostLoss["outcome"];
+  readonly loses?: readonly string[];
+  readonly advice?: string;
+}
+
+/** From best to worst. */
+const outcomes: readonly HostLoss["outcome"][] = ["continues", "restarts", "waits", "stops"];
+const addServers = "run three or more servers, because nothing fails over without a majority of them";
+
+/** One entry for each host that has a replica or a volume of the project, and for each server that the majority depends on. */
+export function hostLossOf(
+  states: readonly ServiceState[],
+  serverNames: readonly string[],
+  cluster: Cluster,
+): HostLoss[] {
+  const { catalog, table } = cluster;
+  const running = states.flatMap((state) => {
+    const version = catalog.goalVersion(state);
+    return version && !state.removing ? { state, version, replicas: replicasOf(state.name, cluster) } : [];
+  });
+  const vital = [...table.machines.values()]
+    .map(({ report }) => report.machine)
+    .filter(({ name }) => serverNames.length < 3 && serverNames.includes(name))
+    .map(({ id }) => id);
+  const used = running.flatMap(({ version, replicas }) => [
+    ...replicas.flatMap(({ machine }) => machine ?? []),
+    ...volumesOf(version.spec, cluster).map(({ machine }) => machine),
+  ]);
+  const losses = [...new Set([...used, ...(used.length > 0 ? vital : [])])].map((machine): HostLoss => {
+    const effects = running.flatMap(({ state, version, replicas }) => {
+      const effect = effectOn(
+        state,
+        version,
+        replicas,
+        { machine, keepsMajority: !vital.includes(machine) },
+        cluster,
+      );
+      return effect ? { ...effect, service: state.name } : [];
+    });
+    const unique = (texts: readonly string[]): string[] => [...new Set(texts)];
+    return {
+      host: hostName(machine, cluster),
+      outcome: outcomes.findLast((each) => effects.some(({ outcome }) => outcome === each)) ?? "continues",
+      services: effects.filter(({ outcome }) => outcome !== "continues").map(({ service }) => service),
+      loses: unique(effects.flatMap(({ loses = [] }) => loses)),
+      advice: unique(effects.flatMap(({ advice }) => advice ?? [])),
+    };
+  });
+  return losses.sort((a, b) => a.host.localeCompare(b.host));
+}
+
+function volumesOf(spec: ServiceSpec, { catalog }: Cluster): Volume[] {
+  return dataMountsOf(spec).flatMap(
+    (mount) =>
+      catalog
+        .volumes(mount.owner)
+        ?.volumes.filter(
+          (each) =>
+            isSameName(each, mount) &&
+            each.slot <= (Number(spec.replicas) || (spec.replicas === "all" ? each.slot : 1)),
+        ) ?? [],
+  );
+}
+
+/** Null if the service does not depend on the host. */
+function effectOn(
+  state: ServiceState,
+  version: Version,
+  replicas: readonly Replica[],
+  { machine, keepsMajority }: { readonly machine: string; readonly keepsMajority: boolean },
+  cluster: Cluster,
+): Effect | null {
+  const { spec } = version;
+  const volumes = volumesOf(spec, cluster).filter((each) => each.machine === machine);
+  const own = replicas.filter((each) => each.machine === machine && !each.isCompleted);
+  const isServing = spec.mode === "service" && replicas.some(({ isCompleted }) => !isCompleted);
+  const isFenced = spec.standby?.failover === "automatic" || constraintsOf(spec).lost === "stop";
+  if (volumes.length + own.length === 0)
+    return !keepsMajority && isServing && (isFenced || spec.storeAccess)
+      ? { outcome: "stops", advice: addServers }
+      : null;
+  const imageData = (state.imageData ?? [])
+    .filter((each) => each.machine === machine)
+    .flatMap(({ paths }) => paths);
+  const effect = isReplicated(spec)
+    ? effectOnDatabase(state, machine, volumes, cluster)
+    : volumes.length > 0
+      ? effectOnData(spec, volumes, replicas.length > own.length, cluster)
+      : effectWithoutData(version, machine, replicas.length > own.length, cluster);
+  const needsLeader =
+    effect.outcome === "restarts" || (effect.outcome === "continues" && (isFenced || spec.primary));
+  return {
+    ...effect,
+    ...(needsLeader && !keepsMajority && { outcome: "stops", advice: addServers }),
+    ...(!isServing && { outcome: "continues" }),
+    loses: [
+      ...(effect.loses ?? []),
+      ...imageData.map((path) => `${path} of ${spec.name}, which is in no volume`),
+    ],
+  };
+}
+
+function effectOnDatabase(
+  state: ServiceState,
+  machine: string,
+  volumes: readonly Volume[],
+  cluster: Cluster,
+): Effect {
+  const members = replicaSetOf(state, cluster);
+  const others = members.filter((each) => isUp(each) && each.replica?.machine !== machine);
+  const hasPrimary = cluster.catalog.goalVersion(state)?.spec.primary !== undefined;
+  if (others.length >= (hasPrimary ? 1 : Math.floor(members.length / 2) + 1))
+    return { outcome: "continues", loses: [`any writes that ${state.name} has not replicated yet`] };
+  return {
+    outcome: "stops",
+    loses: others.length > 0 ? [] : volumes.map(sinceBackup),
+    advice: `give ${state.name} three healthy members on different hosts`,
+  };
+}
+
+function effectOnData(
+  spec: ServiceSpec,
+  volumes: readonly Volume[],
+  hasOthers: boolean,
+  cluster: Cluster,
+): Effect {
+  const project = projectOf(spec.name);
+  const record = spec.standby && cluster.catalog.standby(project);
+  if (record?.state === "current")
+    return spec.standby!.failover === "automatic"
+      ? { outcome: "restarts", loses: ["the last seconds of writes"] }
+      : {
+          outcome: "waits",
+          loses: ["the last seconds of writes"],
+          advice: "remove Failover: manual, or be ready to run agent volume promote ID",
+        };
+  const repair = `wait for the standby, or repair it; see agent volume status ${volumeId(volumes[0]!)}`;
+  if (record?.state === "stale" || record?.state === "waiting")
+    return { outcome: "waits", loses: ["the writes that the standby lacks"], advice: repair };
+  const path = volumes.find(isHostPath);
+  const addStandby = `${path ? `replace the host path ${path.name} with a named volume, and ` : ""}add x-argosy: { Standby: SIZE } at the top of the Compose file`;
+  return {
+    outcome: hasOthers ? "continues" : "stops",
+    loses: volumes.map(sinceBackup),
+    ...(!hasOthers && { advice: spec.standby ? repair : addStandby }),
+  };
+}
+
+function effectWithoutData(version: Version, machine: string, hasOthers: boolean, cluster: Cluster): Effect {
+  const { spec } = version;
+  if (hasOthers) return { outcome: "continues" };
+  if ((constraintsOf(spec).lost ?? cluster.catalog.registry.defaultLost) === "wait")
+    return { outcome: "stops", advice: `remove Lost=wait from ${spec.name}` };
+  const [trial] = cluster.engine.tryPlacing({ units: [trialUnit(version, 0, { avoid: [machine] })] });
+  return spec.replicas !== "all" && trial!.machine !== null && trial!.machine !== machine
+    ? { outcome: "restarts" }
+    : {
+        outcome: "stops",
+        advice: `add a host that can run ${spec.name}; see agent service explain ${spec.name}`,
+      };
+}
+
+function sinceBackup(volume: Volume): string {
+  const { lastBackupAt } = volume;
+  return lastBackupAt === null
+    ? `all of ${volumeId(volume)}, which has no backup`
+    : `${volumeId(volume)} since its backup of ${new Date(lastBackupAt).toISOString().slice(0, 16)}Z`;
+}

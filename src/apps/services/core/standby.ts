@@ -1,0 +1,116 @@
+/** What a project's services ask of its standby, and the checks of a command that changes that. */
+import { binarySizeText } from "../../../base/size-text.ts";
+import { dataMountsOf } from "../../spec/mounts.ts";
+import { defaultProject, externalOwner, projectOf } from "../../spec/names.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import { type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
+import { isHostPath, isSameName, volumeId } from "../../spec/volumes.ts";
+import type { Catalog } from "./catalog.ts";
+import { invalid } from "./guards.ts";
+import { latestSpec } from "./slots/placement.ts";
+
+export function latestSpecsOf(project: string, catalog: Catalog): ServiceSpec[] {
+  return catalog.inProject(project).flatMap((name) => latestSpec(name, catalog) ?? []);
+}
+
+/** The largest size, and manual if any service says so. */
+export function settingOf(specs: readonly ServiceSpec[]): StandbySetting | undefined {
+  const all = specs.flatMap(({ standby }) => standby ?? []);
+  if (all.length === 0) return undefined;
+  return {
+    sizeBytes: Math.max(...all.map(({ sizeBytes }) => sizeBytes)),
+    failover: all.some(({ failover }) => failover === "manual") ? "manual" : "automatic",
+  };
+}
+
+/** For a caller that cannot change the standby: gives the specs the one that they, or the services that they replace, have now. */
+export function withPresentStandby(
+  specs: readonly ServiceSpec[],
+  orphans: readonly string[],
+  catalog: Catalog,
+): ServiceSpec[] {
+  const names = [...specs.map(({ name }) => name), ...orphans];
+  return withStandby(specs, settingOf(names.flatMap((name) => latestSpec(name, catalog) ?? [])));
+}
+
+/** `specs` are what a command wants, and `leaving` the services that it removes. Throws ServiceError. */
+export function assertStandbyPossible(
+  specs: readonly ServiceSpec[],
+  leaving: readonly string[],
+  catalog: Catalog,
+): void {
+  const stays = ({ name }: ServiceSpec): boolean =>
+    !leaving.includes(name) && !specs.some((spec) => spec.name === name);
+  const mounts = specs.flatMap(dataMountsOf);
+  const projects = new Set(
+    [...specs.map(({ name }) => name), ...mounts.map(({ owner }) => owner)].map(projectOf),
+  );
+  const all = [
+    ...specs,
+    ...[...projects].flatMap((project) => latestSpecsOf(project, catalog)).filter(stays),
+  ];
+  for (const spec of all.filter(({ standby }) => standby)) {
+    const [field, problem] = (specs.includes(spec) && standbyProblem(spec)) || [];
+    if (field) throw invalid(spec, field, `${spec.name}: ${problem}`);
+    if (projectOf(spec.name) === defaultProject)
+      throw invalid(spec, "standby", "Standby needs a project; give the file a name, or pass -p NAME");
+    for (const mount of dataMountsOf(spec)) {
+      const id = volumeId(mount);
+      if (
+        isHostPath(mount) ||
+        mount.owner === externalOwner ||
+        projectOf(mount.owner) !== projectOf(spec.name)
+      )
+        throw invalid(
+          spec,
+          "volumes",
+          `Standby copies only the project's own named volumes, and ${spec.name} mounts ${id}; copy it into one with agent volume export and import`,
+        );
+      const other = all.find(
+        (each) =>
+          !each.standby &&
+          each.replicas !== 0 &&
+          (specs.includes(each) || specs.includes(spec)) &&
+          dataMountsOf(each).some((theirs) => isSameName(theirs, mount)),
+      );
+      if (other && spec.replicas !== 0)
+        throw invalid(
+          specs.includes(spec) ? spec : other,
+          "volumes",
+          `${spec.name} has a standby and ${other.name} has none, so they cannot share ${id}; deploy both from one file, or remove one of them`,
+        );
+    }
+  }
+}
+
+/** What a deploy tells the user about the standby that it adds, changes or removes. */
+export function standbyNotes(specs: readonly ServiceSpec[], servers: number, catalog: Catalog): string[] {
+  const project = projectOf(specs[0]?.name ?? "");
+  const [before, after] = [
+    settingOf(specs.flatMap(({ name }) => latestSpec(name, catalog) ?? [])),
+    settingOf(specs),
+  ];
+  if (!after)
+    return before
+      ? [
+          "the standby and its snapshots are removed; after the rollout, the services stop once more while their volumes leave the pool",
+        ]
+      : [];
+  const notes = [
+    after.failover === "automatic"
+      ? "Standby: a failover can lose the last seconds of writes, and these services stop if their host is cut off from the cluster"
+      : "Standby: after a lost host, agent volume promote starts these services on a copy that lacks the last seconds of writes",
+  ];
+  if (!before)
+    notes.push(
+      `the copy is made in the background, and existing volumes first move into the pool, with a short stop; see agent project status ${project}`,
+    );
+  if (servers > 0 && servers < 3)
+    notes.push(
+      `with fewer than three servers, the loss of a server stops all failovers${after.failover === "automatic" ? ", and these services too" : ""}; add servers with agent machine add`,
+    );
+  const { sizeBytes = 0 } = catalog.standby(project) ?? {};
+  if (sizeBytes > after.sizeBytes)
+    notes.push(`a standby cannot shrink, so it stays at ${binarySizeText(sizeBytes)}`);
+  return notes;
+}

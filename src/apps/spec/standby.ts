@@ -1,0 +1,61 @@
+/** A project's standby: the name of its record, and which services the setting applies to. See docs/internals/format-volumes.md. */
+import { isData, isReplicated, mayHoldData, sharingOf } from "./mounts.ts";
+import { isNamedVolume, type ServiceSpec } from "./spec.ts";
+import { nameOfMount, volumeId } from "./volumes.ts";
+
+export type StandbySetting = NonNullable<ServiceSpec["standby"]>;
+
+/** A host offers this feature if it has the programs for a pool. */
+export const poolFeature = "btrfs";
+
+const ownerPrefix = "argosy-standby.";
+
+/** The record is part of the volume record of this owner, which no service can be called. */
+export function standbyOwner(project: string): string {
+  return ownerPrefix + project;
+}
+
+export function projectOfStandbyOwner(owner: string): string | null {
+  return owner.startsWith(ownerPrefix) ? owner.slice(ownerPrefix.length) : null;
+}
+
+/** Gives `setting` to those of a file's specs that keep data on one host. A database that replicates itself stays outside, with its readers. */
+export function withStandby(
+  specs: readonly ServiceSpec[],
+  setting: StandbySetting | undefined,
+): ServiceSpec[] {
+  const idsOf = ({ name, volumes }: ServiceSpec): string[] =>
+    volumes.map((mount) => volumeId(nameOfMount(name, mount)));
+  const replicated = new Set(specs.filter(isReplicated).flatMap(idsOf));
+  return specs.map(({ standby: _standby, ...spec }) => {
+    const applies =
+      spec.replicas !== "all" &&
+      spec.volumes.some((mount) => isData(spec, mount)) &&
+      !idsOf(spec).some((id) => replicated.has(id));
+    return setting && applies ? { ...spec, standby: setting } : spec;
+  });
+}
+
+/** The field that rules out the spec's standby, and why. */
+export function standbyProblem(
+  spec: ServiceSpec,
+): readonly [field: "standby" | `volumes.${number}`, problem: string] | null {
+  if (!spec.standby) return null;
+  if (isReplicated(spec) || spec.replicas === "all")
+    return ["standby", "Standby cannot be used with Primary=, ReplicaSet= or Replicas=all"];
+  const path = spec.volumes.findIndex(
+    (mount) =>
+      !isNamedVolume(mount) && (isData(spec, mount) || (!mount.readOnly && mayHoldData(spec, mount))),
+  );
+  if (path >= 0)
+    return [
+      `volumes.${path}`,
+      `Standby cannot copy the host path ${spec.volumes[path]!.source}; use a named volume, or mount it read-only`,
+    ];
+  const own = spec.volumes.findIndex((mount) => isNamedVolume(mount) && sharingOf(mount) !== "shared");
+  if (own < 0 || spec.replicas <= 1) return null;
+  return [
+    `volumes.${own}`,
+    `Standby keeps all replicas on one host, where only one can use the volume ${spec.volumes[own]!.source}; run one replica, give the volume Sharing: shared, or set ReplicaSet if the replicas copy it themselves`,
+  ];
+}

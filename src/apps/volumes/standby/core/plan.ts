@@ -1,0 +1,190 @@
+/**
+ * What the leader does next about a project's standby.
+ *
+ * 1. A lost primary is replaced only if its replicas are fenced and the standby's copy is recent. Otherwise the project waits.
+ * 2. While the primary is lost, nothing else changes.
+ * 3. A pool or a copy is deleted only while the standby is current, or when no volume is left in the pools.
+ */
+import { shortDurationText } from "../../../../base/duration.ts";
+import { binarySizeText } from "../../../../base/size-text.ts";
+import { isBusy } from "../../../services/core/job.ts";
+import { isDrainedHost } from "../../../services/core/member-stops.ts";
+import { type Cluster, hostName } from "../../../services/core/observe.ts";
+import { isInProgress } from "../../../services/core/records.ts";
+import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
+import {
+  isRunning,
+  type KeptCopy,
+  type StandbyRecord,
+  switchoverCause,
+  type Volume,
+} from "../../../spec/volumes.ts";
+import { isLive, obstacleOn, usersOfAll } from "../../core/groups.ts";
+import { idsOf } from "../../core/tasks.ts";
+import { newestOf, outdatedIn, type PoolReport } from "./pool.ts";
+import { belongsInPool, isDraining, isLost, pooledVolumes, standbyServices, volumesOf } from "./project.ts";
+
+export const standbyTimings = {
+  round: 5000,
+  /** A copy that was further behind when its primary was lost needs a command. */
+  stale: 60_000,
+  /** A standby that is down, drained or failing gets this long to return, because a new one needs a full copy. */
+  replacement: 600_000,
+} as const;
+
+export type UrgentStep =
+  | { readonly type: "fail-over" | "switch-over" }
+  | { readonly type: "wait"; readonly problem: string };
+
+export type RoutineStep =
+  | { readonly type: "choose-primary" | "choose-standby" | "drop-standby" | "forget" }
+  | { readonly type: "grow"; readonly sizeBytes: number }
+  | { readonly type: "move"; readonly volumes: readonly Volume[]; readonly to: string }
+  | { readonly type: "delete-copy"; readonly volume: Volume; readonly copy: KeptCopy }
+  | { readonly type: "delete-pool"; readonly machine: string };
+
+export function urgentStep(project: string, cluster: Cluster): UrgentStep | null {
+  const { catalog } = cluster;
+  const [record, volumes] = [catalog.standby(project), pooledVolumes(project, catalog)];
+  if (!record || volumes.length === 0 || volumes.some(({ task }) => isRunning(task))) return null;
+  if (isLost(record.primary, project, cluster)) {
+    const problem = failoverObstacle(project, record, volumes, cluster);
+    return problem === null ? { type: "fail-over" } : { type: "wait", problem };
+  }
+  if (!isLive(record.primary, cluster) || !isDraining(record.primary, cluster)) return null;
+  // A host that shuts down stops its jobs and rollouts anyway.
+  const mayWait = isDrainedHost(record.primary, catalog) && !isIdle(project, cluster);
+  return mayWait ? null : { type: "switch-over" };
+}
+
+function failoverObstacle(
+  project: string,
+  { primary, standby }: StandbyRecord,
+  volumes: readonly Volume[],
+  cluster: Cluster,
+): string | null {
+  const { catalog } = cluster;
+  const users = usersOfAll(volumes, catalog);
+  if (users.length === 0) return "no service uses the volumes";
+  const specs = users.flatMap((state) => catalog.specsInUse(state));
+  const units = users.flatMap(({ name }) => catalog.unitsOf(name));
+  const isFenced =
+    specs.every((spec) => spec.standby?.failover === "automatic") &&
+    units.every(
+      ({ target, desired, requirements: { lost, replica } }) =>
+        target !== primary || desired !== "launched" || replica!.pullOnly || lost === "stop",
+    );
+  if (!isFenced)
+    return settingOf(latestSpecsOf(project, catalog))?.failover === "manual"
+      ? "the project has Failover: manual"
+      : "a deploy was changing the standby, so its replicas may still be running";
+  if (standby === null) return "there is no standby";
+  return isLive(standby, cluster) && !isLost(standby, project, cluster)
+    ? null
+    : `the standby ${hostName(standby, cluster)} is down or faulty too`;
+}
+
+/** Why the standby's copy must not be promoted without a command. `fenceMs` is the time that has passed for certain since the loss. */
+export function copyObstacle(report: PoolReport, volumes: readonly Volume[], fenceMs: number): string | null {
+  if (!newestOf(report)) return "the standby has no complete copy";
+  const outdated = outdatedIn(report, volumes);
+  if (outdated.length > 0) return `the standby lacks the present data of ${idsOf(outdated)}`;
+  if (report.ageMs === null)
+    return "the age of the standby's copy is unknown, because its host has restarted";
+  return report.ageMs > fenceMs + standbyTimings.stale
+    ? `the standby's copy is over ${shortDurationText(standbyTimings.stale)} behind`
+    : null;
+}
+
+/** `troubledMs`: for how long the standby has been drained or has had no successful round. */
+export function* routineSteps(project: string, troubledMs: number, cluster: Cluster): Generator<RoutineStep> {
+  const { catalog, table } = cluster;
+  const [record, setting] = [catalog.standby(project), settingOf(latestSpecsOf(project, catalog))];
+  const all = volumesOf(project, catalog);
+  const pooled = all.filter(({ subvolume }) => subvolume);
+  if (all.some(({ task }) => isRunning(task))) return;
+  if (
+    setting &&
+    pooled.length === 0 &&
+    (!record || isLost(record.primary, project, cluster) || isDraining(record.primary, cluster))
+  )
+    yield { type: "choose-primary" };
+  if (!record) return;
+  const { primary, standby } = record;
+  const isUnused = !setting && pooled.length === 0;
+  if (!isUnused && !isSound(primary, project, cluster)) return;
+  if (setting && setting.sizeBytes > record.sizeBytes) yield { type: "grow", sizeBytes: setting.sizeBytes };
+  if (isUnused && standby !== null) yield { type: "drop-standby" };
+  if (!isUnused && (standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement))
+    yield { type: "choose-standby" };
+  const misplaced = all.filter((each) => belongsInPool(each, catalog) !== Boolean(each.subvolume));
+  const [first] = misplaced.filter(({ machine }) => isLive(machine, cluster));
+  if (first && isIdle(project, cluster)) {
+    const volumes = misplaced.filter(
+      (each) => each.machine === first.machine && each.subvolume === first.subvolume,
+    );
+    yield { type: "move", volumes, to: primary };
+  }
+  if (!isUnused && (record.state !== "current" || troubledMs > 2 * standbyTimings.round)) return;
+  const copies = all.flatMap((volume) => volume.copies.map((copy) => ({ volume, copy })));
+  for (const { volume, copy } of copies)
+    if (copy.cause === switchoverCause && isLive(copy.machine, cluster))
+      yield { type: "delete-copy", volume, copy };
+  const isEmpty = (machine: string): boolean =>
+    !copies.some(({ copy }) => copy.subvolume && copy.machine === machine);
+  const mayDelete = (machine: string): boolean =>
+    table.isRemoved(machine) || (isLive(machine, cluster) && isEmpty(machine));
+  for (const machine of record.former.filter(mayDelete)) yield { type: "delete-pool", machine };
+  if (isUnused && standby === null && record.former.length === 0 && mayDelete(primary))
+    yield { type: "forget" };
+}
+
+export function isSound(machine: string, project: string, cluster: Cluster): boolean {
+  return isLive(machine, cluster) && !isLost(machine, project, cluster);
+}
+
+function isIdle(project: string, { catalog }: Cluster): boolean {
+  return catalog.inProject(project).every((name) => {
+    const state = catalog.state(name);
+    const version = state && catalog.goalVersion(state);
+    return (
+      !state?.removing &&
+      !(state && isInProgress(state.rollout.phase)) &&
+      !(version && isBusy(state.runs[0], version))
+    );
+  });
+}
+
+/** The hosts for a role, best first, each with what rules it out. A host with the data or with a pool saves a copy. */
+export function candidatesFor(
+  project: string,
+  cluster: Cluster,
+): { machine: string; obstacle: string | null }[] {
+  const { catalog, table } = cluster;
+  const volumes = volumesOf(project, catalog).filter(
+    (each) => each.subvolume || belongsInPool(each, catalog),
+  );
+  const held = (id: string): number =>
+    volumes.reduce((sum, { machine, sizeBytes }) => sum + (machine === id ? (sizeBytes ?? 0) + 1 : 0), 0);
+  const hasPool = (id: string): number => Number(catalog.standby(project)?.former.includes(id) ?? false);
+  const load = (id: string): number => catalog.registry.assignedTo(id).size;
+  const services = standbyServices(project, catalog);
+  return [...table.machines.keys()]
+    .sort((a, b) => held(b) - held(a) || hasPool(b) - hasPool(a) || load(a) - load(b) || (a < b ? -1 : 1))
+    .map((machine) => ({
+      machine,
+      obstacle: isLost(machine, project, cluster)
+        ? "down or faulty"
+        : obstacleOn(machine, volumes, cluster, services),
+    }));
+}
+
+/** Why the host cannot have a pool of this size. */
+export function poolObstacle(
+  { problem, spareBytes, sizeBytes }: PoolReport,
+  wantedBytes: number,
+): string | null {
+  const needed = wantedBytes - sizeBytes;
+  if (problem !== null || needed <= spareBytes) return problem;
+  return `needs ${binarySizeText(needed)} of disk space, and has ${binarySizeText(spareBytes)} to spare`;
+}

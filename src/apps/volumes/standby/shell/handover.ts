@@ -1,0 +1,211 @@
+/** The tasks that give a project's pooled volumes to another host. */
+import { within } from "../../../../base/within.ts";
+import { hostName } from "../../../services/core/observe.ts";
+import { conflict, ServiceError } from "../../../spec/errors.ts";
+import { isSameName, lossText, switchoverCause, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { assertReachable, isLive, machineNamed } from "../../core/groups.ts";
+import { type Change, commit, idsOf } from "../../core/tasks.ts";
+import type { TaskStart } from "../../core/views.ts";
+import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
+import { copyObstacle, isSound, urgentStep } from "../core/plan.ts";
+import { newestOf, outdatedIn, type PoolReport } from "../core/pool.ts";
+import { pooledVolumes } from "../core/project.ts";
+import type { Rounds } from "./rounds.ts";
+
+export interface PromoteRequest {
+  readonly to?: string | undefined;
+  /** Goes on without the last writes although the primary is up. */
+  readonly force?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+/** A round that takes less than this leaves little for the last one. */
+const shortRoundMs = 2000;
+const liveRoundsMax = 5;
+/** For a host that is faulty, and may hang. */
+const lastRoundMs = 10_000;
+const inspectMs = 5000;
+
+export class Handover {
+  readonly #project: string;
+  readonly #leader: VolumeLeader;
+  readonly #rounds: Rounds;
+
+  constructor(project: string, leader: VolumeLeader, rounds: Rounds) {
+    this.#project = project;
+    this.#leader = leader;
+    this.#rounds = rounds;
+  }
+
+  /** For a move, while the replicas run. */
+  async catchUp(task: RunningTask): Promise<void> {
+    const { clock } = this.#leader.modules;
+    for (let count = 0; count < liveRoundsMax; count++) {
+      const startedAt = clock.now();
+      await this.#rounds.copy(task.volumes[0]!.task!.to, task);
+      if (clock.now() - startedAt < shortRoundMs) return;
+    }
+  }
+
+  /** For a move, once the replicas have stopped. Returns the volumes that it has staged. */
+  async finish(task: RunningTask): Promise<Volume[]> {
+    const snapshot = await this.#rounds.copy(task.volumes[0]!.task!.to, task);
+    return snapshot === null ? [] : this.#stage(snapshot, task);
+  }
+
+  /** Rejects with ServiceError if the standby's copy needs a command. */
+  async failOver(): Promise<TaskStart> {
+    const { standby, subvolume } = this.#rounds.record;
+    const check = (report: PoolReport): void => {
+      const { catalog, table } = this.#leader.cluster;
+      const fenceMs = table.machines.get(standby!)?.report.ttlMs ?? 0;
+      const obstacle = copyObstacle(report, pooledVolumes(this.#project, catalog), fenceMs);
+      if (obstacle !== null) throw conflict(obstacle);
+    };
+    const report = await this.#inspect(standby!);
+    const choose = ({ cluster, records }: Change): Volume[] => {
+      const record = records.standby(this.#project);
+      const isStillDue = urgentStep(this.#project, cluster)?.type === "fail-over";
+      if (!isStillDue || record?.subvolume !== subvolume || record.standby !== standby)
+        throw conflict("the hosts have changed meanwhile");
+      check(report);
+      return pooledVolumes(this.#project, cluster.catalog);
+    };
+    return this.#start(standby!, choose, {});
+  }
+
+  /** Takes the newest copy that a live host has, whatever its age. */
+  async promote(request: PromoteRequest, record: TaskRecorder): Promise<TaskStart> {
+    const leader = this.#leader;
+    await leader.controller.assertNoLateHost();
+    const { cluster } = leader;
+    const { primary, standby, former, subvolume } = this.#rounds.record;
+    const named = request.to === undefined ? undefined : machineNamed(request.to, cluster);
+    if (named) assertReachable(named, request.to!, cluster);
+    const holders = [standby ?? [], former]
+      .flat()
+      .filter((id) => isLive(id, cluster) && id === (named ?? id));
+    const reports = new Map(
+      await Promise.all(holders.map(async (id) => [await this.#inspect(id), id] as const)),
+    );
+    const newest = newestOf({ snapshots: [...reports.keys()].flatMap(({ snapshots }) => snapshots) });
+    const [report, to] = [...reports].find(([each]) => newest && newestOf(each)?.name === newest.name) ?? [];
+    if (!report || !to)
+      throw conflict(
+        `${request.to ?? "no live host"} has ${request.to ? "no" : "a"} standby copy of ${this.#project}; see agent project status ${this.#project}`,
+      );
+    const choose = ({ cluster, records }: Change): Volume[] => {
+      if (records.standby(this.#project)?.subvolume !== subvolume)
+        throw conflict(
+          `${this.#project} has changed hosts meanwhile; see agent project status ${this.#project}`,
+        );
+      return pooledVolumes(this.#project, cluster.catalog);
+    };
+    const outdated = outdatedIn(report, pooledVolumes(this.#project, cluster.catalog));
+    const isAbsent = (volume: Volume): boolean =>
+      !report.directories.some((each) => isSameName(each, volume));
+    const host = hostName(primary, cluster);
+    const warnings = [
+      `the copy is from ${new Date(this.#timeOf(report)).toISOString().slice(0, 19)}Z; later writes stay in a kept copy on ${host}`,
+      ...outdated.map(
+        (each) =>
+          `the copy ${isAbsent(each) ? "lacks" : "has earlier data of"} ${volumeId(each)}${isAbsent(each) ? ", which starts empty" : ""}`,
+      ),
+      ...(isLive(primary, cluster)
+        ? []
+        : [
+            `make sure that ${host} is off: with Failover: manual, a host that is only cut off keeps its replicas running`,
+          ]),
+    ];
+    const mayLose = request.force || !isSound(primary, this.#project, cluster);
+    const start = await this.#start(to, choose, request, record);
+    return mayLose ? { ...start, warnings: [...warnings, ...(start.warnings ?? [])] } : start;
+  }
+
+  #start(
+    to: string,
+    volumesOf: (change: Change) => Volume[],
+    { dryRun, force }: PromoteRequest,
+    record?: TaskRecorder,
+  ): Promise<TaskStart> {
+    const choose = (change: Change): { volumes: Volume[]; to: string } => {
+      const volumes = volumesOf(change);
+      if (volumes.length === 0) throw conflict(`${this.#project} has no volume in its pool`);
+      return { volumes, to };
+    };
+    return this.#leader.start({ kind: "failover", dryRun, choose, ...(record && { record }) }, (task) =>
+      this.#run(task, force === true),
+    );
+  }
+
+  async #run(task: RunningTask, force: boolean): Promise<void> {
+    const leader = this.#leader;
+    const { volumes, signal } = task;
+    const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
+    await Promise.all([leader.pullImages(to, volumes, signal), task.stopReplicas()]);
+    const last = await this.#lastRound(task, force);
+    const report = await this.#rounds.inspect(to, signal);
+    const lostSince = this.#timeOf(report);
+    const snapshot = last ?? newestOf(report)?.name;
+    if (snapshot === undefined) throw conflict(`${hostName(to, leader.cluster)} has no complete copy`);
+    const filled = new Set((await this.#stage(snapshot, task)).map(volumeId));
+    signal.throwIfAborted();
+    await leader.step((change) => {
+      const { cluster, records, write } = change;
+      commit(change, volumes, {
+        filled,
+        missing: new Set(),
+        ...(last !== null && { cause: switchoverCause }),
+      });
+      if (last !== null) return;
+      const failover = { time: cluster.wallMs, from: volumes[0]!.host, to: hostName(to, cluster), lostSince };
+      records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
+      write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`);
+    });
+    for (const machine of [to, from]) await leader.settle(machine, volumes);
+  }
+
+  /** Null if the primary cannot send its last writes. A sound one has to, unless the user says otherwise. */
+  async #lastRound(task: RunningTask, force: boolean): Promise<string | null> {
+    const { cluster, modules } = this.#leader;
+    const [from, to] = [task.volumes[0]!.machine, task.volumes[0]!.task!.to];
+    if (!isLive(from, cluster)) return null;
+    const isRequired = !force && isSound(from, this.#project, cluster);
+    const round = async (limit?: AbortSignal): Promise<string | null> => {
+      const signal = limit ? AbortSignal.any([task.signal, limit]) : task.signal;
+      for (const volume of task.volumes) await modules.hosts.awaitUnused(from, volume, signal);
+      return this.#rounds.copy(to, { ...task, signal });
+    };
+    return (isRequired ? round() : within(modules.clock, lastRoundMs, round)).catch((error: unknown) => {
+      task.signal.throwIfAborted();
+      if (!isRequired) return null;
+      if (!(error instanceof ServiceError)) throw error;
+      throw conflict(
+        `${error.message}; to give up the writes that the standby lacks, run agent volume promote ${volumeId(task.volumes[0]!)} --force`,
+      );
+    });
+  }
+
+  async #stage(snapshot: string, { id, volumes, signal }: RunningTask): Promise<Volume[]> {
+    const pooled = volumes.filter(({ subvolume }) => subvolume);
+    const names = pooled.map(({ owner, name }) => ({ owner, name }));
+    const request = { project: this.#project, snapshot, generation: id, volumes: names };
+    const found = await this.#leader.modules.hosts.pool(
+      volumes[0]!.task!.to,
+      "pool-promote",
+      request,
+      signal,
+    );
+    return pooled.filter((volume) => found.some((each) => isSameName(each, volume)));
+  }
+
+  #inspect(machine: string): Promise<PoolReport> {
+    return this.#leader.briefly(machine, inspectMs, (signal) => this.#rounds.inspect(machine, signal));
+  }
+
+  /** The last time at which the copy is known to have had every write. */
+  #timeOf(report: PoolReport): number {
+    const confirmed = report.ageMs === null ? 0 : Math.floor(this.#leader.cluster.wallMs - report.ageMs);
+    return Math.max(confirmed, newestOf(report)?.time ?? 0);
+  }
+}

@@ -1,0 +1,109 @@
+/** Asks hosts whether they can hold a project's pool. */
+import { AgentError } from "../../../../base/errors.ts";
+import { binarySizeText } from "../../../../base/size-text.ts";
+import { sleep } from "../../../../base/sleep.ts";
+import { invalid } from "../../../services/core/guards.ts";
+import { hostName } from "../../../services/core/observe.ts";
+import { fits } from "../../../services/core/slots/placement.ts";
+import { settingOf } from "../../../services/core/standby.ts";
+import { dataMountsOf } from "../../../spec/mounts.ts";
+import { projectOf } from "../../../spec/names.ts";
+import type { ServiceSpec } from "../../../spec/spec.ts";
+import { isSameName, type Volume } from "../../../spec/volumes.ts";
+import { isLive, obstacleOn, poolObstacleOn } from "../../core/groups.ts";
+import type { VolumeLeader } from "../../shell/leader.ts";
+import { survey } from "../../shell/maintenance.ts";
+import { poolObstacle } from "../core/plan.ts";
+import { volumesOf } from "../core/project.ts";
+
+const inspectMs = 4000;
+const measureMs = 5000;
+/** A move stops when less than this share of the pool is free (host/disk-reserve.ts). */
+const usableShare = 0.8;
+
+interface Candidate {
+  readonly machine: string;
+  readonly obstacle: string | null;
+}
+
+/** The first `count` candidates that can have a pool of this size, and what rules out the others. */
+export async function suitableHosts(
+  project: string,
+  candidates: readonly Candidate[],
+  { count, sizeBytes }: { readonly count: number; readonly sizeBytes: number },
+  leader: VolumeLeader,
+): Promise<{ machines: string[]; obstacles: string }> {
+  const [machines, obstacles] = [[] as string[], [] as string[]];
+  for (const { machine, obstacle: known } of candidates) {
+    if (machines.length === count) break;
+    const obstacle =
+      known ??
+      (await leader
+        .briefly(machine, inspectMs, (signal) =>
+          leader.modules.hosts.pool(machine, "pool-inspect", { project }, signal),
+        )
+        .then(
+          (report) => poolObstacle(report, sizeBytes),
+          (error: unknown) => (error instanceof AgentError ? error.message : Promise.reject(error)),
+        ));
+    if (obstacle === null) machines.push(machine);
+    else obstacles.push(`${hostName(machine, leader.cluster)}: ${obstacle}`);
+  }
+  return { machines, obstacles: obstacles.slice(0, 4).join("; ") || "there is no other host" };
+}
+
+/** For a deploy that adds a standby or enlarges it. Rejects with ServiceError. */
+export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: VolumeLeader): Promise<void> {
+  const own = specs.filter(({ standby }) => standby);
+  const { sizeBytes = 0 } = settingOf(own) ?? {};
+  const project = projectOf(own[0]?.name ?? "");
+  const { cluster } = leader;
+  const record = cluster.catalog.standby(project);
+  const isInUse = volumesOf(project, cluster.catalog).some(({ subvolume }) => subvolume);
+  if (!own[0] || (isInUse && sizeBytes <= record!.sizeBytes)) return;
+  const hosts = isInUse
+    ? [record!.primary, record!.standby ?? []].flat()
+    : [...cluster.table.machines.keys()];
+  const candidates = hosts.map((machine) => {
+    const excluded = own.find((spec) => fits(spec, machine, cluster) === false);
+    const obstacle = isInUse
+      ? isLive(machine, cluster)
+        ? null
+        : "down or not responding"
+      : (obstacleOn(machine, [], cluster, []) ??
+        poolObstacleOn(machine, cluster) ??
+        (excluded ? `does not meet the placement constraints of ${excluded.name}` : null));
+    return { machine, obstacle };
+  });
+  const count = isInUse ? hosts.length : 2;
+  const { machines, obstacles } = await suitableHosts(project, candidates, { count, sizeBytes }, leader);
+  const size = binarySizeText(sizeBytes);
+  if (machines.length < count)
+    throw invalid(
+      own[0],
+      "standby",
+      `Standby needs ${size} on ${isInUse ? "its" : "two"} hosts, and ${machines.length} of them can provide that (${obstacles}); nothing was changed`,
+    );
+  const dataBytes = isInUse ? 0 : await measure(own, leader);
+  if (dataBytes > sizeBytes * usableShare)
+    throw invalid(
+      own[0],
+      "standby",
+      `the volumes hold ${binarySizeText(dataBytes)}, which does not fit into Standby: ${size}; choose about twice their size`,
+    );
+}
+
+/** Volumes that cannot be measured in time count with their last known size. */
+async function measure(specs: readonly ServiceSpec[], leader: VolumeLeader): Promise<number> {
+  const mounts = specs.flatMap(dataMountsOf);
+  const volumes = (): Volume[] =>
+    leader.cluster.catalog
+      .allVolumes()
+      .filter((each) => each.slot === 1 && mounts.some((mount) => isSameName(mount, each)));
+  const surveys = async (): Promise<void> => {
+    for (const { machine, owner } of volumes())
+      if (isLive(machine, leader.cluster)) await survey(leader, machine, owner);
+  };
+  await Promise.race([surveys(), sleep(leader.modules.clock, measureMs)]);
+  return volumes().reduce((sum, { sizeBytes }) => sum + (sizeBytes ?? 0), 0);
+}

@@ -1,0 +1,158 @@
+/**
+ * Copies a project's volumes from its primary to another host, one round at a time:
+ *
+ * 1. The target reports its snapshots and its uptime.
+ * 2. The primary takes a snapshot, unless nothing has changed since its newest.
+ * 3. If the target lacks that snapshot, the primary sends what differs from the newest that both have.
+ * 4. The target notes that it was current at the uptime of step 1. Whichever server leads after a failure can ask for that age.
+ *
+ * A round writes nothing to the store.
+ */
+import { SerialQueue } from "../../../../base/serial-queue.ts";
+import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
+import { conflict } from "../../../spec/errors.ts";
+import type { StandbyRecord } from "../../../spec/volumes.ts";
+import type { VolumeLeader } from "../../shell/leader.ts";
+import type { Transfer } from "../../shell/ports.ts";
+import { expiredSnapshots, newestOf, type PoolReport } from "../core/pool.ts";
+import { pooledVolumes } from "../core/project.ts";
+
+/** Some incremental streams cannot be applied, however often they are sent. */
+const failuresBeforeFullCopy = 4;
+/** `prepare` also undoes fstrim. */
+const prepareMs = 3_600_000;
+
+export class Rounds {
+  /** The latest report of each host's pool. */
+  readonly reports: Map<string, PoolReport> = new Map();
+  readonly #project: string;
+  readonly #leader: VolumeLeader;
+  readonly #queue = new SerialQueue();
+  readonly #prepared = new Map<string, number>();
+  readonly #pins = new Set<{ readonly name: string }>();
+  /** By target, the last snapshot that it has received. */
+  readonly #bases = new Map<string, string>();
+  #failures = 0;
+
+  constructor(project: string, leader: VolumeLeader) {
+    this.#project = project;
+    this.#leader = leader;
+  }
+
+  get record(): StandbyRecord {
+    const record = this.#leader.cluster.catalog.standby(this.#project);
+    if (record) return record;
+    throw conflict(`${this.#project} has no standby; see agent project status ${this.#project}`);
+  }
+
+  async inspect(machine: string, signal: AbortSignal): Promise<PoolReport> {
+    const report = await this.#leader.modules.hosts.pool(
+      machine,
+      "pool-inspect",
+      { project: this.#project },
+      signal,
+    );
+    this.reports.set(machine, report);
+    return report;
+  }
+
+  /** Returns the report of a host whose pool has the recorded size. */
+  async prepare(machine: string, signal: AbortSignal): Promise<PoolReport> {
+    const { cluster, modules } = this.#leader;
+    const { sizeBytes } = this.record;
+    const report = await this.inspect(machine, signal);
+    if (report.sizeBytes >= sizeBytes && cluster.now < (this.#prepared.get(machine) ?? 0)) return report;
+    const request = { project: this.#project, sizeBytes, revision: cluster.catalog.registry.revision };
+    // A pool that cannot grow still works at its present size.
+    await modules.hosts.pool(machine, "pool-prepare", request, signal).catch((error: unknown) => {
+      if (report.sizeBytes === 0) throw error;
+    });
+    this.#prepared.set(machine, cluster.now + prepareMs);
+    return this.inspect(machine, signal);
+  }
+
+  /** Step 2 alone. */
+  async snapshot(signal: AbortSignal): Promise<PoolReport> {
+    const { cluster, modules } = this.#leader;
+    const { primary, subvolume } = this.record;
+    const volumes = pooledVolumes(this.#project, cluster.catalog).map(
+      ({ owner, name, generation, hasData }) => ({
+        owner,
+        name,
+        generation,
+        hasData,
+      }),
+    );
+    const request = { project: this.#project, subvolume, time: cluster.wallMs, volumes };
+    const report = await modules.hosts.pool(primary, "pool-snapshot", request, signal);
+    this.reports.set(primary, report);
+    return report;
+  }
+
+  /** Resolves with the snapshot that `to` has on disk. It has every write from before the call. Null while there is no data. */
+  copy(to: string, transfer: Transfer): Promise<string | null> {
+    return this.#queue.run(async () => {
+      const { hosts } = this.#leader.modules;
+      const [{ primary: from }, project, { signal }] = [this.record, this.#project, transfer];
+      const target = await this.prepare(to, signal);
+      const source = await this.snapshot(signal);
+      const snapshot = newestOf(source)?.name;
+      if (snapshot === undefined) return null;
+      const common = sortedSnapshots(source.snapshots.filter((name) => target.snapshots.includes(name)));
+      const parent =
+        this.#failures % failuresBeforeFullCopy === failuresBeforeFullCopy - 1
+          ? undefined
+          : common.at(-1)?.name;
+      if (!target.snapshots.includes(snapshot))
+        await this.pinning([snapshot, parent ?? snapshot], async () => {
+          this.#failures++;
+          await hosts.sendSnapshot({ project, from, to, snapshot, parent: parent ?? null }, transfer);
+          this.#failures = 0;
+        });
+      this.#bases.set(to, snapshot);
+      const report = await hosts.pool(
+        to,
+        "pool-confirm",
+        { project, snapshot, uptimeMs: target.uptimeMs },
+        signal,
+      );
+      this.reports.set(to, report);
+      if (newestOf(report)?.name === snapshot) return snapshot;
+      throw conflict(
+        "the standby has later data than the primary, as after a restore of the store; see agent volume list",
+      );
+    }, to);
+  }
+
+  /** Keeps the snapshots from being deleted meanwhile. */
+  async pinning<Result>(names: readonly string[], work: () => Promise<Result>): Promise<Result> {
+    const pins = names.map((name) => ({ name }));
+    for (const pin of pins) this.#pins.add(pin);
+    try {
+      return await work();
+    } finally {
+      for (const pin of pins) this.#pins.delete(pin);
+    }
+  }
+
+  /** `keepsBase`: the next round can be incremental, whatever space that takes. */
+  async prune(machine: string, keepsBase: boolean, signal: AbortSignal): Promise<void> {
+    const { cluster, modules } = this.#leader;
+    const { catalog, wallMs } = cluster;
+    const report = this.reports.get(machine);
+    const deploys = catalog
+      .inProject(this.#project)
+      .flatMap(
+        (name) =>
+          catalog.state(name)?.versions.flatMap((each) => catalog.version(name, each)?.createdAt ?? []) ?? [],
+      );
+    const base = keepsBase ? this.#bases.get(this.record.standby ?? "") : undefined;
+    const needed = [...[...this.#pins].map(({ name }) => name), base ?? ""];
+    const snapshots = report ? expiredSnapshots(report, { wallMs, deploys, needed }) : [];
+    if (snapshots.length === 0) return;
+    this.reports.set(
+      machine,
+      await modules.hosts.pool(machine, "pool-prune", { project: this.#project, snapshots }, signal),
+    );
+  }
+}

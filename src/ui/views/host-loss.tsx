@@ -1,0 +1,48 @@
+/** What the loss of each host would do to a project. */
+import type { JSX } from "preact";
+import type { HostLoss } from "../../apps/services/core/project-status.ts";
+import { call } from "../api.ts";
+import { Badge, Card, Empty, Name } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import { usePoll } from "../live.ts";
+import type { State } from "../model/states.ts";
+import { visible } from "../model/text.ts";
+
+const states: Readonly<Record<HostLoss["outcome"], State>> = {
+  continues: { label: "keeps running", tone: "good" },
+  restarts: { label: "restarts elsewhere", tone: "good" },
+  waits: { label: "waits for a promotion", tone: "warn" },
+  stops: { label: "stops", tone: "warn" },
+};
+
+/** Renders nothing if the server runs an earlier release. */
+export function HostLossCard({ project }: { project: string }): JSX.Element | null {
+  const { data } = usePoll(`project ${project}`, 5000, (signal) =>
+    call("GET /argosy/v1/projects/:name", { params: { name: project }, signal }),
+  );
+  if (!data?.hostLoss) return null;
+  return (
+    <Card title="If a host is lost">
+      <Table
+        label="hosts"
+        rows={data.hostLoss}
+        keyOf={({ host }) => host}
+        empty={<Empty title="No host has a replica or a volume of this project" />}
+        columns={[
+          { title: "Machine", cell: ({ host }) => <Name text={host} /> },
+          {
+            title: "The project",
+            cell: ({ outcome, services }) => (
+              <>
+                <Badge {...states[outcome]} />
+                <small>{visible(services.join(", "))}</small>
+              </>
+            ),
+          },
+          { title: "Loses", cell: ({ loses }) => visible(loses.join("; ") || "Nothing") },
+          { title: "What to change", kind: "optional", cell: ({ advice }) => visible(advice.join("; ")) },
+        ]}
+      />
+    </Card>
+  );
+}

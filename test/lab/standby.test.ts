@@ -1,0 +1,289 @@
+/**
+ * examples/wordpress with a standby, on three servers whose drives lose unsynced writes. A client outside the cluster uploads and posts
+ * throughout, and every step checks what it was told against the database and the files.
+ */
+import { existsSync, readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import tap, { type Test, test } from "tap";
+import { writeNextRelease } from "../support/next-release.ts";
+import { poolSkipReason } from "../support/pools.ts";
+import { useCheapKeys } from "../support/restic-key.ts";
+import { skipReason } from "./cluster.ts";
+import { sharedPath } from "./host-script.ts";
+import { type Host, Lab, until } from "./hosts.ts";
+import { imagesSkipReason, installImages } from "./images.ts";
+import { attempt, hostsAre, run } from "./secured-hosts.ts";
+import { Steps } from "./steps.ts";
+
+tap.setTimeout(2_400_000);
+
+const example = readFileSync(new URL("../../examples/wordpress/compose.yaml", import.meta.url), "utf8");
+const client = fileURLToPath(new URL("./standby-client.ts", import.meta.url));
+const log = `${sharedPath}/posts.log`;
+const slowly = { withinMs: 300_000, everyMs: 1000 };
+
+const skip =
+  (await skipReason()) ??
+  (await imagesSkipReason()) ??
+  poolSkipReason() ??
+  (!["/usr/sbin/haproxy", "/usr/bin/restic"].every(existsSync) && "needs the packages haproxy and restic");
+
+test("a standby", { skip }, async (t) => {
+  await using lab = await Lab.up(4, { drives: [1, 2, 3] });
+  const [h1, h2, h3, outside] = lab.hosts;
+  const servers = [h1, h2, h3];
+  const steps = new Steps();
+  /** The host that commands run on. */
+  let desk = h1;
+  const agent = (words: string) => run(desk, `agent ${words}`);
+  const json = async (words: string) => JSON.parse(await agent(`${words} -o json`));
+  const named = (name: string) => servers.find((host) => host.name === name)!;
+  const volume = async (id = "db.blog/data") => (await json("volume list")).find((each) => each.id === id);
+  const inReplica = (service: string, script: string) => run(desk, `agent exec ${service} -- sh`, script);
+  /** The last column of each row. */
+  const sql = (...queries: string[]) =>
+    run(
+      desk,
+      "agent exec wordpress.blog -- php",
+      `<?php $db = new mysqli("db", "wordpress", rtrim(file_get_contents("/run/secrets/db-password")), "wordpress");
+      foreach (${JSON.stringify(queries)} as $query)
+        if (($rows = $db->query($query)) !== true) foreach ($rows->fetch_all() as $row) echo end($row), "\n";`,
+    );
+  const posts = () =>
+    outside
+      .read(log)
+      .split("\n")
+      .flatMap((line) => (line ? JSON.parse(line) : []));
+
+  function deploy(line: string, project = "blog", flags = "") {
+    desk.write("/root/compose.yaml", `${line}\n${example}`);
+    return attempt(desk, `DOMAIN=${project}.internal agent deploy -p ${project} ${flags} compose.yaml`);
+  }
+
+  /** Waits until the client is served again, and the standby has what it wrote. Returns the volumes' host, which then runs no commands. */
+  async function settled(): Promise<Host> {
+    const since = Date.now();
+    await until("the client posts", () => posts().at(-1)?.startedAt > since, slowly);
+    const isCurrent = async () => {
+      const { standby, state, host } = await volume();
+      return standby?.state === "current" && state === "in use" && named(host);
+    };
+    const primary = await until("the standby is current", () => isCurrent().catch(() => false), slowly);
+    desk = servers.find((host) => host !== primary && host.on)!;
+    return primary;
+  }
+
+  /** The periods whose writes may be missing. */
+  const gaps: [from: number, to: number][] = [];
+
+  async function check(t: Test): Promise<void> {
+    const acknowledged = posts();
+    const { lastFailover } = (await volume()).standby ?? {};
+    if (lastFailover) gaps.push([lastFailover.lostSince, lastFailover.time]);
+    const result = await sql(
+      "check table wp_posts, wp_postmeta",
+      "select post_title from wp_posts where post_type = 'post'",
+    );
+    const files = await inReplica(
+      "wordpress.blog",
+      "for file in wp-content/uploads/*/*/post*.txt; do read -r title <$file; echo $title; done",
+    );
+    const [titles, contents] = [result.split("\n").filter((line) => /^post\d/.test(line)), files.split("\n")];
+    t.equal(result.match(/^OK$/gm)?.length, 2, "the tables pass their check");
+    t.same(
+      titles.filter((title) => !contents.includes(title)),
+      [],
+      `each of ${titles.length} posts has its file`,
+    );
+    const lost = acknowledged.filter(({ title }) => !titles.includes(title));
+    t.same(
+      lost.filter(({ startedAt, endedAt }) => !gaps.some(([from, to]) => endedAt >= from && startedAt <= to)),
+      [],
+      `${lost.length} of ${acknowledged.length} posts are lost, all in a period that the status has named`,
+    );
+  }
+
+  steps.setup("the cluster forms", async () => {
+    await installImages(servers, ["mariadb", "wordpress"]);
+    for (const host of servers) {
+      await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
+      host.write(
+        "/etc/containers/registries.conf.d/lab.conf",
+        '[[registry]]\nlocation = "docker.io"\nblocked = true\n',
+      );
+      await host.drive.flush();
+    }
+    await agent("init");
+    for (const host of [h2, h3]) await run(host, `agent join ${await agent("token create --role server")}`);
+    for (const name of ["db-password", "db-root-password"])
+      await run(desk, `agent secret create ${name}`, "secret");
+  });
+
+  steps.setup("one line gives WordPress a standby", async (t) => {
+    t.match(await deploy("x-argosy: { Standby: 1T }"), {
+      code: 1,
+      stderr: /needs 1.* TiB of disk space.*nothing was changed/,
+    });
+    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1G }");
+    t.equal(code, 0, stderr);
+    t.match(stdout + stderr, "a failover can lose the last seconds of writes");
+    const form = "weblog_title=Harbour&user_name=a&admin_password=b&admin_password2=b&admin_email=a@b.test";
+    const install = `curl -sSk --noproxy '*' --resolve blog.internal:443:${h1.ip} 'https://blog.internal/wp-admin/install.php?step=2' -d '${form}'`;
+    await until(
+      "WordPress installs",
+      async () => /Success!|Already Installed/.test((await attempt(outside, install)).stdout),
+      slowly,
+    );
+    outside.write(log, "");
+    outside.spawn(
+      [process.execPath, client, log, "1500", ...servers.map(({ ip }) => ip)],
+      outside.consolePath,
+    );
+    const primary = await settled();
+    t.match(
+      await agent("project status blog"),
+      new RegExp(`${primary.name} +survives; restarts db.blog, wordpress.blog elsewhere +the last seconds`),
+    );
+  });
+
+  steps.add("a power cut", async (t) => {
+    const primary = await settled();
+    await primary.cutPower();
+    t.not(await settled(), primary);
+    await check(t);
+    t.match(await agent("volume status db.blog/data"), `failed over from ${primary.name} to `);
+    await primary.boot();
+    await hostsAre(desk, { h1: "up", h2: "up", h3: "up" });
+    const [copy] = (await volume("wordpress.blog/site")).copies;
+    t.match(copy, { host: primary.name, cause: "failover" });
+    t.match(
+      await agent("volume export wordpress.blog/site - --copy 1 | tar -t"),
+      "post1",
+      "the old data is kept",
+    );
+  });
+
+  steps.add("a partition", async (t) => {
+    const primary = await settled();
+    await primary.cableOff();
+    t.not(await settled(), primary);
+    t.notMatch(await primary.must("podman ps"), "argosy-db", "the fence has stopped the old database");
+    await primary.cableOn();
+    await hostsAre(desk, { h1: "up", h2: "up", h3: "up" });
+    await check(t);
+  });
+
+  steps.add("a drain and a shutdown lose nothing", async (t) => {
+    const first = await settled();
+    await agent(`machine drain ${first.name} --wait`);
+    await until("the volumes have left", async () => (await volume()).host !== first.name, slowly);
+    await agent(`machine undrain ${first.name}`);
+    const second = await settled();
+    const { lastFailover } = (await volume()).standby;
+    await second.exec("systemctl poweroff --no-block");
+    await until(
+      "the volumes have left",
+      async () => (await volume().catch(() => second))?.host?.match(new RegExp(`^(?!${second.name})`)),
+      slowly,
+    );
+    await second.powerOff();
+    await second.boot();
+    await settled();
+    t.same((await volume()).standby.lastFailover, lastFailover);
+    await check(t);
+  });
+
+  steps.add("a full volume recovers, and grows without a restart", async (t) => {
+    await settled();
+    const isLow = async () => (await volume()).problems.some((text) => text.includes("over 90% full"));
+    await inReplica("wordpress.blog", "cat /dev/zero >wp-content/filler; sync; true");
+    await until("the space is a problem", isLow, slowly);
+    await inReplica("wordpress.blog", "rm wp-content/filler");
+    await until("the space has returned", async () => !(await isLow()), slowly);
+    await settled();
+    const units = async () => (await json("service status db.blog")).replicas.map(({ unit }) => unit);
+    const before = await units();
+    t.match(await deploy("x-argosy: { Standby: 1200M }"), { code: 0 });
+    await until(
+      "the pool has grown",
+      async () => (await volume()).standby.sizeBytes === 1200 * 2 ** 20,
+      slowly,
+    );
+    t.same(await units(), before);
+    await check(t);
+  });
+
+  steps.add("an upgrade", async (t) => {
+    const primary = await settled();
+    const startedAt = () =>
+      primary.must("systemctl show --value -p ExecMainStartTimestampMonotonic 'db.blog@*'");
+    const before = await startedAt();
+    writeNextRelease(`${desk.root}/tmp/next`);
+    await agent("upgrade /tmp/next");
+    t.equal(await settled(), primary);
+    t.equal(await startedAt(), before, "the database has not stopped");
+    await check(t);
+  });
+
+  steps.add("a snapshot undoes a DELETE", async (t) => {
+    await settled();
+    // A deploy takes a snapshot, so the test need not wait for the next minute.
+    t.match(await deploy("x-argosy: { Standby: 1210M }"), { code: 0 });
+    const at = new Date().toISOString();
+    const before = Date.now() - 60_000;
+    await until("that second has ended", () => Date.now() > Date.parse(at) + 1000);
+    await sql("delete from wp_posts where post_type = 'post'");
+    const output = await agent(`volume restore db.blog/data --at ${at}`);
+    const time = Date.parse(/using the snapshot of (\S+)/.exec(output)![1]);
+    t.ok(time > before, output);
+    gaps.push([time, Date.now()]);
+    await settled();
+    await check(t);
+  });
+
+  steps.add("a backup reads a snapshot, and is restored into the pool", async (t) => {
+    await settled();
+    desk.write("/root/password", "secret");
+    await agent(`backup setup ${sharedPath}/backups --password-file password`);
+    useCheapKeys(`${desk.root}${sharedPath}/backups`, "secret");
+    const startedAt = Date.now();
+    await agent("volume backup db.blog/data");
+    t.match(
+      (await json("backup status")).subjects.find(({ id }) => id === "db.blog/data"),
+      { method: "snapshot", pauseMs: 0 },
+    );
+    await agent("volume restore db.blog/data");
+    gaps.push([startedAt, Date.now()]);
+    await settled();
+    await check(t);
+  });
+
+  steps.add("removing and adding the line keep the data", async (t) => {
+    await settled();
+    const arePooled = (wanted: boolean) => async () =>
+      (await json("volume list")).every(
+        ({ standby, state }) => Boolean(standby) === wanted && state === "in use",
+      );
+    t.match(await deploy(""), { code: 0 });
+    await until("the volumes have left the pool", arePooled(false), slowly);
+    t.match(
+      await agent("project status blog"),
+      /down until the host returns.*\n(.*\n)*.*add x-argosy: \{ Standby/,
+    );
+    t.match(await deploy("x-argosy: { Standby: 1210M }"), { code: 0 });
+    await until("the volumes are in the pool", arePooled(true), slowly);
+    await settled();
+    await check(t);
+  });
+
+  steps.add("removing the project deletes its pools", async () => {
+    await agent("project remove blog --volumes --confirm blog");
+    await until(
+      "no pool is left",
+      () => servers.every(({ root }) => !existsSync(`${root}/var/lib/argosy-volumes/.standby/blog.img`)),
+      slowly,
+    );
+  });
+
+  await steps.run(t);
+});

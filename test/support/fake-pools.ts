@@ -1,0 +1,149 @@
+/** The pools of several hosts in memory, over the directories of FakeDisks. They refuse what real hosts refuse. */
+import { standbyIn } from "../../src/apps/replicas/core/volume-gate.ts";
+import { ServiceError } from "../../src/apps/spec/errors.ts";
+import { projectOf } from "../../src/apps/spec/names.ts";
+import { isSameName, volumeId } from "../../src/apps/spec/volumes.ts";
+import { newestOf } from "../../src/apps/volumes/standby/core/pool.ts";
+import type { FakeDisks } from "./fake-volume-hosts.ts";
+
+interface Pool {
+  sizeBytes: number;
+  /** By name, the directories of each. */
+  readonly snapshots: Map<string, { owner: string; name: string; generation: number; rows: string[] }[]>;
+  confirmed: { snapshot: string; uptimeMs: number } | null;
+}
+
+const failure = (message: string) => new ServiceError("services.unavailable", message);
+
+export class FakePools {
+  readonly pools = new Map<string, Pool>();
+  /** No snapshot reaches these machines. */
+  readonly failing = new Set<string>();
+  /** By machine, the share of each pool that is free. */
+  readonly free = new Map<string, number>();
+  spareBytes = 2 ** 36;
+  readonly #disks: FakeDisks;
+  readonly #ports;
+
+  constructor(disks: FakeDisks, ports: { now(): number; registryOf(machine: string): unknown }) {
+    this.#disks = disks;
+    this.#ports = ports;
+  }
+
+  reboot(machine: string): void {
+    for (const [key, pool] of this.pools) if (key.startsWith(`${machine} `)) pool.confirmed = null;
+  }
+
+  #open(machine, project): Pool {
+    const pool = this.pools.get(`${machine} ${project}`);
+    if (pool) return pool;
+    throw failure(`the pool of ${project} is missing`);
+  }
+
+  #report(machine, project) {
+    const {
+      sizeBytes = 0,
+      snapshots = new Map(),
+      confirmed = null,
+    } = this.pools.get(`${machine} ${project}`) ?? {};
+    const newest = newestOf({ snapshots: [...snapshots.keys()] })?.name;
+    const uptimeMs = Math.floor(this.#ports.now());
+    return {
+      problem: null,
+      spareBytes: this.spareBytes,
+      sizeBytes,
+      freeBytes: sizeBytes * (this.free.get(machine) ?? 0.5),
+      snapshots: [...snapshots.keys()],
+      directories: (snapshots.get(newest) ?? []).map(({ rows: _rows, ...directory }) => directory),
+      ageMs: confirmed && confirmed.snapshot === newest ? uptimeMs - confirmed.uptimeMs : null,
+      uptimeMs,
+    };
+  }
+
+  #stage(machine, from, to): void {
+    const found = this.#open(machine, projectOf(from.owner))
+      .snapshots.get(from.snapshot)
+      ?.find((each) => isSameName(each, from));
+    if (!found) throw failure(`that snapshot does not have ${volumeId(from)}`);
+    this.#disks.disk(to.machine ?? machine, to).staged.set(to.generation, { rows: [...found.rows] });
+  }
+
+  readonly #operations = {
+    "pool-inspect": (machine, { project }) => this.#report(machine, project),
+    "pool-prepare": (machine, { project, sizeBytes }) => {
+      const pool = this.pools.get(`${machine} ${project}`) ?? {
+        sizeBytes,
+        snapshots: new Map(),
+        confirmed: null,
+      };
+      this.pools.set(
+        `${machine} ${project}`,
+        Object.assign(pool, { sizeBytes: Math.max(sizeBytes, pool.sizeBytes) }),
+      );
+    },
+    "pool-snapshot": (machine, { project, subvolume, time, volumes }) => {
+      const directories = volumes.flatMap(({ hasData, ...volume }) => {
+        const { staged, active, marker } = this.#disks.disk(machine, volume);
+        const files = staged.get(volume.generation) ?? (marker === volume.generation && active);
+        if (!files && hasData) throw failure(`the directory of ${volumeId(volume)} is not in its pool`);
+        return files ? { ...volume, rows: [...files.rows] } : [];
+      });
+      if (directories.length === 0) return this.#report(machine, project);
+      const { snapshots } = this.#open(machine, project);
+      const newest = newestOf({ snapshots: [...snapshots.keys()] });
+      if (newest && newest.subvolume > subvolume) throw failure("its pool has a later generation");
+      const isSame = JSON.stringify(snapshots.get(newest?.name)) === JSON.stringify(directories);
+      if (newest?.subvolume !== subvolume || !isSame)
+        snapshots.set(`${subvolume}-${Math.max(time, (newest?.time ?? 0) + 1)}`, directories);
+      return this.#report(machine, project);
+    },
+    "pool-confirm": (machine, { project, snapshot, uptimeMs }) => {
+      this.#open(machine, project).confirmed = { snapshot, uptimeMs };
+      return this.#report(machine, project);
+    },
+    "pool-prune": (machine, { project, snapshots: names }) => {
+      const { snapshots } = this.#open(machine, project);
+      const newest = newestOf({ snapshots: [...snapshots.keys()] })?.name;
+      for (const name of names) if (name !== newest) snapshots.delete(name);
+      return this.#report(machine, project);
+    },
+    "pool-promote": (machine, { project, snapshot, generation, volumes }) => {
+      const directories = this.#open(machine, project).snapshots.get(snapshot);
+      if (!directories) throw failure(`the snapshot ${snapshot} is missing`);
+      const found = volumes.filter((volume) => directories.some((each) => isSameName(each, volume)));
+      for (const volume of found) this.#stage(machine, { ...volume, snapshot }, { ...volume, generation });
+      return found;
+    },
+    "pool-clone": (machine, { from, to }) => this.#stage(machine, from, to),
+    "pool-delete": (machine, { project }) => {
+      if (standbyIn(this.#ports.registryOf(machine), project)?.standby === machine) return false;
+      this.pools.delete(`${machine} ${project}`);
+      return true;
+    },
+  };
+
+  /** Adds the pools to `hosts`, the result of `FakeDisks.hosts(on)`. */
+  extend(hosts, on: <Result>(machine: string, work: () => Result) => Promise<Result>) {
+    return {
+      ...hosts,
+      pool: (machine, name, request) => on(machine, () => this.#operations[name](machine, request)),
+      copy: (from, to, options) =>
+        from.snapshot
+          ? on(from.machine, () => this.#stage(from.machine, from, to))
+          : hosts.copy(from, to, options),
+      sendSnapshot: async ({ project, snapshot, parent, from, to }) => {
+        const has = (machine, name) => this.#open(machine, project).snapshots.has(name);
+        const directories = await on(from, () => {
+          if (!has(from, snapshot) || (parent && !has(from, parent))) throw failure("a snapshot is missing");
+          return this.#open(from, project).snapshots.get(snapshot)!;
+        });
+        await on(to, () => {
+          if (this.failing.has(to) || (parent && !has(to, parent))) throw failure("the transfer failed");
+          if (standbyIn(this.#ports.registryOf(to), project)?.primary === to)
+            throw failure("it is the primary");
+          this.#open(to, project).snapshots.set(snapshot, directories);
+        });
+      },
+    };
+  }
+}
