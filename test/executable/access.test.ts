@@ -92,7 +92,7 @@ const routes = [
   ["AOV", "AO", "", /^\/argosy\/v1\/(rebalance|events|machines\/:id\/(replicas|stop-members|drain))$/],
   ["AOVD", "AOD", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups)$/],
-  ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|import|backup|restore))?)?$/],
+  ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|promote|import|backup|restore))?)?$/],
   [
     "AO",
     "AO",

@@ -73,6 +73,17 @@ test("a standby", { skip }, async (t) => {
     return primary;
   }
 
+  const hasLeft = ({ name }: Host) =>
+    until(
+      `the volumes have left ${name}`,
+      () =>
+        volume().then(
+          ({ host }) => host !== name,
+          () => false,
+        ),
+      slowly,
+    );
+
   /** The periods whose writes may be missing. */
   const gaps: [from: number, to: number][] = [];
 
@@ -173,19 +184,27 @@ test("a standby", { skip }, async (t) => {
     await check(t);
   });
 
+  steps.add("a disk that hangs", async (t) => {
+    const primary = await settled();
+    await primary.drive.hang();
+    await hasLeft(primary);
+    t.not(await settled(), primary);
+    await check(t);
+    await primary.cutPower();
+    await primary.boot();
+    await hostsAre(desk, { h1: "up", h2: "up", h3: "up" });
+    await agent(`machine undrain ${primary.name}`);
+  });
+
   steps.add("a drain and a shutdown lose nothing", async (t) => {
     const first = await settled();
     await agent(`machine drain ${first.name} --wait`);
-    await until("the volumes have left", async () => (await volume()).host !== first.name, slowly);
+    await hasLeft(first);
     await agent(`machine undrain ${first.name}`);
     const second = await settled();
     const { lastFailover } = (await volume()).standby;
     await second.exec("systemctl poweroff --no-block");
-    await until(
-      "the volumes have left",
-      async () => (await volume().catch(() => second))?.host?.match(new RegExp(`^(?!${second.name})`)),
-      slowly,
-    );
+    await hasLeft(second);
     await second.powerOff();
     await second.boot();
     await settled();
@@ -194,13 +213,13 @@ test("a standby", { skip }, async (t) => {
   });
 
   steps.add("a full volume recovers, and grows without a restart", async (t) => {
-    await settled();
+    const primary = await settled();
     const isLow = async () => (await volume()).problems.some((text) => text.includes("over 90% full"));
-    await inReplica("wordpress.blog", "cat /dev/zero >wp-content/filler; sync; true");
+    await inReplica("wordpress.blog", "cat /dev/zero >wp-content/uploads/filler; sync; true");
     await until("the space is a problem", isLow, slowly);
-    await inReplica("wordpress.blog", "rm wp-content/filler");
+    await inReplica("wordpress.blog", "rm wp-content/uploads/filler");
     await until("the space has returned", async () => !(await isLow()), slowly);
-    await settled();
+    t.equal(await settled(), primary, "a full pool is no fault of its host");
     const units = async () => (await json("service status db.blog")).replicas.map(({ unit }) => unit);
     const before = await units();
     t.match(await deploy("x-argosy: { Standby: 1200M }"), { code: 0 });

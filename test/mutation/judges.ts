@@ -78,6 +78,12 @@ export const judges: Readonly<Record<Judge, JudgeProgram>> = {
     command: (first, count) => ["test/simulation/edits/run.ts", "--bail", ...range(first, count)],
     secondsPerSeedMax: 5,
   },
+  standby: {
+    about:
+      "random edits and faults of a project with a standby, checked against the rows that its replicas write",
+    command: (first, count) => ["test/simulation/standby/run.ts", "--bail", ...range(first, count)],
+    secondsPerSeedMax: 30,
+  },
 };
 
 function range(first: number, count: number): string[] {

@@ -5,7 +5,16 @@
 import { readFileSync } from "node:fs";
 
 /** Who has to notice: what each runs and watches is in judges.ts. */
-export type Judge = "core" | "wal" | "values" | "unit" | "cluster" | "services" | "failover" | "edits";
+export type Judge =
+  | "core"
+  | "wal"
+  | "values"
+  | "unit"
+  | "cluster"
+  | "services"
+  | "failover"
+  | "edits"
+  | "standby";
 
 /** One change of the source. */
 export interface Edit {

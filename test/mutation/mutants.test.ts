@@ -31,7 +31,7 @@ const quickMutants = [
 ];
 const chosen = mutants.filter(
   ({ name, judge }) =>
-    ["core", "wal", "values", "unit", "edits"].includes(judge) || quickMutants.includes(name),
+    ["core", "wal", "values", "unit", "edits", "standby"].includes(judge) || quickMutants.includes(name),
 );
 
 test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (t) => {

@@ -7,6 +7,7 @@ import { hostMutants } from "./mutants-hosts.ts";
 import { raftMutants } from "./mutants-raft.ts";
 import { serviceMutants } from "./mutants-services.ts";
 import { snapshotMutants } from "./mutants-snapshots.ts";
+import { standbyMutants } from "./mutants-standby.ts";
 import { valueMutants } from "./mutants-values.ts";
 import { walMutants } from "./mutants-wal.ts";
 
@@ -18,6 +19,7 @@ export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...serviceMutants,
   ...deployMutants,
+  ...standbyMutants,
   ...hostMutants,
 ];
 

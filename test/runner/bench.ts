@@ -37,6 +37,8 @@ npm run bench -- ssh
     Benchmark repeated commands through ssh against direct ones. Requires root and sshd.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
+npm run bench -- standby [failover] [rate] [drain] [--runs 20] [--seconds 120] [--scale N]
+    Measure PostgreSQL with a standby: power cuts, its write rate against a plain directory, and drains. Requires root, btrfs and pgbench.
 npm run bench -- availability [faults] [saturation] [power] [--faults ...] [--roles ...] [--seconds 65] [--minutes 10] [--runs 3]
     Measure examples/postgres-ha under partial failures, saturated CPUs and disks, and power losses with maintenance. Default: all three.
     Requires root, and keepalived for power.
@@ -55,7 +57,9 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec ssh secured hosts balancer projects ingress volumes images availability".split(" "),
+  ..."dashboard exec ssh secured hosts balancer projects ingress volumes standby images availability".split(
+    " ",
+  ),
 ];
 
 await runTask(usage, async () => {

@@ -111,6 +111,8 @@ export interface StandbyRecord {
   readonly former: readonly string[];
   /** Of each pool. It never shrinks. */
   readonly sizeBytes: number;
+  /** The last setting of `Failover`, which outlasts the services. */
+  readonly mode: "automatic" | "manual";
   readonly state: (typeof standbyStates)[number];
   readonly problem: string | null;
   /** The machines whose pool is short of space. */

@@ -29,7 +29,7 @@ export const repositoryOptions: Readonly<Record<string, Option>> = {
 
 export const atOption: Readonly<Record<string, Option>> = {
   at: value(
-    "Use the newest backup up to this time: 2026-03-01T04:00:00Z, 2026-03-01 (its end, in UTC) or 2h (ago)",
+    "Use the newest backup or snapshot up to this time: 2026-03-01T04:00:00Z, 2026-03-01 (its end, in UTC) or 2h (ago)",
     "the newest",
   ),
 };

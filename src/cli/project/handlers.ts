@@ -92,7 +92,9 @@ function hostLossText(losses: readonly HostLoss[]): string {
     "AND LOSES": ({ loses }) => loses.join("; ") || "nothing",
   });
   const advice = [...new Set(losses.flatMap((each) => each.advice))];
-  return table + advice.map((text) => escaping`To survive that, ${text}\n`).join("");
+  const hostsOf = (text: string): string =>
+    losses.flatMap((each) => (each.advice.includes(text) ? each.host : [])).join(" or ");
+  return table + advice.map((text) => escaping`To survive the loss of ${hostsOf(text)}, ${text}\n`).join("");
 }
 
 function recordTexts(record: ProjectStatus): string[] {

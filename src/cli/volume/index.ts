@@ -96,7 +96,7 @@ export const volume: Group = {
       options: {
         to: to("the host with the newest copy"),
         force: flag("Go on if the volume's host is up, but cannot send its last writes"),
-        "dry-run": flag("Show the age of the copy, and change nothing"),
+        "dry-run": flag("Show which writes would be lost, and change nothing"),
         ...taskOptions,
       },
       examples: [

@@ -29,6 +29,7 @@ const writesMax = 3000;
 export class World {
   readonly clock = new VirtualClock();
   readonly hosts = [1, 2, 3, 4].map((number) => new Host(number, this));
+  readonly serverNames = ["h1"];
   readonly events: ProcessEvent[] = [];
   readonly store = new Store((delta) => {
     this.changedAt = this.clock.now();
@@ -181,7 +182,7 @@ export class World {
 
   #openOperations(controller: Controller): void {
     const { clock } = this;
-    const serverNames = () => ["h1"];
+    const serverNames = () => this.serverNames;
     const on = async (machine, work) => {
       await sleep(clock, callMs);
       const { isReachable, name } = this.host(machine);

@@ -6,6 +6,7 @@ import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import {
   assertReachable,
   findVolume,
+  hasLiveStandby,
   isLive,
   machineNamed,
   matchingVolume,
@@ -32,7 +33,13 @@ export function snapshotSourceOf(
     return source;
   }
   const volume = at === undefined ? undefined : matchingVolume(text, cluster.catalog);
-  if (!volume?.subvolume || !isLive(volume.machine, cluster)) return undefined;
+  if (!volume?.subvolume) return undefined;
+  if (!isLive(volume.machine, cluster)) {
+    if (to !== undefined || !hasLiveStandby(volume, cluster)) return undefined;
+    throw conflict(
+      `${volume.host} is down; run agent volume promote ${volumeId(volume)} first, or pass --to HOST to use a backup`,
+    );
+  }
   return to === undefined || machineNamed(to, cluster) === volume.machine ? volume : undefined;
 }
 

@@ -7,7 +7,7 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import { isLive, writtenWith } from "../../volumes/core/groups.ts";
+import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";
 import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
 import {
@@ -33,10 +33,13 @@ import {
   planSnapshotRestore,
   snapshotSourceOf,
 } from "../core/snapshot-restore.ts";
-import { type Backup, backupsOf } from "../core/snapshots.ts";
+import { type Backup, backupsOf, chooseBackups } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
 import { problemLengthMax } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
+
+/** The longest time between two regular snapshots. */
+const snapshotGapMs = 3_600_000;
 
 export type RestoreOperation = RunningOperation<RestoreIntent, RestoreResult>;
 
@@ -92,30 +95,44 @@ export class VolumeRestore {
       at = this.#isInherited ? requestedAt : undefined,
     } = record.request;
     if (volume !== null && this.#result.parts.length > 0) return;
-    if (volume !== null && (await this.#planSnapshot(volume, at))) return;
+    const snapshot = volume === null ? null : await this.#findSnapshot(volume, at);
+    if (snapshot?.isBest) return void (await this.#addPart(snapshot.plan));
     show("listing the backups");
     const backups = backupsOf(await (await this.#leader.open()).restic(signal).snapshots());
     if (this.#isInherited) await this.#leader.awaitHosts(this.#operation);
-    if (volume === null) await this.#planAll(at, backups);
+    if (volume === null) return this.#planAll(at, backups);
+    const backupTime = snapshot && chooseBackups(backups, [snapshot.source], at ?? null)?.[0]?.time;
+    if (snapshot && snapshot.time >= (backupTime ?? 0)) await this.#addPart(snapshot.plan);
     else await this.#addPart((cluster) => planRestore(volume, { at, to, only }, backups, cluster));
   }
 
-  /** False if the restore needs a backup instead. */
-  async #planSnapshot(volume: string, at: number | undefined): Promise<boolean> {
+  /** The snapshot that the restore may use. Unless it `isBest`, a backup may be closer to `at`. */
+  async #findSnapshot(
+    volume: string,
+    at: number | undefined,
+  ): Promise<{
+    source: string;
+    time: number;
+    isBest: boolean;
+    plan: (cluster: Cluster) => RestorePlan;
+  } | null> {
     const { signal, record } = this.#operation;
     const { request } = record;
     const leader = this.#leader;
     if (this.#isInherited) await leader.awaitHosts(this.#operation);
     const source = snapshotSourceOf(volume, request, leader.volumes.cluster);
-    if (!source) return false;
+    if (!source) return null;
     const snapshots = await leader.modules.standbys!.snapshotsOf(source, signal);
     const snapshot = chooseSnapshot(snapshots, at);
-    if (!snapshot && request.from === undefined && settingsIn(leader.registry)) return false;
+    const mayUseBackup = request.from === undefined && Boolean(settingsIn(leader.registry));
+    if (!snapshot && mayUseBackup) return null;
     if (!snapshot) throw noSnapshotError(source, snapshots);
-    await this.#addPart((cluster) =>
-      planSnapshotRestore(volume, source, snapshot, request.only === true, cluster),
-    );
-    return true;
+    return {
+      source: volumeId(source),
+      time: snapshot.time,
+      isBest: !mayUseBackup || at! - snapshot.time <= snapshotGapMs,
+      plan: (cluster) => planSnapshotRestore(volume, source, snapshot, request.only === true, cluster),
+    };
   }
 
   /** Every volume whose host is not live, or whose directory is missing. */
@@ -131,6 +148,12 @@ export class VolumeRestore {
       this.#operation.signal.throwIfAborted();
       const id = volumeId(volume);
       if (this.#result.parts.some(({ task }) => task!.volumes.includes(id))) continue;
+      if (down.has(volume.machine) && hasLiveStandby(volume, this.#leader.volumes.cluster)) {
+        this.#notes.push(
+          `${id} is not restored, because it has a standby; use that with agent volume promote ${id}`,
+        );
+        continue;
+      }
       if (!hasBackup(volume) && policyOf(volume, catalog) === "off") {
         const advice = isHostPath(volume)
           ? waysOut(volume)

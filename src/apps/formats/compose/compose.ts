@@ -129,17 +129,22 @@ function readModel(
 
 /** Earlier releases ignore this block, and files keep anchors there, so only a key that resembles a setting is an error. */
 function standbyOf(block: ComposeValue): StandbySetting | undefined {
-  if (block.kind === "text" && /standby/i.test(block.node.value as string))
+  const namesIt = (value: ComposeValue): boolean =>
+    value.kind === "list"
+      ? value.items().some(namesIt)
+      : /standby/i.test(
+          value.kind === "mapping" ? [...value.entries().keys()].join() : `${value.node.value}`,
+        );
+  const entries = block.kind === "mapping" ? block.entries() : new Map<string, ComposeValue>();
+  if (namesIt(block) && ![...entries.keys()].some((key) => /^standby$/i.test(key)))
     block.attempt(() => reject("expected a mapping such as { Standby: 20G }, with a space after the colon"));
-  if (block.kind !== "mapping") return undefined;
-  const entries = block.entries();
   for (const [key, value] of entries) {
     const meant = suggestion(key, ["Standby", "Failover"]);
     if (meant && key !== "Standby" && key !== "Failover") value.attempt(() => reject(`unknown key${meant}`));
   }
   let setting: StandbySetting | undefined;
   entries.get("Standby")?.attempt((value) => {
-    const sizeBytes = Math.ceil(bytes(value.text()) / 2 ** 20) * 2 ** 20;
+    const sizeBytes = /^\s*\d/.test(value.text()) ? Math.ceil(bytes(value.text()) / 2 ** 20) * 2 ** 20 : 0;
     if (sizeBytes < standbyBytes.min || sizeBytes > standbyBytes.max)
       reject("expected a size from 1G to 16T, about twice that of the data");
     setting = { sizeBytes, failover: "automatic" };

@@ -126,6 +126,7 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
       value.readKeys({
         ...Object.fromEntries(Object.entries(deployKeys).map(([key, read]) => [key, list(read)])),
         Route: (routes) => readRoutes(routes, draft, project),
+        Standby: () => reject("it applies to the whole project; move it to x-argosy at the top of the file"),
       }),
   });
   readEnvironment(keys.get("environment"), keys.get("env_file"), draft);

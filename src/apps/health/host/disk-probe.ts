@@ -1,6 +1,6 @@
 /** A synced write to the file system of a directory. It leaves no file behind. */
 import { constants } from "node:fs";
-import { type FileHandle, open, statfs } from "node:fs/promises";
+import { access, type FileHandle, open, statfs } from "node:fs/promises";
 import { errnoOf } from "../../../base/errors.ts";
 import type { DiskFault } from "../../../units/core/host-checks.ts";
 
@@ -36,6 +36,14 @@ export class DiskProbe {
       await this.close();
       return faults[errnoOf(error) ?? ""] ?? null;
     }
+  }
+
+  /** Finds a file system that an error has made read-only. */
+  runWithoutWriting(): Promise<DiskFault | null> {
+    return access(this.#path, constants.W_OK).then(
+      () => null,
+      (error: unknown) => faults[errnoOf(error) ?? ""] ?? null,
+    );
   }
 
   async close(): Promise<void> {

@@ -12,8 +12,11 @@ import { DiskProbe } from "./disk-probe.ts";
 
 export interface Directory {
   readonly path: string;
-  /** `store` is never unmounted while the agent runs. A `host-path` may be read-only on purpose. */
-  readonly kind: "store" | "managed" | "host-path";
+  /**
+   * `store` is never unmounted while the agent runs. A `host-path` may be read-only on purpose. A standby's `pool` is not written to,
+   * because an idle one must stay unchanged, and a full one would be as full on another host.
+   */
+  readonly kind: "store" | "managed" | "host-path" | "pool";
   /** Absent for the store and the images. */
   readonly service?: string;
 }
@@ -67,7 +70,7 @@ export class DiskChecks {
 
   async #probe(disk: Disk, known: StoredFault | undefined): Promise<void> {
     disk.pending = new PendingWrite();
-    const fault = await disk.probe.run();
+    const fault = await (disk.kind === "pool" ? disk.probe.runWithoutWriting() : disk.probe.run());
     if (disk.kind !== "store" || !this.#disks.includes(disk)) await disk.probe.close();
     disk.pending = null;
     disk.hasWorked ||= fault === null;

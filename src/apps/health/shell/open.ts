@@ -1,4 +1,5 @@
 /** Connects the checks and the leader's work to this host. It is loaded with the cluster's first service. */
+
 import { randomInt } from "node:crypto";
 import { resolve } from "node:path";
 import { problemText } from "../../../base/problem.ts";
@@ -9,10 +10,13 @@ import { openProbes } from "../../../network/host/probe/probes.ts";
 import { hasTable } from "../../../network/host/service-routing.ts";
 import type { NetworkModule } from "../../../network/shell/module.ts";
 import { currentHostStates, type HostStates, type StoredFault } from "../../../units/core/host-record.ts";
+import { poolsPath } from "../../replicas/core/pool-layout.ts";
+import { isPooledOn } from "../../replicas/core/volume-gate.ts";
 import { activePath } from "../../replicas/core/volume-layout.ts";
 import type { AppsContext } from "../../runtime/open.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { isSystemPath } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
 import { isNamedVolume } from "../../spec/spec.ts";
 import { nameOfMount } from "../../spec/volumes.ts";
 import { diskProblem, faultMessage } from "../core/messages.ts";
@@ -105,12 +109,17 @@ function directoriesOf({ config, runtime }: HealthContext): () => Directory[] {
     const volumes = all.flatMap(({ service, volumes }) =>
       volumes
         .filter(({ readOnly, source }) => !readOnly && !isSystemPath(source))
-        .map(
-          (mount): Directory =>
-            isNamedVolume(mount)
-              ? { path: activePath(replicas.root, nameOfMount(service, mount)), kind: "managed", service }
-              : { path: mount.source, kind: "host-path", service },
-        ),
+        .flatMap((mount): Directory[] => {
+          if (!isNamedVolume(mount)) return [{ path: mount.source, kind: "host-path", service }];
+          const name = nameOfMount(service, mount);
+          if (!isPooledOn(runtime.cluster, name))
+            return [{ path: activePath(replicas.root, name), kind: "managed", service }];
+          const pools = poolsPath(replicas.root);
+          return [
+            { path: pools, kind: "managed", service },
+            { path: `${pools}/${projectOf(name.owner)}`, kind: "pool", service },
+          ];
+        }),
     );
     return [...store, ...(images ?? []), ...volumes];
   };

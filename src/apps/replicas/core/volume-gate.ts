@@ -14,6 +14,7 @@ import {
   overlaps,
   type StandbyRecord,
   type Volume,
+  type VolumeName,
   volumeId,
   volumeKeyPrefix,
 } from "../../spec/volumes.ts";
@@ -49,6 +50,14 @@ export function recordsOf(
     // Reported below.
   }
   return `cannot read the record of the volumes of ${owner}; if a later release wrote it, upgrade this host`;
+}
+
+export function isPooledOn({ registry, machine }: ClusterView, name: VolumeName): boolean {
+  const volumes = recordsOf(registry, name.owner);
+  return (
+    typeof volumes !== "string" &&
+    volumes.some((each) => each.subvolume && each.machine === machine && isSameName(each, name))
+  );
 }
 
 export function standbyIn({ records }: ClusterView["registry"], project: string): StandbyRecord | undefined {

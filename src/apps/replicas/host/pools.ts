@@ -1,6 +1,7 @@
 /** Creates, mounts, grows and deletes the pools of core/pool-layout.ts. */
-import { existsSync } from "node:fs";
+import { constants, existsSync } from "node:fs";
 import {
+  access,
   chmod,
   lstat,
   mkdir,
@@ -14,7 +15,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname } from "node:path";
-import { messageOf, unlessMissing } from "../../../base/errors.ts";
+import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { assertSpace } from "../../../host/disk-reserve.ts";
@@ -50,6 +51,13 @@ export class Pools {
     return (await unlessMissing(stat(this.imageOf(project))))?.size ?? 0;
   }
 
+  isReadOnly(project: string): Promise<boolean> {
+    return access(this.pathOf(project), constants.W_OK).then(
+      () => false,
+      (error: unknown) => errnoOf(error) === "EROFS",
+    );
+  }
+
   /** Mounts the pool if necessary, and returns its mount point. */
   async open(project: string): Promise<string> {
     const path = this.pathOf(project);
@@ -63,6 +71,8 @@ export class Pools {
       const [image, before] = [this.imageOf(project), await this.sizeOf(project)];
       if (sizeBytes > before) await assertSpace(image, sizeBytes - before);
       if (before === 0) await this.#format(image, sizeBytes);
+      // btrfs turns read-only after an error, until it is mounted again.
+      if (await this.isReadOnly(project)) await this.run("umount", this.pathOf(project));
       await this.#mount(project);
       await this.run("fallocate", "--length", `${Math.max(sizeBytes, before)}`, image);
       await syncPath(image);
@@ -88,7 +98,9 @@ export class Pools {
 
   /** The directory in a pool that `path` is a link to, or null. */
   async targetOf(path: string): Promise<string | null> {
-    const target = await readlink(path).catch(() => null);
+    const target = await readlink(path).catch((error: unknown) =>
+      ["ENOENT", "ENOTDIR", "EINVAL"].includes(errnoOf(error) ?? "") ? null : Promise.reject(error),
+    );
     return target !== null && parsePooledPath(this.root, target) ? target : null;
   }
 
@@ -103,7 +115,7 @@ export class Pools {
     );
   }
 
-  /** Deletes the directory that `link` leads to, or its whole subvolume if no other link leads there. The caller deletes the link. */
+  /** Deletes the directory that `link` leads to, or its whole subvolume if that has no other. The caller deletes the link. */
   async deleteTarget(link: string): Promise<void> {
     const target = await this.targetOf(link);
     const { project, subvolume } = parsePooledPath(this.root, target ?? "") ?? {};
@@ -111,33 +123,34 @@ export class Pools {
     await this.open(project);
     const path = subvolumePath(this.root, project, subvolume!);
     const isShared = await this.exclusively(project, async () => {
-      const others = (await this.linksInto(project)).filter((each) => each.link !== link);
-      if (others.some((each) => each.target.startsWith(`${path}/`))) return true;
+      // Links are renamed outside this queue, so the directories decide.
+      if ((await directoriesIn(path)).some((each) => each !== target)) return true;
       await this.deleteSubvolumes([path]);
       return false;
     });
     if (isShared) await this.run("rm", "-rf", "--one-file-system", "--", target);
   }
 
-  async linksInto(project: string): Promise<{ link: string; target: string }[]> {
-    const links: { link: string; target: string }[] = [];
+  async #hasLinks(project: string): Promise<boolean> {
     const owners = (await readdir(this.root)).filter(
       (each) => isDirectoryName(each) && projectOf(each) === project,
     );
     for (const owner of owners)
-      for (const entry of (await unlessMissing(readdir(`${this.root}/${owner}`))) ?? []) {
-        const link = `${this.root}/${owner}/${entry}`;
-        const target = await this.targetOf(link);
-        if (target !== null) links.push({ link, target });
+      for (const entry of (await unlessMissing(readdir(`${this.root}/${owner}`, { withFileTypes: true }))) ??
+        []) {
+        const link = `${this.root}/${owner}/${entry.name}`;
+        // One that has just been renamed may have been such a link.
+        if (entry.isSymbolicLink() && ((await this.targetOf(link)) || !(await unlessMissing(lstat(link)))))
+          return true;
       }
-    return links;
+    return false;
   }
 
   /** Deletes the pool with its snapshots. False if it still holds a directory of a volume, such as a kept copy. */
   destroy(project: string): Promise<boolean> {
     return this.exclusively(project, async () => {
       if (!existsSync(poolsPath(this.root))) return true;
-      if ((await this.linksInto(project)).length > 0) return false;
+      if (await this.#hasLinks(project)) return false;
       const path = this.pathOf(project);
       if (await isMountPoint(path)) await this.run("umount", path);
       for (const suffix of ["", ".new"]) await rm(this.imageOf(project) + suffix, { force: true });
@@ -207,4 +220,16 @@ export class Pools {
     ];
     return (await mustRun(this.#commands, "findmnt", words)).trim();
   }
+}
+
+/** The directories of volumes in a subvolume. */
+async function directoriesIn(subvolume: string): Promise<string[]> {
+  let paths = [subvolume];
+  for (const pattern of [/^\d+$/, /^\w/, /^\w/]) {
+    const entries = await Promise.all(paths.map((path) => unlessMissing(readdir(path))));
+    paths = paths.flatMap((path, index) =>
+      (entries[index] ?? []).flatMap((name) => (pattern.test(name) ? `${path}/${name}` : [])),
+    );
+  }
+  return paths;
 }

@@ -6,6 +6,7 @@
  *    So are the secrets and images of the ingress and of backups.
  * 3. Host names, ports and networks belong to the project that has them first. A project keeps those that an operator gave it.
  */
+
 import type { Grant } from "../../../api/core/access.ts";
 import type { Application } from "../../spec/application.ts";
 import { type Violation, violationOf } from "../../spec/baseline.ts";
@@ -23,6 +24,7 @@ import { prunedVersions } from "./project-record.ts";
 import { type ProjectDeploy, selectionOf } from "./projects.ts";
 import type { Version } from "./records.ts";
 import { ingressPortOf, otherVersions } from "./routes.ts";
+import { changesStandby } from "./standby.ts";
 import { hostPortsOf, publishedPortsOf } from "./template.ts";
 import type { Edit } from "./writes.ts";
 
@@ -111,6 +113,9 @@ export function assertEditAllowed({ state, version }: Edit, grant: Grant, catalo
   const target = version ?? catalog.version(state.name, state.target.version);
   if (!target || state.removing) return;
   assertAllowed(target, catalog);
+  const isNewTarget = state.target.version !== catalog.state(state.name)?.target.version;
+  if (isNewTarget && changesStandby(target.spec, catalog))
+    throw forbidden(`that would change the standby of ${state.name}, which needs the operator role`);
   assertClaimsFree(target.spec, catalog);
 }
 

@@ -146,9 +146,10 @@ function effectOnData(
           loses: ["the last seconds of writes"],
           advice: "remove Failover: manual, or be ready to run agent volume promote ID",
         };
-  const repair = `wait for the standby, or repair it; see agent volume status ${volumeId(volumes[0]!)}`;
-  if (record?.state === "stale" || record?.state === "waiting")
-    return { outcome: "waits", loses: ["the writes that the standby lacks"], advice: repair };
+  const repair = "wait for the standby, or repair it; see agent status";
+  const loses = ["the writes that the standby lacks"];
+  if (record?.state === "waiting") return { outcome: "waits", loses, advice: "run agent volume promote ID" };
+  if (record?.state === "stale") return { outcome: "waits", loses, advice: repair };
   const path = volumes.find(isHostPath);
   const addStandby = `${path ? `replace the host path ${path.name} with a named volume, and ` : ""}add x-argosy: { Standby: SIZE } at the top of the Compose file`;
   return {

@@ -16,7 +16,7 @@ import type { UnitReport } from "../../../units/core/report.ts";
 import { machineFits } from "../../../units/core/requirements.ts";
 import { offerObstacle } from "../../../units/core/reservations.ts";
 import { unitNameParts } from "../../../units/core/unit-name.ts";
-import { isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
+import { isRunning, isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { goalOf, unitVersionOf, type Version } from "./records.ts";
 import { slotsOfUnits } from "./slots/migration.ts";
@@ -249,4 +249,20 @@ export function isExiting(service: string, cluster: Cluster): boolean {
   return catalog
     .stopping(service)
     .some((unit) => isReporting(catalog.registry.releases.get(unit)!.machine, cluster));
+}
+
+/**
+ * Whether a removed replica may still write to the service's volumes. A process on a hung disk cannot exit, so it does not count once a
+ * failover takes the volumes from its host.
+ */
+export function hasStoppingWriter(service: string, { catalog, table }: Cluster, machine?: string): boolean {
+  return catalog.stopping(service, machine).some((unit) => {
+    const host = catalog.registry.releases.get(unit)!.machine;
+    const fault = table.storedHost(host)?.fault;
+    if (fault?.kind !== "hung" || !fault.isEvicted) return true;
+    const volumes = catalog.allVolumes().filter(({ services }) => services.includes(service));
+    const stays = ({ subvolume, machine: own, task }: Volume): boolean =>
+      !subvolume || (own === host && !(isRunning(task) && task?.kind === "failover"));
+    return volumes.length === 0 || volumes.some(stays);
+  });
 }

@@ -2,7 +2,7 @@
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
-import { type Cluster, hostName, observe, type Replica, replicasOf } from "./observe.ts";
+import { type Cluster, hasStoppingWriter, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { Placement } from "./slots/placement.ts";
 import { drainMsOf, isTiedOncePlaced, type Position, replicaText } from "./template.ts";
@@ -82,9 +82,7 @@ export class Plan {
 
   /** Whether a replica that is no longer wanted may still be running. */
   get hasStopping(): boolean {
-    return (
-      this.#leaving.size + this.withdrawn.length > 0 || this.cluster.catalog.hasStopping(this.state.name)
-    );
+    return this.#leaving.size + this.withdrawn.length > 0 || hasStoppingWriter(this.state.name, this.cluster);
   }
 
   /** Whether this plan removes or withdraws the replica. */

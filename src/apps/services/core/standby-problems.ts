@@ -25,7 +25,8 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
   const command = id ? `agent volume status ${id}` : `agent project status ${project}`;
   const problems: StandbyProblem[] = [];
   if (state === "waiting") {
-    const message = `${project} has lost ${hostName(primary, cluster)}, and does not fail over by itself${cause}`;
+    const host = hostName(primary, cluster);
+    const message = `${project} has lost ${host}, and does not fail over by itself${cause}; make sure that ${host} is off`;
     problems.push({ kind: "standby-waiting", message, command: `agent volume promote ${id}`, machine: null });
   } else if (state === "stale" || problem !== null) {
     const what =

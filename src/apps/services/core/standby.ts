@@ -1,6 +1,6 @@
 /** What a project's services ask of its standby, and the checks of a command that changes that. */
 import { binarySizeText } from "../../../base/size-text.ts";
-import { dataMountsOf } from "../../spec/mounts.ts";
+import { dataMountsOf, keepsData } from "../../spec/mounts.ts";
 import { defaultProject, externalOwner, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
@@ -23,6 +23,11 @@ export function settingOf(specs: readonly ServiceSpec[]): StandbySetting | undef
   };
 }
 
+/** True if the project's services keep data and none has a standby. One without such services has not said what it wants. */
+export function declinesStandby(specs: readonly ServiceSpec[]): boolean {
+  return !settingOf(specs) && specs.some(keepsData);
+}
+
 /** For a caller that cannot change the standby: gives the specs the one that they, or the services that they replace, have now. */
 export function withPresentStandby(
   specs: readonly ServiceSpec[],
@@ -30,7 +35,25 @@ export function withPresentStandby(
   catalog: Catalog,
 ): ServiceSpec[] {
   const names = [...specs.map(({ name }) => name), ...orphans];
-  return withStandby(specs, settingOf(names.flatMap((name) => latestSpec(name, catalog) ?? [])));
+  const project = projectOf(names[0] ?? "");
+  const [record, all] = [catalog.standby(project), latestSpecsOf(project, catalog)];
+  // The pool outlasts the services.
+  const left =
+    record?.standby && !all.some(keepsData)
+      ? { sizeBytes: record.sizeBytes, failover: record.mode }
+      : undefined;
+  return withStandby(specs, settingOf(all.filter(({ name }) => names.includes(name))) ?? left);
+}
+
+/** Whether giving the service this spec would add, change or remove a standby. */
+export function changesStandby(spec: ServiceSpec, catalog: Catalog): boolean {
+  const before = latestSpec(spec.name, catalog)?.standby;
+  if (!spec.standby) return before !== undefined && withStandby([spec], before)[0]!.standby !== undefined;
+  const record = catalog.standby(projectOf(spec.name));
+  const present =
+    settingOf(latestSpecsOf(projectOf(spec.name), catalog)) ??
+    (record?.standby ? { failover: record.mode } : undefined);
+  return spec.standby.failover !== present?.failover;
 }
 
 /** `specs` are what a command wants, and `leaving` the services that it removes. Throws ServiceError. */
@@ -103,7 +126,7 @@ export function standbyNotes(specs: readonly ServiceSpec[], servers: number, cat
   ];
   if (!before)
     notes.push(
-      `the copy is made in the background, and existing volumes first move into the pool, with a short stop; see agent project status ${project}`,
+      `the copy is made in the background; if the volumes exist already, their services stop once more after the rollout, to move into the pool; see agent project status ${project}`,
     );
   if (servers > 0 && servers < 3)
     notes.push(

@@ -14,6 +14,7 @@ import {
   assertReachable,
   findVolume,
   groupOf,
+  hasLiveStandby,
   isLive,
   matchingVolume,
   placeFor,
@@ -98,7 +99,9 @@ export function chooseReset(id: string, host: string | undefined, { cluster }: C
   const named = group.find((each) => !isHostPath(each) && each.hasData);
   if (to !== volume.machine && isHostPath(volume) && named)
     throw conflict(`${volumeId(volume)} must stay with ${volumeId(named)}; first ${waysOut(named)}`);
-  if (to !== volume.machine) assertNotTied(volume, tiedByReaders(volume, cluster.catalog), cluster);
+  const isPoolLost = volume.subvolume !== undefined && !hasLiveStandby(volume, cluster);
+  if (to !== volume.machine && !isPoolLost)
+    assertNotTied(volume, tiedByReaders(volume, cluster.catalog), cluster);
   assertMemberNotNeeded(volume, cluster);
   return { volumes: to === volume.machine ? [volume] : group, to };
 }

@@ -189,6 +189,16 @@ export function assertNotTied(
   if (tied.length === 0) return;
   const { catalog } = cluster;
   const id = volumeId(volume);
+  if (volume.subvolume)
+    throw conflict(
+      `${id} shares a pool with ${tied.map(volumeId).join(", ")}, whose data would be replaced too; ${
+        isLive(volume.machine, cluster)
+          ? `restore it in place, then use agent volume move ${id}`
+          : hasLiveStandby(volume, cluster)
+            ? `first run agent volume promote ${id}`
+            : `restore them all with agent volume restore --all, or start them all empty with agent volume restore ${id} --empty`
+      }`,
+    );
   const group = groupOf(volume, catalog);
   const readers = usersOfAll(group, catalog).flatMap((state) => {
     const mounted = group.filter((each) => usersOf(each, catalog).includes(state));
@@ -206,6 +216,12 @@ export function assertNotTied(
   throw conflict(
     `${id} must stay with ${tied.map(volumeId).join(", ")}, whose data would be replaced too, because of the read-only mounts of ${readers.join(", ")}; ${advice}`,
   );
+}
+
+/** True if the volume is in a pool whose standby is up. */
+export function hasLiveStandby({ owner, subvolume }: Volume, cluster: Cluster): boolean {
+  const { standby } = (subvolume && cluster.catalog.standby(projectOf(owner))) || {};
+  return typeof standby === "string" && isLive(standby, cluster);
 }
 
 export function usersOfAll(volumes: readonly Volume[], catalog: Catalog): ServiceState[] {

@@ -2,6 +2,7 @@
 
 import { hostName } from "../../services/core/observe.ts";
 import { adoptRemoved } from "../../services/core/slots/migration.ts";
+import { projectOf } from "../../spec/names.ts";
 import { isRunning, type Volume, type VolumeName } from "../../spec/volumes.ts";
 import { type Change, volumeLimits } from "./tasks.ts";
 
@@ -10,6 +11,8 @@ export interface FoundDirectory extends VolumeName {
   /** `active` is the one that replicas mount. `staged` is being filled, or was left by a task that failed. */
   readonly state: "active" | "kept" | "staged";
   readonly sizeBytes: number | null;
+  /** Set if it is in a pool. */
+  readonly subvolume?: number | undefined;
 }
 
 /** A host's report is input, and must not fill the store. */
@@ -37,8 +40,8 @@ export function recordSurvey(
     const here = records.on(machine, directory);
     const keeper = instances.find(({ copies }) => copies.some(isThis));
     if (here && (isThis(here) || (state === "active" && generation > here.generation))) {
-      if (sizeBytes !== here.sizeBytes || generation !== here.generation)
-        records.put({ ...here, generation, sizeBytes });
+      if (generation !== here.generation) adopt(here, directory);
+      else if (sizeBytes !== here.sizeBytes) records.put({ ...here, sizeBytes });
     } else if (keeper) {
       const copies = keeper.copies.map((copy) => (isThis(copy) ? { ...copy, sizeBytes } : copy));
       if (JSON.stringify(copies) !== JSON.stringify(keeper.copies)) records.put({ ...keeper, copies });
@@ -59,11 +62,32 @@ export function recordSurvey(
       const id = Math.max(0, ...copies.map((copy) => copy.id)) + 1;
       records.put({
         ...instances[0],
-        copies: [...copies, { id, machine, host, generation, keptAt: wallMs, cause: "found", sizeBytes }],
+        copies: [
+          ...copies,
+          {
+            id,
+            machine,
+            host,
+            generation,
+            keptAt: wallMs,
+            cause: "found",
+            sizeBytes,
+            ...(directory.subvolume && { subvolume: directory.subvolume }),
+          },
+        ],
       });
     }
   }
   return leftovers;
+
+  /** The host has later data than a restored store knows. */
+  function adopt(volume: Volume, { generation, sizeBytes, subvolume }: FoundDirectory): void {
+    const project = projectOf(volume.owner);
+    const standby = subvolume ? records.standby(project) : undefined;
+    const isPooled = standby?.primary === machine && subvolume! >= standby.subvolume;
+    if (isPooled) records.putStandby(project, { ...standby, subvolume: subvolume! });
+    records.put({ ...volume, generation, sizeBytes, subvolume: isPooled ? subvolume : undefined });
+  }
 
   /** An active directory beside a record for this host is about to be settled. */
   function isLeftOver(directory: FoundDirectory): boolean {

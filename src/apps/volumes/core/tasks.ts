@@ -7,7 +7,13 @@
  * Only `commit` changes which data a volume has, so a task that fails at any point leaves the old data in use.
  */
 
-import { type Cluster, hostName, observe, replicasOf } from "../../services/core/observe.ts";
+import {
+  type Cluster,
+  hasStoppingWriter,
+  hostName,
+  observe,
+  replicasOf,
+} from "../../services/core/observe.ts";
 import type { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Write } from "../../services/core/writes.ts";
 import { conflict } from "../../spec/errors.ts";
@@ -142,7 +148,9 @@ export function areStopped(volumes: readonly Volume[], cluster: Cluster): boolea
         ({ machine, pin, isCompleted }) => !isCompleted && (machine ?? pin) === volume.machine,
       );
       const specs = here.flatMap(({ version }) => catalog.version(service, version)?.spec ?? []);
-      return !specs.some((spec) => mounts(spec, volume)) && !catalog.hasStopping(service, volume.machine);
+      return (
+        !specs.some((spec) => mounts(spec, volume)) && !hasStoppingWriter(service, cluster, volume.machine)
+      );
     }),
   );
 }

@@ -2,6 +2,7 @@
 
 import { readdir } from "node:fs/promises";
 import { messageOf, unlessMissing } from "../../../base/errors.ts";
+import { parsePooledPath } from "../../replicas/core/pool-layout.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
 import { hasFiles } from "../../replicas/host/disks.ts";
@@ -170,7 +171,9 @@ export class HostVolumes {
         const sizeBytes = measures
           ? await sizeOf(`${directories.root}/${owner}/${entry}`, signal, this.#modules)
           : null;
-        found.push({ owner, name, generation, state, sizeBytes });
+        const target = await directories.pools.targetOf(`${directories.root}/${owner}/${entry}`);
+        const subvolume = parsePooledPath(directories.root, target ?? "")?.subvolume;
+        found.push({ owner, name, generation, state, sizeBytes, ...(subvolume && { subvolume }) });
       }
     }
     return found;

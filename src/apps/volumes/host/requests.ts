@@ -62,6 +62,7 @@ const found: Check<FoundDirectory> = fields({
   ...directory,
   state: oneOf("active", "kept", "staged"),
   sizeBytes: orNull(count),
+  subvolume: optionalCount,
 });
 /** `to` is the generation that the copy gets on its target. */
 const source = { ...readable, to: count };

@@ -243,7 +243,7 @@ export class VolumeLeader {
     const decide = (change: Change): TaskStart => {
       const { volumes, to, inTurn } = choose(change);
       assertNoTask(volumes, kind);
-      if (kind !== "remove") assertNotPaused(volumes, change.cluster);
+      if (kind !== "remove" && kind !== "failover") assertNotPaused(volumes, change.cluster);
       if (replacesData(kind)) this.#assertUpgraded(to, change.cluster);
       if (dryRun) change.records.changed.clear();
       own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, inTurn);

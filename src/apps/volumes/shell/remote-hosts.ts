@@ -62,12 +62,13 @@ export class RemoteVolumeHosts implements VolumeHosts {
     const found = await this.#call(machine, "survey", { owner, measures }, { signal });
     return found
       .filter((each) => owner === null || each.owner === owner)
-      .map(({ owner, name, generation, state, sizeBytes }) => ({
+      .map(({ owner, name, generation, state, sizeBytes, subvolume }) => ({
         owner,
         name,
         generation,
         state,
         sizeBytes,
+        ...(subvolume && { subvolume }),
       }));
   }
 

@@ -30,14 +30,16 @@ export async function realHosts(t: Test, { servers = [], aheadMs = 60_000 } = {}
   const base = mkdtempSync(`${tmpdir()}/volumes-`);
   const addresses = [];
   const open = async (name: string) => {
-    const replicas = new LocalReplicas(`${base}/${name}`);
     const running = new Map();
     const records = new Map();
+    const cluster = { machine: name, registry: { revision: 1, records } };
+    const replicas = new LocalReplicas(`${base}/${name}`, cluster);
     replicas.follow(running);
     const own = new HostVolumes({
       replicas,
       directories: await replicas.directories(),
-      cluster: { machine: name, registry: { revision: 1, records } },
+      cluster,
+      standbyDirectory: `${base}/${name}.run`,
       commands: new Commands(),
       logger: { ...silent, warn: ({ problem }) => t.comment(problem) },
       clock: { ...systemClock, wallMs: () => Date.now() + aheadMs },

@@ -7,7 +7,7 @@ import { localName, projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { overlaps, type VolumeName, volumeId } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
-import type { Cluster } from "../observe.ts";
+import { type Cluster, hasStoppingWriter } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import { hasFailed, isInProgress, type ServiceState, type Version } from "../records.ts";
 import { areKeptApart } from "./placement.ts";
@@ -140,7 +140,9 @@ export function awaitsHandover(plan: Plan, version: Version): boolean {
         ({ name, requirements }) => !requirements.replica!.pullOnly && !state.completed?.includes(name),
       );
     const numbers = units.map(({ requirements }) => requirements.replica!.version);
-    const stopping = catalog.hasStopping(service) ? [state.stable?.version, state.target.version] : [];
+    const stopping = hasStoppingWriter(service, plan.cluster)
+      ? [state.stable?.version, state.target.version]
+      : [];
     return [...new Set([...numbers, ...stopping])].some((each) =>
       contested(version, catalog.version(service, each), catalog),
     );

@@ -5,12 +5,14 @@
  * 2. While the primary is lost, nothing else changes.
  * 3. A pool or a copy is deleted only while the standby is current, or when no volume is left in the pools.
  */
+
 import { shortDurationText } from "../../../../base/duration.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
 import { isBusy } from "../../../services/core/job.ts";
 import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { type Cluster, hostName } from "../../../services/core/observe.ts";
 import { isInProgress } from "../../../services/core/records.ts";
+import { fits } from "../../../services/core/slots/placement.ts";
 import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import {
   isRunning,
@@ -38,7 +40,7 @@ export type UrgentStep =
 
 export type RoutineStep =
   | { readonly type: "choose-primary" | "choose-standby" | "drop-standby" | "forget" }
-  | { readonly type: "grow"; readonly sizeBytes: number }
+  | { readonly type: "configure"; readonly setting: Pick<StandbyRecord, "sizeBytes" | "mode"> }
   | { readonly type: "move"; readonly volumes: readonly Volume[]; readonly to: string }
   | { readonly type: "delete-copy"; readonly volume: Volume; readonly copy: KeptCopy }
   | { readonly type: "delete-pool"; readonly machine: string };
@@ -99,7 +101,8 @@ export function copyObstacle(report: PoolReport, volumes: readonly Volume[], fen
 /** `troubledMs`: for how long the standby has been drained or has had no successful round. */
 export function* routineSteps(project: string, troubledMs: number, cluster: Cluster): Generator<RoutineStep> {
   const { catalog, table } = cluster;
-  const [record, setting] = [catalog.standby(project), settingOf(latestSpecsOf(project, catalog))];
+  const specs = latestSpecsOf(project, catalog);
+  const [record, setting] = [catalog.standby(project), settingOf(specs)];
   const all = volumesOf(project, catalog);
   const pooled = all.filter(({ subvolume }) => subvolume);
   if (all.some(({ task }) => isRunning(task))) return;
@@ -113,8 +116,15 @@ export function* routineSteps(project: string, troubledMs: number, cluster: Clus
   const { primary, standby } = record;
   const isUnused = !setting && pooled.length === 0;
   if (!isUnused && !isSound(primary, project, cluster)) return;
-  if (setting && setting.sizeBytes > record.sizeBytes) yield { type: "grow", sizeBytes: setting.sizeBytes };
-  if (isUnused && standby !== null) yield { type: "drop-standby" };
+  if (setting && (setting.sizeBytes > record.sizeBytes || setting.failover !== record.mode))
+    yield {
+      type: "configure",
+      setting: { sizeBytes: Math.max(setting.sizeBytes, record.sizeBytes), mode: setting.failover },
+    };
+  const isExcluded = specs.some(
+    (spec) => spec.standby && standby !== null && fits(spec, standby, cluster) === false,
+  );
+  if (standby !== null && (isUnused || isExcluded)) yield { type: "drop-standby" };
   if (!isUnused && (standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement))
     yield { type: "choose-standby" };
   const misplaced = all.filter((each) => belongsInPool(each, catalog) !== Boolean(each.subvolume));
@@ -185,6 +195,8 @@ export function poolObstacle(
   wantedBytes: number,
 ): string | null {
   const needed = wantedBytes - sizeBytes;
-  if (problem !== null || needed <= spareBytes) return problem;
+  // A pool that exists is mounted again, which may end its problem.
+  if (problem !== null && sizeBytes === 0) return problem;
+  if (needed <= spareBytes) return null;
   return `needs ${binarySizeText(needed)} of disk space, and has ${binarySizeText(spareBytes)} to spare`;
 }

@@ -4,7 +4,7 @@ import type { Catalog } from "../../../services/core/catalog.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import type { ServiceState } from "../../../services/core/records.ts";
 import { latestSpec } from "../../../services/core/slots/placement.ts";
-import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
+import { declinesStandby, latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { dataMountsOf } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
 import { isHostPath, isSameName, type Volume } from "../../../spec/volumes.ts";
@@ -24,13 +24,13 @@ export function standbyServices(project: string, catalog: Catalog): ServiceState
     .flatMap((name) => (latestSpec(name, catalog)?.standby && catalog.state(name)) || []);
 }
 
-/** A volume that no service mounts stays where it is, until the project's remaining services have no standby. */
+/** A volume that no service mounts stays where it is, unless the project's other data has left the pool. */
 export function belongsInPool(volume: Volume, catalog: Catalog): boolean {
   if (isHostPath(volume) || volume.slot !== 1) return false;
   const specs = latestSpecsOf(projectOf(volume.owner), catalog);
   const users = specs.filter((spec) => dataMountsOf(spec).some((mount) => isSameName(mount, volume)));
   if (users.length > 0) return settingOf(users) !== undefined;
-  return volume.subvolume !== undefined && (specs.length === 0 || settingOf(specs) !== undefined);
+  return volume.subvolume !== undefined && !declinesStandby(specs);
 }
 
 /** A failover needs the host's fence to have expired, or the host to stop the replicas itself. */

@@ -70,6 +70,9 @@ export class Snapshots {
     ).split(" ");
     return {
       ...base,
+      problem: (await pools.isReadOnly(project))
+        ? "its pool is read-only after an error; check the kernel log"
+        : null,
       freeBytes: (await spaceOf(path)).freeBytes,
       snapshots,
       directories: newest ? await manifestOf(`${path}/snapshots/${newest}`) : [],

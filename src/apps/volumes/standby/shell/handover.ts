@@ -1,9 +1,13 @@
 /** The tasks that give a project's pooled volumes to another host. */
-import { within } from "../../../../base/within.ts";
+
+import { repeat } from "../../../../base/repeat.ts";
 import { hostName } from "../../../services/core/observe.ts";
+import { decideCancelAll } from "../../../services/core/project-commands.ts";
+import { fits } from "../../../services/core/slots/placement.ts";
+import { latestSpecsOf } from "../../../services/core/standby.ts";
 import { conflict, ServiceError } from "../../../spec/errors.ts";
 import { isSameName, lossText, switchoverCause, type Volume, volumeId } from "../../../spec/volumes.ts";
-import { assertReachable, isLive, machineNamed } from "../../core/groups.ts";
+import { assertReachable, isLive, machineNamed, usersOfAll } from "../../core/groups.ts";
 import { type Change, commit, idsOf } from "../../core/tasks.ts";
 import type { TaskStart } from "../../core/views.ts";
 import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
@@ -22,8 +26,8 @@ export interface PromoteRequest {
 /** A round that takes less than this leaves little for the last one. */
 const shortRoundMs = 2000;
 const liveRoundsMax = 5;
-/** For a host that is faulty, and may hang. */
-const lastRoundMs = 10_000;
+/** The last round of a faulty host may make no progress for this long. */
+const stallMs = 10_000;
 const inspectMs = 5000;
 
 export class Handover {
@@ -88,8 +92,13 @@ export class Handover {
     const reports = new Map(
       await Promise.all(holders.map(async (id) => [await this.#inspect(id), id] as const)),
     );
-    const newest = newestOf({ snapshots: [...reports.keys()].flatMap(({ snapshots }) => snapshots) });
-    const [report, to] = [...reports].find(([each]) => newest && newestOf(each)?.name === newest.name) ?? [];
+    // Only the standby is expected to have the present generation, or one that the store does not know.
+    const rank = ([each, id]: [PoolReport, string]): number => {
+      const { subvolume: own = 0, time = 0 } = newestOf(each) ?? {};
+      if (id === standby && own >= subvolume) return Number.MAX_SAFE_INTEGER;
+      return own > subvolume && !named ? 0 : time;
+    };
+    const [report, to] = [...reports].filter(rank).sort((a, b) => rank(b) - rank(a))[0] ?? [];
     if (!report || !to)
       throw conflict(
         `${request.to ?? "no live host"} has ${request.to ? "no" : "a"} standby copy of ${this.#project}; see agent project status ${this.#project}`,
@@ -111,6 +120,12 @@ export class Handover {
         (each) =>
           `the copy ${isAbsent(each) ? "lacks" : "has earlier data of"} ${volumeId(each)}${isAbsent(each) ? ", which starts empty" : ""}`,
       ),
+      ...latestSpecsOf(this.#project, cluster.catalog)
+        .filter((spec) => spec.standby && fits(spec, to, cluster) === false)
+        .map(
+          ({ name }) =>
+            `the placement constraints of ${name} exclude ${hostName(to, cluster)}, so it cannot start there`,
+        ),
       ...(isLive(primary, cluster)
         ? []
         : [
@@ -131,6 +146,12 @@ export class Handover {
     const choose = (change: Change): { volumes: Volume[]; to: string } => {
       const volumes = volumesOf(change);
       if (volumes.length === 0) throw conflict(`${this.#project} has no volume in its pool`);
+      // A paused rollout creates no replicas.
+      const paused = usersOfAll(volumes, change.cluster.catalog).filter(
+        ({ rollout }) => rollout.phase === "paused",
+      );
+      for (const edit of dryRun ? [] : decideCancelAll(paused, change.cluster.catalog).edits)
+        change.write.edit(edit);
       return { volumes, to };
     };
     return this.#leader.start({ kind: "failover", dryRun, choose, ...(record && { record }) }, (task) =>
@@ -142,7 +163,7 @@ export class Handover {
     const leader = this.#leader;
     const { volumes, signal } = task;
     const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
-    await Promise.all([leader.pullImages(to, volumes, signal), task.stopReplicas()]);
+    await task.stopReplicas();
     const last = await this.#lastRound(task, force);
     const report = await this.#rounds.inspect(to, signal);
     const lostSince = this.#timeOf(report);
@@ -171,19 +192,30 @@ export class Handover {
     const [from, to] = [task.volumes[0]!.machine, task.volumes[0]!.task!.to];
     if (!isLive(from, cluster)) return null;
     const isRequired = !force && isSound(from, this.#project, cluster);
-    const round = async (limit?: AbortSignal): Promise<string | null> => {
-      const signal = limit ? AbortSignal.any([task.signal, limit]) : task.signal;
-      for (const volume of task.volumes) await modules.hosts.awaitUnused(from, volume, signal);
-      return this.#rounds.copy(to, { ...task, signal });
+    const stalled = new AbortController();
+    const signal = AbortSignal.any([task.signal, stalled.signal]);
+    let progressAt = modules.clock.now();
+    const progress = (bytes: number): void => {
+      progressAt = modules.clock.now();
+      task.progress(bytes);
     };
-    return (isRequired ? round() : within(modules.clock, lastRoundMs, round)).catch((error: unknown) => {
-      task.signal.throwIfAborted();
-      if (!isRequired) return null;
-      if (!(error instanceof ServiceError)) throw error;
-      throw conflict(
-        `${error.message}; to give up the writes that the standby lacks, run agent volume promote ${volumeId(task.volumes[0]!)} --force`,
-      );
+    const stopWatching = repeat(modules.clock, 500, () => {
+      if (!isRequired && modules.clock.now() - progressAt > stallMs) stalled.abort();
     });
+    const round = async (): Promise<string | null> => {
+      for (const volume of task.volumes) await modules.hosts.awaitUnused(from, volume, signal);
+      return this.#rounds.copy(to, { signal, progress });
+    };
+    return round()
+      .finally(stopWatching)
+      .catch((error: unknown) => {
+        task.signal.throwIfAborted();
+        if (!isRequired) return null;
+        if (!(error instanceof ServiceError)) throw error;
+        throw conflict(
+          `${error.message}; to give up the writes that the standby lacks, run agent volume promote ${volumeId(task.volumes[0]!)} --force`,
+        );
+      });
   }
 
   async #stage(snapshot: string, { id, volumes, signal }: RunningTask): Promise<Volume[]> {

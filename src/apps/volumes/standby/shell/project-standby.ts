@@ -1,29 +1,23 @@
-/** Keeps one project's standby: runs its rounds, and performs the steps of core/plan.ts. A hanging host in one loop delays no other. */
+/** Keeps one project's standby: performs the steps of core/plan.ts, and records its state. A hanging host in one loop delays no other. */
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../../base/backoff.ts";
-import { AgentError, messageOf } from "../../../../base/errors.ts";
+import { AgentError } from "../../../../base/errors.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { projectKinds } from "../../../services/core/project-operations.ts";
 import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { standbyOwner } from "../../../spec/standby.ts";
-import { isRunning, type StandbyRecord, type Volume, volumeId } from "../../../spec/volumes.ts";
-import { groupOf, isLive, targetFor } from "../../core/groups.ts";
+import { isRunning, type StandbyRecord, volumeId } from "../../../spec/volumes.ts";
+import { groupOf, targetFor } from "../../core/groups.ts";
 import { directoryAt, idsOf } from "../../core/tasks.ts";
 import type { DrainRequest } from "../../shell/drain.ts";
 import type { TaskRequest, VolumeLeader } from "../../shell/leader.ts";
-import {
-  candidatesFor,
-  isSound,
-  type RoutineStep,
-  routineSteps,
-  standbyTimings,
-  urgentStep,
-} from "../core/plan.ts";
+import { candidatesFor, type RoutineStep, routineSteps, standbyTimings, urgentStep } from "../core/plan.ts";
 import { isLowOnSpace } from "../core/pool.ts";
-import { belongsInPool, isDraining, isLost, pooledVolumes, volumesOf } from "../core/project.ts";
+import { belongsInPool, pooledVolumes, volumesOf } from "../core/project.ts";
 import { withRoles } from "../core/roles.ts";
+import { Copier } from "./copier.ts";
 import { Handover } from "./handover.ts";
 import { suitableHosts } from "./hosts.ts";
 import { Rounds } from "./rounds.ts";
@@ -56,19 +50,9 @@ export class ProjectStandby {
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
   readonly #routine: TaskLoop;
-  readonly #copying: TaskLoop;
+  readonly #copier: Copier;
   /** By type, the steps that are still due after an attempt. */
   readonly #attempts = new Map<string, { count: number; notBefore: number; problem: string | null }>();
-  /** What this leader has seen of the present pair of hosts. */
-  #pair = {
-    key: "",
-    since: 0,
-    confirmedAt: null as number | null,
-    usableAt: 0,
-    problem: null as string | null,
-    ended: new AbortController(),
-  };
-  #pulled = "";
   #recordedAt = Number.NEGATIVE_INFINITY;
 
   constructor(project: string, leader: VolumeLeader, move: Move) {
@@ -82,12 +66,12 @@ export class ProjectStandby {
     const action = `maintain the standby of ${project}`;
     new TaskLoop({ action, retryMs: { first: watchMs, max: 1000 }, step: () => this.#watch() }, modules);
     this.#routine = new TaskLoop({ action, step: () => this.#maintain() }, modules);
-    this.#copying = new TaskLoop({ action, step: () => this.#round() }, modules);
+    this.#copier = new Copier(project, leader, this.rounds, this.#signal);
   }
 
   /** The time since the standby had every write; null if this leader has not seen that. */
   get ageMs(): number | null {
-    const { confirmedAt } = this.#pair;
+    const { confirmedAt } = this.#copier.observe();
     return confirmedAt === null ? null : Math.round(this.#leader.cluster.now - confirmedAt);
   }
 
@@ -103,25 +87,9 @@ export class ProjectStandby {
     return this.#leader.cluster.catalog.standby(this.#project);
   }
 
-  /** Ends the round of an earlier pair, or of one with a lost host. */
-  #observePair(): void {
-    const { cluster } = this.#leader;
-    const { primary, standby, subvolume } = this.#record ?? {};
-    const key = `${primary} ${standby} ${subvolume}`;
-    const hasLost = [primary, standby].some((id) => id && isLost(id, this.#project, cluster));
-    if (key !== this.#pair.key || hasLost) {
-      this.#pair.ended.abort(conflict("a host is down or faulty"));
-      this.#pair.ended = new AbortController();
-    }
-    if (key === this.#pair.key) return;
-    const { now } = cluster;
-    this.#pair = { ...this.#pair, key, since: now, confirmedAt: null, usableAt: now, problem: null };
-    this.#copying.wake();
-  }
-
   async #watch(): Promise<number> {
     const { cluster, controller } = this.#leader;
-    this.#observePair();
+    this.#copier.observe();
     const step = urgentStep(this.#project, cluster);
     const isBusy = pooledVolumes(this.#project, cluster.catalog).some(({ task }) => isRunning(task));
     if (!isBusy)
@@ -180,7 +148,7 @@ export class ProjectStandby {
 
   #healthOf(record: StandbyRecord, waitsFor: string | null): Health {
     const { now, catalog } = this.#leader.cluster;
-    const { since, confirmedAt, problem } = this.#pair;
+    const { since, confirmedAt, problem, hasLaterData } = this.#copier.observe();
     const lowSpace = [record.primary, record.standby ?? []].flat().filter((id) => {
       const report = this.rounds.reports.get(id);
       return report ? isLowOnSpace(report) : record.lowSpace.includes(id);
@@ -199,6 +167,7 @@ export class ProjectStandby {
         lowSpace,
       };
     }
+    if (hasLaterData) return { state: "stale", problem, lowSpace };
     // A new leader keeps the recorded state until it knows better.
     if (confirmedAt === null && record.state !== "current")
       return { state: record.state === "stale" ? "stale" : "copying", problem, lowSpace };
@@ -208,7 +177,6 @@ export class ProjectStandby {
   }
 
   async #recordHealth(waitsFor: string | null): Promise<void> {
-    this.#observePair();
     const [record, { now }] = [this.#record, this.#leader.cluster];
     if (!record) return;
     const health = this.#healthOf(record, waitsFor);
@@ -227,80 +195,13 @@ export class ProjectStandby {
     });
   }
 
-  async #round(): Promise<number> {
-    this.#observePair();
-    const { clock } = this.#leader.modules;
-    const [record, pair, startedAt] = [this.#record, this.#pair, clock.now()];
-    const isUp = (id: string | null): id is string => id !== null && isLive(id, this.#leader.cluster);
-    const volumes = pooledVolumes(this.#project, this.#leader.cluster.catalog);
-    const isHandingOver = volumes.some(({ task, machine }) => isRunning(task) && task.to !== machine);
-    if (!record || volumes.length === 0 || !isUp(record.primary) || isHandingOver) return routineMs;
-    const { primary, standby } = record;
-    const signal = AbortSignal.any([this.#signal, pair.ended.signal]);
-    const attempt = (work: Promise<unknown>): Promise<string | null> =>
-      work.then(
-        () => null,
-        (error: unknown) => {
-          if (!(error instanceof AgentError || signal.aborted)) throw error;
-          return messageOf(error);
-        },
-      );
-    await attempt(this.rounds.prepare(primary, signal));
-    const isCopying = isUp(standby);
-    // A first copy may take longer than a failing standby gets to recover.
-    const progress = (): void => {
-      if (!this.#isDrained(standby)) pair.usableAt = clock.now();
-    };
-    const problem = await attempt(
-      isCopying ? this.rounds.copy(standby, { signal, progress }) : this.rounds.snapshot(signal),
-    );
-    pair.problem =
-      problem ??
-      (isCopying ? null : `${hostName(standby ?? "", this.#leader.cluster)} is down or not responding`);
-    if (isCopying && problem === null) {
-      pair.confirmedAt = startedAt;
-      progress();
-      void this.#pullImages(standby, volumes);
-    }
-    const source = this.rounds.reports.get(primary);
-    await attempt(
-      this.rounds.prune(
-        primary,
-        !(source && isLowOnSpace(source) && pair.problem !== null && this.#isStale),
-        signal,
-      ),
-    );
-    if (isCopying) await attempt(this.rounds.prune(standby, true, signal));
-    return Math.max(0, startedAt + standbyTimings.round - clock.now());
-  }
-
-  get #isStale(): boolean {
-    return this.#record?.state !== "current";
-  }
-
-  #isDrained(machine: string | null): boolean {
-    const { cluster } = this.#leader;
-    return machine === null || isDraining(machine, cluster) || !isSound(machine, this.#project, cluster);
-  }
-
-  /** So that a failover need not wait for them. */
-  async #pullImages(standby: string, volumes: readonly Volume[]): Promise<void> {
-    const { catalog, now } = this.#leader.cluster;
-    const versions = catalog.inProject(this.#project).map((name) => catalog.state(name)?.stable?.version);
-    const key = `${standby} ${versions} ${Math.floor(now / standbyTimings.replacement)}`;
-    if (key === this.#pulled) return;
-    this.#pulled = key;
-    await this.#leader.pullImages(standby, volumes, this.#signal).catch(() => {});
-  }
-
   async #maintain(): Promise<number> {
     const { cluster, controller } = this.#leader;
-    this.#observePair();
     if (volumesOf(this.#project, cluster.catalog).some(({ task }) => isRunning(task))) return routineMs;
     const isChanging = controller.operations
       .active(...projectKinds)
       .some(({ project }) => project === this.#project);
-    const steps = [...routineSteps(this.#project, cluster.now - this.#pair.usableAt, cluster)];
+    const steps = [...routineSteps(this.#project, cluster.now - this.#copier.observe().usableAt, cluster)];
     for (const type of this.#attempts.keys())
       if (!type.endsWith("-over") && !steps.some((step) => step.type === type)) this.#attempts.delete(type);
     const step = steps.find(
@@ -326,8 +227,8 @@ export class ProjectStandby {
         );
       case "drop-standby":
         return this.#replace(record, withRoles(record!, { standby: null }));
-      case "grow":
-        return this.#replace(record, { ...record!, sizeBytes: step.sizeBytes });
+      case "configure":
+        return this.#replace(record, { ...record!, ...step.setting });
       case "move":
         return this.#move(({ records }) => {
           const volumes = step.volumes.flatMap((each) => records.current(each) ?? []);
@@ -364,7 +265,9 @@ export class ProjectStandby {
 
   async #choosePrimary(record: StandbyRecord | undefined): Promise<void> {
     const leader = this.#leader;
-    const wanted = settingOf(latestSpecsOf(this.#project, leader.cluster.catalog))!.sizeBytes;
+    const { sizeBytes: wanted, failover: mode } = settingOf(
+      latestSpecsOf(this.#project, leader.cluster.catalog),
+    )!;
     const sizeBytes = Math.max(wanted, record?.sizeBytes ?? 0);
     const primary = await this.#choose(sizeBytes);
     await leader.step(({ cluster, records }) => {
@@ -383,7 +286,7 @@ export class ProjectStandby {
         lowSpace: [],
         failover: null,
       } as const;
-      records.putStandby(this.#project, withRoles({ ...first, ...record, sizeBytes }, roles));
+      records.putStandby(this.#project, withRoles({ ...first, ...record, sizeBytes, mode }, roles));
     });
   }
 

@@ -10,7 +10,8 @@
  */
 import { SerialQueue } from "../../../../base/serial-queue.ts";
 import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
-import { conflict } from "../../../spec/errors.ts";
+import { hostName } from "../../../services/core/observe.ts";
+import { conflict, ServiceError } from "../../../spec/errors.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import type { Transfer } from "../../shell/ports.ts";
@@ -21,6 +22,9 @@ import { pooledVolumes } from "../core/project.ts";
 const failuresBeforeFullCopy = 4;
 /** `prepare` also undoes fstrim. */
 const prepareMs = 3_600_000;
+
+/** The store knows neither the generation that the target has, nor the writes that only it has. */
+export class LaterDataError extends ServiceError {}
 
 export class Rounds {
   /** The latest report of each host's pool. */
@@ -59,9 +63,10 @@ export class Rounds {
   /** Returns the report of a host whose pool has the recorded size. */
   async prepare(machine: string, signal: AbortSignal): Promise<PoolReport> {
     const { cluster, modules } = this.#leader;
-    const { sizeBytes } = this.record;
+    const { sizeBytes, primary } = this.record;
     const report = await this.inspect(machine, signal);
-    if (report.sizeBytes >= sizeBytes && cluster.now < (this.#prepared.get(machine) ?? 0)) return report;
+    const isReady = report.sizeBytes >= sizeBytes && (report.problem === null || machine === primary);
+    if (isReady && cluster.now < (this.#prepared.get(machine) ?? 0)) return report;
     const request = { project: this.#project, sizeBytes, revision: cluster.catalog.registry.revision };
     // A pool that cannot grow still works at its present size.
     await modules.hosts.pool(machine, "pool-prepare", request, signal).catch((error: unknown) => {
@@ -93,11 +98,21 @@ export class Rounds {
   copy(to: string, transfer: Transfer): Promise<string | null> {
     return this.#queue.run(async () => {
       const { hosts } = this.#leader.modules;
-      const [{ primary: from }, project, { signal }] = [this.record, this.#project, transfer];
+      const [{ primary: from, subvolume: recorded }, project, { signal }] = [
+        this.record,
+        this.#project,
+        transfer,
+      ];
       const target = await this.prepare(to, signal);
       const source = await this.snapshot(signal);
-      const snapshot = newestOf(source)?.name;
-      if (snapshot === undefined) return null;
+      const { name: snapshot, subvolume = 0 } = newestOf(source) ?? {};
+      if ((newestOf(target)?.subvolume ?? 0) > recorded)
+        throw new LaterDataError(
+          "services.conflict",
+          `${hostName(to, this.#leader.cluster)} has later data than the primary, as after a restore of the store; return to that with agent volume promote ID --force`,
+        );
+      if (subvolume > recorded) throw conflict("the primary has changed meanwhile; try again");
+      if (snapshot === undefined || subvolume < recorded) return null;
       const common = sortedSnapshots(source.snapshots.filter((name) => target.snapshots.includes(name)));
       const parent =
         this.#failures % failuresBeforeFullCopy === failuresBeforeFullCopy - 1
@@ -118,9 +133,7 @@ export class Rounds {
       );
       this.reports.set(to, report);
       if (newestOf(report)?.name === snapshot) return snapshot;
-      throw conflict(
-        "the standby has later data than the primary, as after a restore of the store; see agent volume list",
-      );
+      throw conflict("the standby does not report the snapshot that it has received");
     }, to);
   }
 

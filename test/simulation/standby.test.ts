@@ -1,0 +1,252 @@
+/** Scenarios of a project with a standby, and the short form of standby/run.ts. Each also checks the rules of standby/project.ts. */
+import { test } from "tap";
+import { standbyFindings } from "../../src/apps/alerts/core/standby.ts";
+import { repetitions } from "../support/repetitions.ts";
+import { Project } from "./standby/project.ts";
+import { runSequence } from "./standby/sequence.ts";
+
+const line = "Standby: 1G";
+const grant = { projects: ["shop"] };
+
+async function started(t, file = { line }) {
+  const project = await Project.start(t.testdir());
+  await project.deploy(file);
+  await project.pass(15_000);
+  return project;
+}
+
+function fault(project: Project, type: string, { name }, forMs = 3_000_000) {
+  return project.world.run(project.world.inject({ type, host: name, afterMs: 0, forMs }));
+}
+
+const problemsOf = ({ world }: Project) => standbyFindings(world.controller.cluster, new Map());
+const lossOf = async ({ world }: Project) => (await world.run(world.services.project("shop"))).hostLoss;
+
+test("a lost primary is replaced, another standby is made, and the loss is reported", async (t) => {
+  for (const type of ["power loss", "partition"]) {
+    const project = await started(t);
+    const { primary, standby } = project;
+    await fault(project, type, primary, 60_000);
+    await project.pass(30_000);
+    t.same([project.writingHosts, project.record.state], [[standby.name], "current"], type);
+    t.match(problemsOf(project), [
+      { kind: "standby-failover", message: `from ${primary.name} to ${standby.name}; any writes` },
+    ]);
+    await project.pass(60_000);
+    project.assertAllKept();
+  }
+});
+
+test("an idle standby writes nothing to the store, and a drain leaves no copy", async (t) => {
+  const project = await started(t);
+  // The volumes' sizes are recorded once.
+  await project.pass(60_000);
+  const { revision } = project.catalog.registry;
+  await project.pass(120_000);
+  t.equal(project.catalog.registry.revision, revision);
+  const { primary, standby } = project;
+  await project.drain(primary);
+  await project.pass(20_000);
+  t.match(project.record, { primary: standby.id, standby: primary.id, state: "current", failover: null });
+  t.same(
+    project.catalog.allVolumes().flatMap(({ copies }) => copies),
+    [],
+  );
+});
+
+test("these cases wait for a promotion", async (t) => {
+  const cases = {
+    "Failover: manual": async () => {},
+    "over 1m behind": async (project) => {
+      project.world.pools.failing.add(project.standby.id);
+      await project.pass(80_000);
+      t.match(problemsOf(project), [
+        { kind: "standby-stale", message: "over a minute behind: the transfer failed" },
+      ]);
+    },
+    "age of the standby's copy is unknown": (project) => fault(project, "power loss", project.standby, 2000),
+    "lacks the present data of db.shop/db": async (project) => {
+      project.world.pools.failing.add(project.standby.id);
+      project.rewinds.set("db.shop/db", 0);
+      await project.command("reset", () => project.world.volumes.reset("db.shop/db", {}));
+      await project.pass(5000);
+    },
+  };
+  for (const [problem, prepare] of Object.entries(cases)) {
+    const project = await started(t, {
+      line: problem.includes("manual") ? `${line}, Failover: manual` : line,
+    });
+    const { primary, standby, world } = project;
+    await prepare(project);
+    await fault(project, "power loss", primary);
+    await project.pass(30_000);
+    t.match(problemsOf(project), [
+      { kind: "standby-waiting", message: problem, command: "agent volume promote db.shop/db" },
+    ]);
+    t.same(project.writingHosts, []);
+    t.match(
+      await project.command("reset", () => world.volumes.reset("web.shop/web", {})),
+      "first run agent volume promote",
+    );
+    project.isPromoting = true;
+    t.match(await project.command("promote", () => world.volumes.promote("web.shop/web", {})), {
+      warnings: [/the copy is from/],
+    });
+    await project.pass(10_000);
+    t.same(project.writingHosts, [standby.name]);
+  }
+});
+
+test("a paused rollout does not prevent a failover", async (t) => {
+  const more = (release) =>
+    `  app: { image: "box:${release}", volumes: ["db:/data:ro"], deploy: { update_config: { failure_action: pause } } }\n`;
+  const project = await started(t, { line, more: more(1) });
+  await project.deploy({ line, more: more("broken") });
+  await project.pass(60_000);
+  t.equal(project.catalog.state("app.shop").rollout.phase, "paused");
+  const { standby } = project;
+  await fault(project, "power loss", project.primary);
+  await project.pass(40_000);
+  t.equal(standby.writers.length, 3);
+});
+
+test("a standby is replaced for a constraint or after ten minutes, but not because of its primary", async (t) => {
+  const project = await started(t, { line: `${line}, Failover: manual` });
+  const first = project.standby;
+  await fault(project, "power loss", project.primary, 650_000);
+  await project.pass(680_000);
+  t.equal(project.standby, first);
+  const more = `  app: { image: "box:1", volumes: ["db:/data:ro"], deploy: { placement: { constraints: ["node.hostname != ${first.name}"] } } }\n`;
+  await project.deploy({ line, more });
+  await project.pass(30_000);
+  const second = project.standby;
+  t.not(second, first);
+  await fault(project, "power loss", second);
+  await project.pass(500_000);
+  t.match(project.record, { standby: second.id, state: "stale" });
+  await project.pass(130_000);
+  t.match(project.record, { former: [second.id], state: "current" });
+});
+
+test("a deploy is refused without two suitable hosts, and low space is a problem", async (t) => {
+  const project = await started(t, { line: "" });
+  project.world.pools.spareBytes = 2 ** 29;
+  t.match(
+    await project.deploy({ line }),
+    /needs 1 GiB of disk space, and has 512 MiB to spare.*nothing was changed/,
+  );
+  t.equal(project.record, undefined);
+  project.world.pools.spareBytes = 2 ** 31;
+  await project.deploy({ line });
+  await project.pass(60_000);
+  t.same(project.writingHosts, [project.primary.name], "the volumes have come together");
+  t.match(await project.deploy({ line: "Standby: 9G" }), "needs 8 GiB");
+  project.world.pools.free.set(project.primary.id, 0.05);
+  await project.pass(10_000);
+  t.match(problemsOf(project), [{ kind: "standby-space" }]);
+  t.match(
+    await project.command("scale", () => project.world.services.scale("db.shop", 2)),
+    "only one can use the volume db",
+  );
+});
+
+test("neither a deployer nor an earlier client changes a standby", async (t) => {
+  const project = await started(t, { line: "" });
+  const confined = (command, ...args) => project.world.services.confined(grant, command, args);
+  const services = () => ({ deploy: (...args) => confined("deploy", ...args) });
+  t.match(await project.deploy({ line }, { services }), { notes: [/only an operator can change it/] });
+  await project.pass(15_000);
+  t.equal(project.record, undefined);
+  await project.deploy({ line });
+  await project.pass(60_000);
+  t.match(
+    await project.command("roll back", () => confined("rollbackProject", "shop", false)),
+    "needs the operator role",
+  );
+  await project.deploy({ line, release: 2 }, { isOldClient: true });
+  await project.pass(20_000);
+  for (const name of ["db.shop", "web.shop"]) await project.command("remove", () => confined("remove", name));
+  await project.pass(20_000);
+  await project.deploy({ line: "" }, { services });
+  await project.pass(30_000);
+  t.match(project.catalog.allVolumes(), [{ subvolume: Number }, { subvolume: Number }]);
+  t.equal(project.record.state, "current");
+});
+
+test("a snapshot is restored here and into another project", async (t) => {
+  const project = await started(t);
+  const { world } = project;
+  const rowsOf = (owner) => {
+    const volume = project.catalog.volumes(owner).volumes[0];
+    return world.disks.disk(volume.machine, volume).active.rows;
+  };
+  const restore = async (id, request) => {
+    const { operation } = await project.command("restore", () => world.backups.restore(id, request));
+    await project.pass(10_000);
+    return world.controller.operations.find(operation);
+  };
+  await project.deploy({ line, release: 2 });
+  const [at, last] = [Math.floor(world.clock.wallMs()), project.rowsOf("db.shop/db").at(-1).text];
+  await project.deploy({ line: "", project: "check" });
+  await project.pass(30_000);
+  t.match(await restore("db.shop/db", { at: at - 600_000 }), { problem: "has no snapshot that old" });
+  t.match(await restore("db.check/db", { at, from: "db.shop/db" }), { state: "succeeded" });
+  t.equal(
+    rowsOf("db.check").findLast((row) => row.includes(" at ")),
+    last,
+    "the snapshot from before the deploy",
+  );
+  project.rewinds.set("db.shop/db", at);
+  t.match(await restore("db.shop/db", { at }), {
+    state: "succeeded",
+    result: { backups: [{ snapshotOf: "db.shop/db" }] },
+  });
+  t.notOk(project.rowsOf("web.shop/web").some(({ isGivenUp }) => isGivenUp));
+});
+
+test("what would stop", async (t) => {
+  const more = "  front: { image: box:1, scale: 2 }\n";
+  const project = await started(t, { line: "", more });
+  const { host } = project.catalog.volumes("db.shop").volumes[0];
+  t.match(
+    (await lossOf(project)).find((each) => each.host === host),
+    {
+      outcome: "stops",
+      services: ["db.shop"],
+      loses: ["all of db.shop/db, which has no backup"],
+      advice: [/add x-argosy: \{ Standby: SIZE \}/],
+    },
+  );
+  await project.deploy({ line, more });
+  await project.pass(60_000);
+  t.match(
+    (await lossOf(project)).find((each) => each.host === "h1"),
+    { outcome: "stops", advice: [/three or more servers/] },
+  );
+  project.world.serverNames.push("h2", "h3");
+  const losses = await lossOf(project);
+  t.same(
+    losses.filter(({ outcome }) => outcome !== "continues"),
+    [
+      {
+        host: project.primary.name,
+        outcome: "restarts",
+        services: ["db.shop", "web.shop"],
+        loses: ["the last seconds of writes"],
+        advice: [],
+      },
+    ],
+  );
+  await project.deploy({ line: `${line}, Failover: manual`, more });
+  await project.pass(30_000);
+  t.match(
+    (await lossOf(project)).find((each) => each.host === project.primary.name),
+    { outcome: "waits" },
+  );
+});
+
+test("random edits and faults", async (t) => {
+  const root = t.testdir();
+  for (let seed = 1; seed <= repetitions(12); seed++)
+    await t.resolves(runSequence(seed, root), `seed ${seed}`);
+});

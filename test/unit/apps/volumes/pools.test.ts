@@ -1,0 +1,141 @@
+/** The pools of two hosts, with real btrfs. */
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { test } from "tap";
+import { newestOf } from "../../../../src/apps/volumes/standby/core/pool.ts";
+import { poolSkipReason } from "../../../support/pools.ts";
+import { describeTree, skip as lacksHosts, realHosts, sh } from "./real-hosts.ts";
+
+const { signal } = new AbortController();
+const transfer = { signal, progress: () => {} };
+const project = "shop";
+const name = { owner: "db.shop", name: "data" };
+const sizeBytes = 2 ** 28;
+
+test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
+  const { a, b, leader, base } = await realHosts(t);
+  t.teardown(() => void sh(base, "for pool in ?/.standby/shop; do umount --lazy $pool || true; done"));
+  const pool = (machine, operation, request = {}) =>
+    leader.hosts.pool(machine, `pool-${operation}`, { project, ...request }, signal);
+  const record = (machine, generation, subvolume, copies = []) => {
+    const volumes = [
+      { ...name, machine, generation, subvolume, instance: 1, services: [], copies, task: null },
+    ];
+    const standby = { primary: machine, subvolume, sizeBytes };
+    for (const { records } of [a, b]) {
+      records.set("volumes/db.shop", { value: JSON.stringify({ format: 1, lastGeneration: 0, volumes }) });
+      records.set("volumes/argosy-standby.shop", {
+        value: JSON.stringify({ format: 1, lastGeneration: 0, volumes: [], standby }),
+      });
+    }
+  };
+  let time = 1000;
+  const snapshot = async (machine, generation, subvolume) => {
+    const volumes = [{ ...name, generation, hasData: true }];
+    return newestOf(await pool(machine, "snapshot", { subvolume, time: ++time, volumes }))!.name;
+  };
+  const send = (from, to, snapshot, parent = null) =>
+    leader.hosts.sendSnapshot({ project, from, to, snapshot, parent }, transfer);
+  const [onA, onB] = ["a", "b"].map((host) => `${base}/${host}/db.shop/data`);
+  const directories = await a.replicas.directories();
+
+  record("a", 0, 5);
+  await directories.createAsRecorded(name, onA, 0);
+  await pool("b", "prepare", { sizeBytes, revision: 1 });
+  sh(
+    onA,
+    "head -c 4M /dev/urandom >large; echo one >small; ln small link; ln -s /etc/passwd out; chown 9:9 .",
+  );
+  const first = await snapshot("a", 0, 5);
+
+  await t.test("only a change takes a snapshot, also one through mmap", async (t) => {
+    t.equal(await snapshot("a", 0, 5), first);
+    sh(onA, `python3 -c 'import mmap; f = open("large", "r+b"); mmap.mmap(f.fileno(), 0)[:3] = b"new"'`);
+    t.not(await snapshot("a", 0, 5), first);
+    await t.rejects(snapshot("a", 3, 5), /directory of db.shop\/data is not in its pool/);
+  });
+
+  await t.test("an interrupted transfer leaves no snapshot", async (t) => {
+    const stream = Buffer.from(sh(base, `btrfs send -q a/.standby/shop/snapshots/${first}`), "latin1");
+    async function* input() {
+      yield stream.subarray(0, 2 ** 21);
+    }
+    await t.rejects(b.hosts.serve("pool-receive", { project, snapshot: first }, { signal, input: input() }));
+    t.same(readdirSync(`${base}/b/.standby/shop/snapshots`), []);
+    // As after a power cut between the end of the stream and the sync.
+    await send("a", "b", first);
+    sh(base, `touch b/.standby/shop/snapshots/${first}.partial`);
+    t.same((await pool("b", "inspect")).snapshots, []);
+    await send("a", "b", first);
+    t.same((await pool("b", "inspect")).snapshots, [first]);
+  });
+
+  const second = await snapshot("a", 0, 5);
+  await t.test("the standby knows the age of its newest snapshot until it reboots", async (t) => {
+    const { uptimeMs } = await pool("b", "inspect");
+    await send("a", "b", second, first);
+    t.equal((await pool("b", "confirm", { snapshot: first, uptimeMs })).ageMs, null);
+    t.type((await pool("b", "confirm", { snapshot: second, uptimeMs })).ageMs, "number");
+    rmSync(`${base}/b.run`, { recursive: true });
+    t.match(await pool("b", "inspect"), { ageMs: null, directories: [{ ...name, generation: 0 }] });
+  });
+
+  await t.test("a promoted copy equals its source, and is sent back incrementally", async (t) => {
+    t.same(await pool("b", "promote", { snapshot: second, generation: 7, volumes: [name] }), [name]);
+    const expected = describeTree(onA);
+    record("b", 7, 7, [{ machine: "a", generation: 0 }]);
+    for (const machine of ["a", "b"]) await leader.hosts.settle(machine, name, 1, signal);
+    t.equal(describeTree(onB), expected);
+    t.same((await leader.hosts.survey("a", "db.shop", signal, false))[0], {
+      ...name,
+      generation: 0,
+      state: "kept",
+      sizeBytes: null,
+      subvolume: 5,
+    });
+    await t.rejects(send("a", "b", "5-9999"), "the former primary can send nothing");
+    sh(onB, "echo two >small");
+    let bytes = 0;
+    const request = { project, from: "b", to: "a", snapshot: await snapshot("b", 7, 7), parent: second };
+    const progress = (more) => {
+      bytes += more;
+    };
+    await leader.hosts.sendSnapshot(request, { signal, progress });
+    t.ok(bytes < 2 ** 16, `${bytes} bytes`);
+  });
+
+  await t.test("a snapshot fills a staged directory, here and on another host", async (t) => {
+    const from = { ...name, snapshot: first };
+    await leader.hosts.pool("b", "pool-clone", { from, to: { ...name, generation: 8 } }, signal);
+    const other = { owner: "db", name: "data", machine: "a", generation: 9 };
+    await leader.hosts.copy({ ...from, machine: "b", generation: 0 }, other, { ...transfer, isFinal: true });
+    for (const path of ["b/db.shop/.data.staged-8", "a/db/.data.staged-9"])
+      t.equal(readFileSync(`${base}/${path}/small`, "utf8"), "one\n");
+  });
+
+  await t.test("a snapshot cannot lead out of the pool", async (t) => {
+    const script = `cd a/.standby/shop; btrfs -q subvolume create forged; mkdir forged/7; ln -s ${base}/leader forged/7/db.shop
+      mkdir ${base}/leader/data; cp data-5/manifest.json forged; sed -i s/:0/:7/ forged/manifest.json
+      btrfs -q subvolume snapshot -r forged snapshots/6-1`;
+    sh(base, script);
+    await t.rejects(
+      pool("a", "promote", { snapshot: "6-1", generation: 10, volumes: [name] }),
+      /has no directory/,
+    );
+  });
+
+  await t.test(
+    "a pool grows, keeps its newest snapshot, and is deleted only without a kept copy",
+    async (t) => {
+      const before = await pool("a", "inspect");
+      await pool("a", "prepare", { sizeBytes: 2 * sizeBytes, revision: 1 });
+      const after = await pool("a", "prune", { snapshots: before.snapshots });
+      t.ok(after.freeBytes > before.freeBytes + sizeBytes / 2);
+      t.same(after.snapshots, [newestOf(before)!.name]);
+      t.equal(await pool("a", "delete", { revision: 1 }), false);
+      await leader.hosts.delete({ ...name, machine: "a", generation: 0 }, "any", signal);
+      t.notOk(existsSync(`${base}/a/.standby/shop/data-5`));
+      t.equal(await pool("a", "delete", { revision: 1 }), true);
+      t.same(readdirSync(`${base}/a/.standby`), []);
+    },
+  );
+});
