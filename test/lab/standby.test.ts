@@ -60,6 +60,8 @@ test("a standby", { skip }, async (t) => {
     return attempt(desk, `DOMAIN=${project}.internal agent deploy -p ${project} ${flags} compose.yaml`);
   }
 
+  let hung: Host | undefined;
+
   /** Waits until the client is served again, and the standby has what it wrote. Returns the volumes' host, which then runs no commands. */
   async function settled(): Promise<Host> {
     const since = Date.now();
@@ -69,7 +71,7 @@ test("a standby", { skip }, async (t) => {
       return standby?.state === "current" && state === "in use" && named(host);
     };
     const primary = await until("the standby is current", () => isCurrent().catch(() => false), slowly);
-    desk = servers.find((host) => host !== primary && host.on)!;
+    desk = servers.find((host) => host !== primary && host !== hung && host.on)!;
     return primary;
   }
 
@@ -186,6 +188,7 @@ test("a standby", { skip }, async (t) => {
 
   steps.add("a disk that hangs", async (t) => {
     const primary = await settled();
+    hung = primary;
     await primary.drive.hang();
     await hasLeft(primary);
     t.not(await settled(), primary);
@@ -193,6 +196,7 @@ test("a standby", { skip }, async (t) => {
     await primary.cutPower();
     await primary.boot();
     await hostsAre(desk, { h1: "up", h2: "up", h3: "up" });
+    hung = undefined;
     await agent(`machine undrain ${primary.name}`);
   });
 

@@ -12,7 +12,7 @@ export const standbyMutants: readonly Mutant[] = [
     find: "if (!isFenced)",
     replace: "if (false)",
     ...simulated,
-    failure: /^two generations/,
+    failure: /^(two generations|step back)/,
   },
   {
     name: "standby-without-last-round",

@@ -5,7 +5,7 @@
 create_fs() {
   local device
   fallocate -l "$2" "$1.img"
-  mkfs.btrfs -q -K "$1.img" >/dev/null
+  mkfs.btrfs -q -K ${MKFS_OPTIONS---mixed -d single -m single} "$1.img" >/dev/null
   device=$(losetup --find --show --direct-io=on "$1.img")
   mkdir -p "$1"
   mount -o "$3" "$device" "$1"

@@ -93,6 +93,16 @@ async function takeSteps(project: Project, random): Promise<void> {
       if (random.chance(0.5)) await fault("power loss");
       world.clock.agenda.at(world.clock.now() + 40_000, () => world.pools.failing.delete(machine));
     },
+    async () => {
+      const { primary, standby } = project.record ?? {};
+      if (!standby) return;
+      const others = world.hosts.filter(({ id }) => id !== primary && id !== standby);
+      project.note("the standby is replaced, and the first transfers fail");
+      for (const { id } of others) world.pools.failing.add(id);
+      await project.drain(world.host(standby));
+      await project.pass(630_000);
+      for (const { id } of others) world.pools.failing.delete(id);
+    },
     () => (project.record?.state === "waiting" ? promote() : undefined),
     () => fault("power loss"),
     () => fault("power loss"),

@@ -11,6 +11,7 @@ import {
   rm,
   rmdir,
   stat,
+  statfs,
   symlink,
   writeFile,
 } from "node:fs/promises";
@@ -28,9 +29,13 @@ import { isMountPoint, mustRun, runToEnd } from "./programs.ts";
 
 /**
  * - nodiscard: btrfs turns read-only if a write to a hole in the image finds the host's disk full.
+ * - nodatasum: on Linux 6.1, direct I/O can store a wrong checksum, which makes the file unreadable.
  * - flushoncommit: a snapshot that has a database's row also has the file that was written before it without fsync.
  */
-const mountOptions = "loop,noatime,nodiscard,flushoncommit";
+const mountOptions = "loop,noatime,nodiscard,nodatasum,flushoncommit";
+/** With separate block groups, metadata can run out of space while statfs still reports plenty. */
+const formatOptions = ["--quiet", "--nodiscard", "--mixed", "--data", "single", "--metadata", "single"];
+const btrfsMagic = 0x9123683e;
 
 export class Pools {
   readonly root: string;
@@ -188,8 +193,10 @@ export class Pools {
     await mkdir(dirname(image), { recursive: true, mode: 0o700 });
     await writeFile(partial, "", { mode: 0o600 });
     try {
+      // The image needs the same protection from direct I/O, and copy-on-write would undo the preallocation.
+      if ((await statfs(partial)).type === btrfsMagic) await this.run("chattr", "+C", partial);
       await this.run("fallocate", "--length", `${sizeBytes}`, partial);
-      await this.run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", partial);
+      await this.run("mkfs.btrfs", ...formatOptions, partial);
       await syncPath(partial);
       await rename(partial, image);
     } finally {

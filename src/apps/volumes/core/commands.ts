@@ -76,8 +76,10 @@ export function chooseMove(id: string, request: MoveRequest, { cluster, records 
 /** Whether the move stops one healthy member of a replica set. Members that share a volume can only stop together. */
 function stopsMember(volumes: readonly Volume[], cluster: Cluster): boolean {
   const users = usersOfAll(volumes, cluster.catalog);
-  const isMoved = ({ service, replica }: SetMember): boolean =>
-    replica?.machine === volumes[0]!.machine && users.some(({ name }) => name === service);
+  const isMoved = ({ service, slot, replica }: SetMember): boolean =>
+    (replica?.machine === volumes[0]!.machine && users.some(({ name }) => name === service)) ||
+    // A pool moves as a whole, so this member cannot start before the others have stopped.
+    volumes.some((each) => each.subvolume && each.slot === slot && each.services.includes(service));
   const sets = users.map((state) => replicaSetOf(state, cluster)).filter(({ length }) => length > 1);
   for (const members of sets) {
     const healthy = members.find((each) => isMoved(each) && isUp(each));
