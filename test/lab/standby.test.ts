@@ -267,6 +267,7 @@ test("a standby", { skip }, async (t) => {
   steps.add("a backup reads a snapshot, and is restored into the pool", async (t) => {
     await settled();
     desk.write("/root/password", "secret");
+    await desk.must(`mkdir ${sharedPath}/backups`);
     await agent(`backup setup ${sharedPath}/backups --password-file password`);
     useCheapKeys(`${desk.root}${sharedPath}/backups`, "secret");
     const startedAt = Date.now();

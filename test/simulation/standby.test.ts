@@ -54,6 +54,25 @@ test("an idle standby writes nothing to the store, and a drain leaves no copy", 
   );
 });
 
+test("a new project of the same name cannot restore the data of a removed one", async (t) => {
+  const project = await started(t);
+  const { world } = project;
+  await project.pass(60_000);
+  const at = world.clock.wallMs();
+  await fault(project, "power loss", project.standby);
+  await project.pass(40_000);
+  project.isWriting = false;
+  await project.command("remove", () =>
+    world.services.removeProject("shop", { volumes: true, confirm: "shop" }),
+  );
+  await project.pass(15_000);
+  await project.deploy({ line });
+  await project.pass(15_000);
+  const { operation } = await project.command("restore", () => world.backups.restore("db.shop/db", { at }));
+  await project.pass(10_000);
+  t.match(world.controller.operations.find(operation), { problem: "has no snapshot" });
+});
+
 test("these cases wait for a promotion", async (t) => {
   const cases = {
     "Failover: manual": async () => {},

@@ -1,4 +1,5 @@
 /** Creates, mounts, grows and deletes the pools of core/pool-layout.ts. */
+
 import { constants, existsSync } from "node:fs";
 import {
   access,
@@ -20,6 +21,7 @@ import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { assertSpace } from "../../../host/disk-reserve.ts";
+import { readOrEmpty } from "../../../host/read-file.ts";
 import { syncDirectory, syncPath } from "../../../host/sync-directory.ts";
 import { conflict, unavailable } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -127,6 +129,9 @@ export class Pools {
     if (!target || !project || (await this.sizeOf(project)) === 0) return;
     await this.open(project);
     const path = subvolumePath(this.root, project, subvolume!);
+    // A nested subvolume counts as another file system, and keeps its parent from being deleted.
+    const hasMount = readOrEmpty("/proc/self/mountinfo").includes(`${target.slice(this.root.length)}/`);
+    if (!hasMount && (await this.hasNestedSubvolume(path))) await this.run("rm", "-rf", "--", target);
     const isShared = await this.exclusively(project, async () => {
       // Links are renamed outside this queue, so the directories decide.
       if ((await directoriesIn(path)).some((each) => each !== target)) return true;
@@ -134,6 +139,14 @@ export class Pools {
       return false;
     });
     if (isShared) await this.run("rm", "-rf", "--one-file-system", "--", target);
+  }
+
+  async hasNestedSubvolume(path: string): Promise<boolean> {
+    if (!existsSync(path)) return false;
+    const list = await mustRun(this.#commands, "btrfs", ["subvolume", "list", "-o", path]).catch(
+      (error: unknown) => Promise.reject(unavailable(messageOf(error))),
+    );
+    return list !== "";
   }
 
   async #hasLinks(project: string): Promise<boolean> {

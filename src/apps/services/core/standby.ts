@@ -87,7 +87,7 @@ export function assertStandbyPossible(
         throw invalid(
           spec,
           "volumes",
-          `Standby copies only the project's own named volumes, and ${spec.name} mounts ${id}; copy it into one with agent volume export and import`,
+          `Standby copies only the project's own named volumes, and ${spec.name} mounts ${id}; export its data, and import it into a named volume`,
         );
       const other = all.find(
         (each) =>
@@ -130,7 +130,7 @@ export function standbyNotes(specs: readonly ServiceSpec[], servers: number, cat
     );
   if (servers > 0 && servers < 3)
     notes.push(
-      `with fewer than three servers, the loss of a server stops all failovers${after.failover === "automatic" ? ", and these services too" : ""}; add servers with agent machine add`,
+      `with fewer than three servers, the loss of a server stops all failovers${after.failover === "automatic" ? ", and these services too" : ""}; add servers with agent machine add HOST`,
     );
   const { sizeBytes = 0 } = catalog.standby(project) ?? {};
   if (sizeBytes > after.sizeBytes)

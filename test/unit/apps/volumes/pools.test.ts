@@ -54,6 +54,13 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
     await t.rejects(snapshot("a", 3, 5), /directory of db.shop\/data is not in its pool/);
   });
 
+  await t.test("a nested subvolume is not left out silently", async (t) => {
+    sh(onA, "btrfs -q subvolume create nested");
+    await t.rejects(snapshot("a", 0, 5), /contains a btrfs subvolume/);
+    sh(onA, "rmdir nested");
+    await t.resolves(snapshot("a", 0, 5));
+  });
+
   await t.test("an interrupted transfer leaves no snapshot", async (t) => {
     const stream = Buffer.from(sh(base, `btrfs send -q a/.standby/shop/snapshots/${first}`), "latin1");
     async function* input() {
@@ -132,6 +139,10 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
       t.ok(after.freeBytes > before.freeBytes + sizeBytes / 2);
       t.same(after.snapshots, [newestOf(before)!.name]);
       t.equal(await pool("a", "delete", { revision: 1 }), false);
+      sh(
+        base,
+        "cd a/.standby/shop/data-5/0/db.shop/data; btrfs -q subvolume create nested; touch nested/file",
+      );
       await leader.hosts.delete({ ...name, machine: "a", generation: 0 }, "any", signal);
       t.notOk(existsSync(`${base}/a/.standby/shop/data-5`));
       t.equal(await pool("a", "delete", { revision: 1 }), true);

@@ -68,7 +68,10 @@ test("retention", async (t) => {
   const wallMs = 100 * hour + 30_000;
   const keptOf = (times: number[], { freeBytes = 50, deploys = [], needed = [] } = {}) => {
     const snapshots = times.map((time) => `1-${time}`);
-    const expired = expiredSnapshots({ snapshots, freeBytes, sizeBytes: 100 }, { wallMs, deploys, needed });
+    const expired = expiredSnapshots(
+      { snapshots, freeBytes, sizeBytes: 100 },
+      { wallMs, since: 0, deploys, needed },
+    );
     return times.filter((time) => !expired.includes(`1-${time}`));
   };
   const busy = Array.from({ length: 30 * 120 }, (_, index) => wallMs - 1000 - index * 30_000);

@@ -39,7 +39,8 @@ export type UrgentStep =
   | { readonly type: "wait"; readonly problem: string };
 
 export type RoutineStep =
-  | { readonly type: "choose-primary" | "choose-standby" | "drop-standby" | "forget" }
+  | { readonly type: "choose-primary" | "choose-standby" | "forget" }
+  | { readonly type: "drop-standby"; readonly isUnused: boolean }
   | { readonly type: "configure"; readonly setting: Pick<StandbyRecord, "sizeBytes" | "mode"> }
   | { readonly type: "move"; readonly volumes: readonly Volume[]; readonly to: string }
   | { readonly type: "delete-copy"; readonly volume: Volume; readonly copy: KeptCopy }
@@ -124,7 +125,7 @@ export function* routineSteps(project: string, troubledMs: number, cluster: Clus
   const isExcluded = specs.some(
     (spec) => spec.standby && standby !== null && fits(spec, standby, cluster) === false,
   );
-  if (standby !== null && (isUnused || isExcluded)) yield { type: "drop-standby" };
+  if (standby !== null && (isUnused || isExcluded)) yield { type: "drop-standby", isUnused };
   if (!isUnused && (standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement))
     yield { type: "choose-standby" };
   const misplaced = all.filter((each) => belongsInPool(each, catalog) !== Boolean(each.subvolume));

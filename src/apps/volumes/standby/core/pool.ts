@@ -41,6 +41,11 @@ export function snapshotAt(snapshots: readonly string[], time: number): Snapshot
     .findLast((each) => each.time <= time);
 }
 
+/** Without those of an earlier volume with the same name. */
+export function snapshotsOfVolume({ snapshots }: PoolReport, { createdAt }: Volume): string[] {
+  return sortedSnapshots(snapshots).flatMap(({ name, time }) => (time >= createdAt ? name : []));
+}
+
 export function isLowOnSpace({ freeBytes, sizeBytes }: PoolReport): boolean {
   return freeBytes < sizeBytes * freeShare.warning;
 }
@@ -56,6 +61,8 @@ export function outdatedIn({ directories }: PoolReport, volumes: readonly Volume
 
 export interface Retention {
   readonly wallMs: number;
+  /** The creation of the oldest volume. Earlier snapshots have only volumes that were removed. */
+  readonly since: number;
   /** The times of deploys. */
   readonly deploys: readonly number[];
   /** They are being read, or are the base of the next transfer. */
@@ -66,7 +73,10 @@ export interface Retention {
  * The snapshots to delete. A pool keeps the state at each full minute of the last hour, at each full hour of the last day, and at each
  * deploy. An idle project takes no snapshots, so one may stand for many of these times. The newest always stays.
  */
-export function expiredSnapshots(report: PoolReport, { wallMs, deploys, needed }: Retention): string[] {
+export function expiredSnapshots(
+  report: PoolReport,
+  { wallMs, since, deploys, needed }: Retention,
+): string[] {
   const marks = (count: number, ms: number): number[] =>
     Array.from({ length: count + 1 }, (_, index) => wallMs - (wallMs % ms) - index * ms);
   const byTime = sortedSnapshots(report.snapshots).sort((a, b) => a.time - b.time);
@@ -77,7 +87,7 @@ export function expiredSnapshots(report: PoolReport, { wallMs, deploys, needed }
   );
   const newest = newestOf(report)?.name;
   const spare = byTime.filter(({ name }) => name !== newest && !needed.includes(name));
-  const kept = spare.filter((each) => wanted.has(each));
+  const kept = spare.filter((each) => wanted.has(each) && each.time >= since);
   // btrfs frees their space in the background, so the rest may not have to go.
   const yielding = report.freeBytes < report.sizeBytes * freeShare.snapshots ? Math.ceil(kept.length / 4) : 0;
   return spare.filter((each) => !kept.slice(yielding).includes(each)).map(({ name }) => name);

@@ -107,6 +107,10 @@ export class Snapshots {
       if (newest && newest.subvolume > subvolume)
         throw conflict(`its pool has a later generation of ${project} than the store; see agent volume list`);
       if (newest?.subvolume === subvolume && !(await this.#hasChanged(project, newest.name))) return;
+      if (await pools.hasNestedSubvolume(live))
+        throw conflict(
+          `a volume or kept copy contains a btrfs subvolume, which a snapshot would leave out; find it with btrfs subvolume list -o ${live}, and replace it with a directory`,
+        );
       const snapshots = `${pools.pathOf(project)}/snapshots`;
       await mkdir(snapshots, { recursive: true, mode: 0o700 });
       const name = `${subvolume}-${Math.max(time, (newest?.time ?? 0) + 1)}`;

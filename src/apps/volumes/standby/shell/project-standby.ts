@@ -226,6 +226,11 @@ export class ProjectStandby {
           withRoles(record!, { standby: await this.#choose(record!.sizeBytes, record) }),
         );
       case "drop-standby":
+        // The snapshots of removed volumes must not wait for a standby that is down. After a failure, "forget" tries again.
+        if (step.isUnused)
+          await this.#deletePool(record!.primary).catch((error: unknown) => {
+            if (!(error instanceof AgentError)) throw error;
+          });
         return this.#replace(record, withRoles(record!, { standby: null }));
       case "configure":
         return this.#replace(record, { ...record!, ...step.setting });

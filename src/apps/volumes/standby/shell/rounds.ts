@@ -161,7 +161,11 @@ export class Rounds {
       );
     const base = keepsBase ? this.#bases.get(this.record.standby ?? "") : undefined;
     const needed = [...[...this.#pins].map(({ name }) => name), base ?? ""];
-    const snapshots = report ? expiredSnapshots(report, { wallMs, deploys, needed }) : [];
+    const since = Math.min(
+      wallMs,
+      ...pooledVolumes(this.#project, catalog).map(({ createdAt }) => createdAt),
+    );
+    const snapshots = report ? expiredSnapshots(report, { wallMs, since, deploys, needed }) : [];
     if (snapshots.length === 0) return;
     this.reports.set(
       machine,

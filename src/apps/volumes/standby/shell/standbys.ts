@@ -1,4 +1,5 @@
 /** The standbys of all projects, on the leader. */
+
 import { AgentError } from "../../../../base/errors.ts";
 import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { hostName } from "../../../services/core/observe.ts";
@@ -11,6 +12,7 @@ import { type Volume, volumeId } from "../../../spec/volumes.ts";
 import { assertReachable, isLive } from "../../core/groups.ts";
 import type { StandbyView } from "../../core/views.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
+import { snapshotsOfVolume } from "../core/pool.ts";
 import { assertHostsSuffice } from "./hosts.ts";
 import { type Move, ProjectStandby } from "./project-standby.ts";
 
@@ -69,7 +71,7 @@ export class Standbys {
   /** The names of the snapshots on the volume's host. */
   async snapshotsOf(volume: Volume, signal: AbortSignal): Promise<readonly string[]> {
     assertReachable(volume.machine, volume.host, this.#leader.cluster);
-    return (await this.of(volume).rounds.inspect(volume.machine, signal)).snapshots;
+    return snapshotsOfVolume(await this.of(volume).rounds.inspect(volume.machine, signal), volume);
   }
 
   /** Fills the staged directory of `volume` with what `source` had in a snapshot. */
@@ -88,7 +90,8 @@ export class Standbys {
     });
   }
 
-  viewOf({ owner, subvolume }: Volume): StandbyView | undefined {
+  viewOf(volume: Volume): StandbyView | undefined {
+    const { owner, subvolume } = volume;
     const { cluster } = this.#leader;
     const project = projectOf(owner);
     const [record, standby] = [cluster.catalog.standby(project), this.#projects.get(project)];
@@ -101,7 +104,7 @@ export class Standbys {
       failover: settingOf(latestSpecsOf(project, cluster.catalog))?.failover ?? "manual",
       sizeBytes: report?.sizeBytes || record.sizeBytes,
       freeBytes: report?.freeBytes ?? null,
-      snapshots: sortedSnapshots(report?.snapshots ?? [])
+      snapshots: sortedSnapshots(report ? snapshotsOfVolume(report, volume) : [])
         .map(({ time }) => time)
         .sort((a, b) => a - b),
       lastFailover: record.failover,
