@@ -76,7 +76,9 @@ services:
       return [servers.find((host) => host.name === name)!, servers.find((host) => host.name !== name)!];
     },
     bench: (host: Host, words: string) =>
-      client.must(`${pgbench} -h ${host.ip} -U postgres ${words} 2>&1`, { timeout: slowly.withinMs }),
+      client.must(`${pgbench} -h ${host.ip} -U postgres ${words} postgres 2>&1`, {
+        timeout: slowly.withinMs,
+      }),
     sql: (host: Host, query: string) =>
       attempt(
         client,
@@ -94,7 +96,21 @@ async function failover(): Promise<void> {
   for (let count = 1; count <= Number(values.runs); count++) {
     const [primary, other] = await cluster.settled();
     const leader = JSON.parse(await run(other, "agent status -o json || true")).cluster.leader;
-    const words = [pgbench, "-h", other.ip, "-U", "postgres", "-n", "-R", "100", "-c", "4", "-T", "60"];
+    const words = [
+      pgbench,
+      "-h",
+      other.ip,
+      "-U",
+      "postgres",
+      "-n",
+      "-R",
+      "100",
+      "-c",
+      "4",
+      "-T",
+      "60",
+      "postgres",
+    ];
     const load = cluster.client.spawn(words, cluster.client.consolePath);
     await pause(6000 + 5000 * Math.random());
     const cutAt = Date.now();
@@ -103,7 +119,8 @@ async function failover(): Promise<void> {
     load.kill();
     const write =
       "update pgbench_branches set filler = null where bid = 1; select extract(epoch from max(mtime)) * 1000 from pgbench_history";
-    const probe = async () => Number((await cluster.sql(other, write)).stdout.trim().split("\n").at(-1));
+    const probe = async () =>
+      Number((await cluster.sql(other, write)).stdout.trim().split("\n").at(-1)) || false;
     const lastAt = await until("the database takes writes", probe, { ...slowly, everyMs: 250 });
     results.push({ backMs: Date.now() - cutAt, lostMs: cutAt - lastAt });
     const sums = await cluster.sql(
@@ -167,7 +184,7 @@ async function drain(): Promise<void> {
       log,
     );
     const load = cluster.client.spawn(
-      [pgbench, "-h", other.ip, "-U", "postgres", "-n", "-R", "100", "-c", "4", "-T", "60"],
+      [pgbench, "-h", other.ip, "-U", "postgres", "-n", "-R", "100", "-c", "4", "-T", "60", "postgres"],
       cluster.client.consolePath,
     );
     await pause(8000);

@@ -3,7 +3,7 @@ import { standbyIn } from "../../src/apps/replicas/core/volume-gate.ts";
 import { ServiceError } from "../../src/apps/spec/errors.ts";
 import { projectOf } from "../../src/apps/spec/names.ts";
 import { isSameName, volumeId } from "../../src/apps/spec/volumes.ts";
-import { newestOf } from "../../src/apps/volumes/standby/core/pool.ts";
+import { covers, newestOf } from "../../src/apps/volumes/standby/core/pool.ts";
 import type { FakeDisks } from "./fake-volume-hosts.ts";
 
 interface Pool {
@@ -55,7 +55,8 @@ export class FakePools {
       freeBytes: sizeBytes * (this.free.get(machine) ?? 0.5),
       snapshots: [...snapshots.keys()],
       directories: (snapshots.get(newest) ?? []).map(({ rows: _rows, ...directory }) => directory),
-      ageMs: confirmed && confirmed.snapshot === newest ? uptimeMs - confirmed.uptimeMs : null,
+      ageMs:
+        confirmed && covers([...snapshots.keys()], confirmed.snapshot) ? uptimeMs - confirmed.uptimeMs : null,
       uptimeMs,
     };
   }

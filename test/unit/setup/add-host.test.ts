@@ -100,7 +100,7 @@ test("failures", async (t) => {
 
 test("a locked package manager", async (t) => {
   const locked = (minutes: number) => add({}, { installsPodman: true }, { lockedMs: minutes * 60_000 });
-  t.match(await locked(9), /^copy, Waiting up to 10 minutes [^,]*, podman, join, joined$/);
+  t.match(await locked(9), /^copy, Waiting up to 10 minutes [^,]*, podman, btrfs, join, joined$/);
   t.match(await locked(11), /still locked after 10 minutes \(locked by 12\)/);
 });
 

@@ -79,8 +79,10 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
   const second = await snapshot("a", 0, 5);
   await t.test("the standby knows the age of its newest snapshot until it reboots", async (t) => {
     const { uptimeMs } = await pool("b", "inspect");
+    await pool("b", "confirm", { snapshot: first, uptimeMs: uptimeMs - 5000 });
     await send("a", "b", second, first);
-    t.equal((await pool("b", "confirm", { snapshot: first, uptimeMs })).ageMs, null);
+    t.ok((await pool("b", "inspect")).ageMs >= 5000, "an unconfirmed transfer keeps the earlier age");
+    t.equal((await pool("b", "confirm", { snapshot: "9-1", uptimeMs })).ageMs, null);
     t.type((await pool("b", "confirm", { snapshot: second, uptimeMs })).ageMs, "number");
     rmSync(`${base}/b.run`, { recursive: true });
     t.match(await pool("b", "inspect"), { ageMs: null, directories: [{ ...name, generation: 0 }] });

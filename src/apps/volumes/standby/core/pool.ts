@@ -34,6 +34,12 @@ export function newestOf({ snapshots }: Pick<PoolReport, "snapshots">): Snapshot
   return sortedSnapshots(snapshots).at(-1);
 }
 
+/** Whether the newest snapshot has every write that `confirmed` had. A primary may be lost between a transfer and its confirmation. */
+export function covers(snapshots: readonly string[], confirmed: string): boolean {
+  const newest = newestOf({ snapshots })?.name;
+  return newest !== undefined && newestOf({ snapshots: [confirmed, newest] })?.name === newest;
+}
+
 /** The snapshot that shows the data as it was at `time`. */
 export function snapshotAt(snapshots: readonly string[], time: number): Snapshot | undefined {
   return sortedSnapshots(snapshots)

@@ -18,7 +18,7 @@ import type { RequestOf } from "../../host/requests.ts";
 import type { Call } from "../../host/respond.ts";
 import { runScript } from "../../host/run-script.ts";
 import type { DiskModules } from "../../host/sender.ts";
-import { newestOf, type PooledDirectory, type PoolReport } from "../core/pool.ts";
+import { covers, newestOf, type PooledDirectory, type PoolReport } from "../core/pool.ts";
 import { directoryInSnapshot, manifestName, manifestOf, snapshotDirectory } from "./manifest.ts";
 
 interface Modules extends DiskModules {
@@ -76,7 +76,8 @@ export class Snapshots {
       freeBytes: (await spaceOf(path)).freeBytes,
       snapshots,
       directories: newest ? await manifestOf(`${path}/snapshots/${newest}`) : [],
-      ageMs: newest && confirmed === newest && Number(at) <= uptimeMs ? uptimeMs - Number(at) : null,
+      ageMs:
+        confirmed && covers(snapshots, confirmed) && Number(at) <= uptimeMs ? uptimeMs - Number(at) : null,
     };
   }
 
