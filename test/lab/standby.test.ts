@@ -2,6 +2,7 @@
  * examples/wordpress with a standby, on three servers whose drives lose unsynced writes. A client outside the cluster uploads and posts
  * throughout, and every step checks what it was told against the database and the files.
  */
+
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import tap, { type Test, test } from "tap";
@@ -14,6 +15,7 @@ import { type Host, Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { attempt, hostsAre, run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
+import { checkPromoteRoute } from "./volume-routes.ts";
 
 tap.setTimeout(2_400_000);
 
@@ -157,6 +159,11 @@ test("a standby", { skip }, async (t) => {
       await agent("project status blog"),
       new RegExp(`${primary.name} +survives; restarts db.blog, wordpress.blog elsewhere +the last seconds`),
     );
+  });
+
+  steps.add("the route of promote matches the OpenAPI document", async (t) => {
+    await settled();
+    await checkPromoteRoute(t, desk, "db.blog/data");
   });
 
   steps.add("a power cut", async (t) => {

@@ -9,6 +9,7 @@ import { type Host, until } from "./hosts.ts";
 import { run } from "./secured-hosts.ts";
 
 const v1 = "/argosy/v1";
+const promote = `POST ${v1}/volumes/{id}/promote`;
 const emptyArchive = Buffer.alloc(1024);
 
 const dumper = `[Container]
@@ -21,7 +22,7 @@ HealthyFor=0
 DrainFor=0
 `;
 
-export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
+async function connect(server: Host) {
   const send: Send = (method, path, body, type) =>
     new Promise((resolve, reject) => {
       const headers = body === undefined ? {} : { "content-type": type };
@@ -41,6 +42,18 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
         .end(method === "PUT" && type === "application/x-tar" ? emptyArchive : body);
     });
   const api = new DocumentedApi((await send("GET", `${v1}/openapi.json`)).text);
+  return { api, send };
+}
+
+/** Needs a volume with a standby. */
+export async function checkPromoteRoute(t: Test, server: Host, id: string): Promise<void> {
+  const { api, send } = await connect(server);
+  await api.client(send)(`POST ${v1}/volumes/${encodeURIComponent(id)}/promote`, { dryRun: true });
+  t.strictSame([[...api.succeeded], [...api.mismatches]], [[promote], []]);
+}
+
+export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
+  const { api, send } = await connect(server);
   const client = api.client(send);
   const call = async (line: string, body?: object) => (await client(line.replace(" ", ` ${v1}`), body)).body;
   const volume = "/volumes/spare%2Ffiles";
@@ -100,7 +113,7 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   );
   t.strictSame(
     uncalled.map(({ key }) => key),
-    [],
-    "every public operation was called",
+    [promote],
+    "every public operation was called, except the one that standby.test.ts calls",
   );
 }
