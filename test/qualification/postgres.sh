@@ -4,7 +4,7 @@
 set -euo pipefail
 [[ ${UNSHARED:-} ]] || UNSHARED=1 exec unshare --mount --propagation private bash "$0" "$@"
 source "$(dirname "$0")/rounds.sh"
-seconds=${2:-1800} options=${3:-noatime,nodiscard} scale=${4:-320}
+seconds=${2:-1800} options=${3:-noatime,nodiscard,nodatasum,flushoncommit} scale=${4:-320}
 mkdir -p "${1:?directory}" && cd "$1"
 export PATH=/usr/lib/postgresql/15/bin:$PATH PGHOST=$PWD/socket PGUSER=postgres
 
@@ -37,6 +37,11 @@ pgbench -n -c 4 -R 200 -T $((seconds + 10)) -P 60 >pgbench.log 2>&1 &
 replicate "$seconds"
 report_rounds
 btrfs filesystem usage -m primary
+# Reading sets hint bits, which rewrites most pages. Old snapshots would leave no space for that.
+for side in primary standby; do
+  for old in $(snapshots $side | head -n -1); do btrfs -q subvolume delete "$side/snapshots/$old"; done
+  btrfs filesystem sync $side
+done
 if wait $!; then
   echo "transactions on the primary: $(psql -Atc 'select count(*) from pgbench_history')"
   check "balances on the primary" balances_agree
