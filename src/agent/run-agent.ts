@@ -11,6 +11,7 @@ import { paceCompilers } from "../host/compiler.ts";
 import { openLogger } from "../host/logger.ts";
 import { MemoryKeeper } from "../host/memory-keeper.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
+import { lowerOwnOomScore } from "../host/oom-score.ts";
 import { nameProcess } from "../host/process-name.ts";
 import { ProcessMemory } from "../host/spare-memory.ts";
 import { unblockSigusr1 } from "../host/unblock-signal.ts";
@@ -56,6 +57,8 @@ export async function runAgent(
   const ended = Promise.withResolvers<Ending>();
   const end = (code: number, signal: Ending["signal"] = null): void => ended.resolve({ code, signal });
   nameProcess();
+  // The unit file of an earlier release lacks OOMScoreAdjust=.
+  if (config.adminSocket && process.env.INVOCATION_ID) lowerOwnOomScore();
   const fatal = (error: unknown): void => {
     const bug = error instanceof AssertionFailure || !(error instanceof AgentError);
     const detail =

@@ -4,6 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import type { LibraryHandle } from "koffi";
+import { resetOomScore } from "./oom-score.ts";
 
 /** Longer than posix_spawn_file_actions_t and posix_spawnattr_t of any C library. */
 const structureBytes = 512;
@@ -54,6 +55,7 @@ export function posixSpawn(library: LibraryHandle): PosixSpawn {
         destroy(actions);
         // koffi holds no buffer for the thread that reads it; who is named here is not collected before.
         attributes.fill(0);
+        if (!error && errno === 0) resetOomScore(pid[0]!);
         if (error) reject(error);
         else resolve(errno === 0 ? pid[0]! : -errno);
       };

@@ -1,4 +1,6 @@
 /** The text of argosy.service. */
+
+import { protectedOomScore } from "../../base/oom-score.ts";
 import { TrustError } from "../../trust/core/errors.ts";
 
 export const serviceMark = "# Written by agent init or agent join.";
@@ -38,6 +40,7 @@ Restart=on-failure
 RestartSec=1s
 KillMode=process
 LimitNOFILE=65536
+OOMScoreAdjust=${protectedOomScore}
 
 [Install]
 WantedBy=multi-user.target

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
 import { decodeTextFile, undecodable } from "../../base/text-file.ts";
+import { ownOomScore } from "../../host/oom-score.ts";
 import { type Command, searchPath } from "../core/directives/command.ts";
 import { processEnvironment } from "../core/directives/environment.ts";
 import { parseEnvironmentFile } from "../core/directives/environment-file.ts";
@@ -66,7 +67,7 @@ export async function launchOf(context: CommandContext): Promise<Launch> {
     resolvConf: exec.resolvConfPath ?? undefined,
     umask: exec.umask,
     nice: exec.nice,
-    oomScoreAdjust: exec.oomScoreAdjust,
+    oomScoreAdjust: exec.oomScoreAdjust ?? (ownOomScore() < 0 ? 0 : null),
     limits: await kernelLimits(exec.limits),
     ignoreSigpipe: exec.ignoreSigpipe,
     noNewPrivileges: exec.noNewPrivileges && !full,

@@ -232,8 +232,9 @@ function takeSockets({ descriptors, names }: PassedSockets, steps: CommandSteps)
 /** In systemd's order: the working directory may be one that only the user can enter. */
 function privileges(launch: Launch, steps: CommandSteps): void {
   const { identity, workingDirectory } = launch;
+  // As systemd does, it goes on if a container may not lower the score.
   if (launch.oomScoreAdjust !== null)
-    steps.write("/proc/self/oom_score_adj", String(launch.oomScoreAdjust), exitStatus.oomAdjust);
+    steps.write("/proc/self/oom_score_adj", String(launch.oomScoreAdjust), exitStatus.oomAdjust, true);
   if (launch.nice !== null) steps.must("setpriority", [0, 0, launch.nice], exitStatus.nice);
   for (const { resource, soft, hard } of launch.limits)
     steps.must("prlimit64", [0, resource, words64(soft ?? -1, hard ?? -1), 0], exitStatus.limits);
@@ -281,8 +282,9 @@ class CommandSteps {
     else this.open(output.path, writeOnly | create | openMode[output.mode], descriptor, status);
   }
 
-  write(path: string, value: string, status: number): void {
-    const write = new Step("write", [0, text(value), value.length], { error: this.#end(status)[0]! });
+  write(path: string, value: string, status: number, mayBeRefused = false): void {
+    const onError = mayBeRefused ? {} : { error: this.#end(status)[0]! };
+    const write = new Step("write", [0, text(value), value.length], onError);
     const args = [currentDirectory, text(path), writeOnly | closeOnExec, 0];
     this.must("openat", args, status, { step: write, argument: 0 });
     this.#steps.push(write);

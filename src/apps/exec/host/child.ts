@@ -26,8 +26,9 @@ export interface Child {
   readonly resize: (size: Size) => void;
 }
 
-/** $0 is the control group. No step forks, so the command keeps the PID. */
-const joinGroup = '[ -z "$0" ] || { echo 0 >"$0/cgroup.procs"; } 2>/dev/null; exec "$@"';
+/** $0 is the control group. No step forks, so the command keeps the PID. It must not inherit the agent's OOM score. */
+const joinGroup =
+  '{ echo 0 >/proc/self/oom_score_adj; [ -z "$0" ] || echo 0 >"$0/cgroup.procs"; } 2>/dev/null; exec "$@"';
 
 export async function startChild(
   { words, environment, group }: Launch,

@@ -1,4 +1,6 @@
 /** The unit that runs HAProxy, and the command that checks a configuration with the same program. */
+
+import { protectedOomScore } from "../../../base/oom-score.ts";
 import { argument } from "../../replicas/core/quoting.ts";
 import { handoverUnit, ingressUnit } from "../../spec/ingress.ts";
 import { proxyFiles } from "./names.ts";
@@ -98,6 +100,7 @@ export function renderUnit(
     "TimeoutStopSec=10",
     "SuccessExitStatus=143",
     `LimitNOFILE=${openFiles}`,
+    `OOMScoreAdjust=${protectedOomScore}`,
     // A core dump would contain the keys.
     "LimitCORE=0",
     ...(isImage ? [`ExecStopPost=-${line([program.podman, "rm", "--force", "--ignore", container])}`] : []),
