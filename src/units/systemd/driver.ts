@@ -248,7 +248,22 @@ export class SystemdDriver implements UnitDriver {
       this.#manager.unfollow(unit);
       await this.#files.remove(unit);
       if ((await this.#knows(unit)) !== "nothing") await this.#reload.run();
+      await this.#stopEmptySlice(unit);
     });
+  }
+
+  /** systemd starts a slice for the instances of a template (systemd.service(5)), and never stops it. */
+  async #stopEmptySlice(unit: string): Promise<void> {
+    const [, template] = /^([\w.-]+)@.+\.service$/.exec(unit) ?? [];
+    const hasInstances = (): boolean =>
+      [...this.#followed.keys()].some((name) => name.startsWith(`${template}@`));
+    if (!template || hasInstances()) return;
+    // A stop of the slice would stop the host's own instances too.
+    const others = (await this.#manager.namesLike(`${template}@*`)).filter((name) => name !== unit);
+    if (others.length > 0 || hasInstances()) return;
+    await unlessMissing(
+      this.#manager.stopAndWait(`system-${template.replaceAll("-", "\\x2d")}.slice`).then(() => {}),
+    );
   }
 
   arm(until: Instant): Promise<void> {
