@@ -2,18 +2,17 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyRequest } from "fastify";
 import { readAsset } from "../host/assets.ts";
-import { projectViewers, viewers } from "./core/access.ts";
+import { type Grant, projectViewers, viewers } from "./core/access.ts";
 import type { Access } from "./gateway/access.ts";
-import { choice, flag, list, nullable, optional, text, view } from "./openapi/schema.ts";
+import { grantFields } from "./openapi/grant.ts";
+import { choice, list, nullable, text, view } from "./openapi/schema.ts";
 import { type RouteGroup, routesWith } from "./route.ts";
 
-export interface Caller {
+/** A deployer also has the fields of its grant. */
+export interface Caller extends Partial<Grant> {
   /** Null unless the cluster was created by `agent init`. */
   readonly user: string | null;
   readonly role: "admin" | "operator" | "viewer" | "deployer";
-  /** Only for a deployer. */
-  readonly projects?: readonly string[];
-  readonly deleteData?: boolean;
   /** The prefixes of the keys that the role may read. The empty one is all keys. */
   readonly keyPrefixes: readonly string[];
 }
@@ -113,8 +112,7 @@ export const callerRoutes = {
       response: view<Caller>("Caller", {
         user: nullable(text("alice", "Null unless the cluster was created by `agent init`")),
         role: choice("admin", "operator", "viewer", "deployer"),
-        projects: optional(list(text("pr-*"), "The projects of a deployer")),
-        deleteData: optional(flag(false, "The deployer may delete volumes and secrets")),
+        ...grantFields,
         keyPrefixes: list(text(""), "The keys that the caller may read; the empty prefix is all keys"),
       }),
       handle: (request, { describeCaller }) => describeCaller(request),

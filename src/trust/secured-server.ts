@@ -2,7 +2,7 @@
 
 import type { FastifyRequest } from "fastify";
 import { grantOf, setGrant } from "../api/connection-user.ts";
-import type { Roles } from "../api/core/access.ts";
+import { grantIn, type Roles } from "../api/core/access.ts";
 import { type Caller, callerRoutes } from "../api/dashboard.ts";
 import { serveRoutes } from "../api/serve-routes.ts";
 import { utf8 } from "../base/bytes.ts";
@@ -178,7 +178,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           return {
             user,
             role,
-            projects: grant.projects,
+            ...grant,
             deleteData: grant.deleteData === true,
             keyPrefixes: [],
           };
@@ -234,10 +234,8 @@ function routeCheck(kindOf: (user: string) => CallerKind | null, records: Record
     if (kind === null) return `the user ${user} of the client certificate does not exist`;
     if (!roles.includes(kind))
       return `permission denied: ${user} (${kind}) may not ${request.method} ${request.routeOptions.url}${rolesHint(roles)}`;
-    if (kind === "deployer") {
-      const { projects = [], deleteData } = (await records.get("credentials", user, "local")) ?? {};
-      setGrant(request, { projects, deleteData });
-    }
+    if (kind === "deployer")
+      setGrant(request, grantIn((await records.get("credentials", user, "local")) ?? {}));
     if (kind !== "worker" || ownMachine === undefined) return null;
     const host = await records.get("hosts", hostNameOf(user) ?? "", "local");
     const isOwn =

@@ -25,11 +25,35 @@ export const projectViewers: Roles = [...viewers, "deployer"];
 /** Without services (StoreAccess=), deployers and metrics readers, which get only what names their role. */
 export const everyone: Roles = [...users, "worker"];
 
-/** The limits of a deployer. */
+/** What all projects of a grant may have together. */
+export interface Budget {
+  readonly memoryBytes?: number | undefined;
+  readonly cpuMillis?: number | undefined;
+  readonly diskBytes?: number | undefined;
+  readonly replicas?: number | undefined;
+}
+
+/** The limits of a deployer. Releases before 0.5.0 know only the first two fields. */
 export interface Grant {
   /** Names, or prefixes that end in `*`. */
   readonly projects: readonly string[];
   readonly deleteData?: boolean | undefined;
+  /** The host names that its routes may have. Default: any that is free. */
+  readonly domains?: readonly string[] | undefined;
+  readonly budget?: Budget | undefined;
+  readonly lowPriority?: boolean | undefined;
+  readonly blocksLinkLocal?: boolean | undefined;
+}
+
+/** Without the other fields of a record. */
+export function grantIn(record: Partial<Grant>): Grant {
+  const { projects = [], deleteData, domains, budget, lowPriority, blocksLinkLocal } = record;
+  return { projects, deleteData, domains, budget, lowPriority, blocksLinkLocal };
+}
+
+/** True if release 0.4.0 would ignore a limit of the grant. */
+export function hasNewerLimits({ domains, budget, lowPriority, blocksLinkLocal }: Partial<Grant>): boolean {
+  return Boolean(domains || budget || lowPriority || blocksLinkLocal);
 }
 
 /** On other clusters, while authentication is enabled. Handlers access the store as the agent, so this is the only check. */

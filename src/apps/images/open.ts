@@ -91,6 +91,7 @@ export function openImages(context: Context): { images: OpenImages } {
     ),
   );
   context.runtime.images.provide(async () => (await images()).puller);
+  context.toolImages.provide(() => [...tools.values()].flatMap((chosenImages) => chosenImages()));
   context.imageLookup.provide(async (image, pull, isDryRun, access) => {
     // A name that only a host's own podman has needs no registry client.
     const lookup: ImageLookup =

@@ -5,8 +5,10 @@ import { deployers, type Grant, hosts, projectViewers } from "../../api/core/acc
 import { pageOf } from "../../api/openapi/pages.ts";
 import {
   checkedByHandler,
+  choice,
   empty,
   object,
+  optional,
   type PropertiesOf,
   text,
   time,
@@ -55,6 +57,7 @@ const fields: PropertiesOf<SecretView> = {
   version,
   createdAt: time,
   updatedAt: time,
+  byDeployer: optional(choice(true)),
 };
 const secret = view<SecretView>("Secret", fields);
 const value = where(text("czNjcmV0", `At most ${secretLimits.valueBytes} bytes`), {
@@ -89,6 +92,7 @@ export const secretRoutes = {
         modules.secrets.create(
           await writable(request.body.name, request, modules),
           decoded(request.body.value),
+          grantOf(request),
         ),
     }),
     route("PUT /argosy/v1/secrets/:name", {
@@ -102,6 +106,7 @@ export const secretRoutes = {
         updateSecret(
           await writable(request.params.name, request, modules),
           decoded(request.body.value),
+          grantOf(request),
           modules,
         ),
     }),
@@ -178,10 +183,11 @@ async function assertUsableByRoutes(name: string, value: Uint8Array, users: Secr
 async function updateSecret(
   name: string,
   value: Uint8Array,
+  grant: Grant | undefined,
   { secrets, users }: SecretRoutesModules,
 ): Promise<SecretUpdate> {
   await assertUsableByRoutes(name, value, users);
-  const view = await secrets.update(name, value);
+  const view = await secrets.update(name, value, grant);
   try {
     await secrets.prune(
       view,

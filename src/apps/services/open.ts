@@ -33,15 +33,23 @@ interface Context extends AgentContext {
 export interface DeployExtensions {
   readonly volumeSearch: ExtensionPoint<
     Required<
-      Pick<OperationPorts, "findVolumes" | "hasFiles" | "removeVolume" | "saveImageData" | "prepareStandby">
+      Pick<
+        OperationPorts,
+        "findVolumes" | "hasFiles" | "removeVolume" | "saveImageData" | "prepareStandby" | "measureVolumes"
+      >
     >
   >;
   readonly imageLookup: ExtensionPoint<NonNullable<OperationPorts["lookUpImage"]>>;
+  readonly toolImages: ExtensionPoint<NonNullable<OperationPorts["toolImages"]>>;
 }
 
 export function openServices(context: Context): DeployExtensions & { services: LeaderAccess } {
   const { config, kv, leader, server, security, secrets, units, runtime, scope, clock } = context;
-  const points: DeployExtensions = { volumeSearch: new ExtensionPoint(), imageLookup: new ExtensionPoint() };
+  const points: DeployExtensions = {
+    volumeSearch: new ExtensionPoint(),
+    imageLookup: new ExtensionPoint(),
+    toolImages: new ExtensionPoint(),
+  };
   // Its own connections, so that commands never delay this machine's reports.
   const http = new NodePeerHttp({ ...context, pass: context.leaderPass });
   scope.defer(() => http.close());
@@ -78,6 +86,8 @@ export function openServices(context: Context): DeployExtensions & { services: L
     removeVolume: (...request) => points.volumeSearch.get().removeVolume(...request),
     saveImageData: (...request) => points.volumeSearch.get().saveImageData(...request),
     prepareStandby: (...request) => points.volumeSearch.get().prepareStandby(...request),
+    measureVolumes: (volumes) => points.volumeSearch.get().measureVolumes(volumes),
+    toolImages: () => points.toolImages.get()(),
     hasOverlay: async () =>
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });

@@ -1,6 +1,6 @@
 /** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
 import { absolutePath } from "./container.ts";
-import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
+import { flag, Input, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { isProjectName, secretName } from "./names.ts";
 import { route, routeLimits } from "./route.ts";
 import { networkName, type ServiceSpec, serviceName } from "./spec.ts";
@@ -14,6 +14,7 @@ export const fileLimits = {
   deployBytes: 8 * 2 ** 20,
 } as const;
 
+const lifetimeMsMax = 365 * 86_400_000;
 const listMax = 1000;
 const base64 = text(/^[A-Za-z0-9+/=]*$/, "base64", "czNjcmV0");
 const line = text(/^[^\p{Cc}]{0,1024}$/u, "one line", "shop");
@@ -54,6 +55,13 @@ const application = object({
   keepsCount: flag
     .optional()
     .describe("The services of `only` keep their number of replicas, which is 0 for a new one"),
+  sharesHosts: flag
+    .optional()
+    .describe("Allows routes of which a deployer's service in another project would receive a part"),
+  lifetimeMs: integer(0, lifetimeMsMax, "at most 365 days")
+    .optional()
+    .describe("Removes the project with its data this long after its last deploy. 0 ends the lifetime."),
+  confirm: line.optional().describe("The project's name, if it exists and gets its first `lifetimeMs`"),
   prune: flag.optional().describe("Removes the `orphans` once the rollout has succeeded"),
 });
 
@@ -72,11 +80,15 @@ export function needsProjects({
   explicit,
   prune,
   only,
+  lifetimeMs,
   secrets,
   contents,
   expectedData,
 }: Application): boolean {
-  return Boolean(explicit || prune || only) || secrets.length + contents.length + expectedData.length > 0;
+  return (
+    Boolean(explicit || prune || only || lifetimeMs) ||
+    secrets.length + contents.length + expectedData.length > 0
+  );
 }
 
 /** The named services, and those that they need. The search leaves out one that `isRunning`, and stops there unless it is a job. */

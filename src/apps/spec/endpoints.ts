@@ -37,6 +37,8 @@ export interface Endpoints {
   /** From slot 1. Null for one without an address. */
   readonly slots?: readonly (SlotEndpoint | null)[];
   readonly resolvesToReplicas?: true;
+  /** Present if a deployer has deployed the service. By port, such as `5432/tcp`: the machines on which a program of the host owns it. */
+  readonly leftTo?: Readonly<Record<string, readonly string[]>>;
   /** `replicas` has at most the primary, and hosts close the service's connections to any other replica. */
   readonly primaryOnly?: true;
   /** The units that passed the Primary= check while the primary did. */
@@ -64,6 +66,7 @@ export function isEndpoints(value: unknown): value is Endpoints {
     starting = [],
     slots = [],
     rivals = [],
+    leftTo = {},
   } = (value ?? {}) as Partial<Endpoints>;
   const isPort = (number: unknown): boolean =>
     Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
@@ -85,6 +88,8 @@ export function isEndpoints(value: unknown): value is Endpoints {
     Array.isArray(starting) &&
     starting.every(isAddress) &&
     Array.isArray(rivals) &&
+    leftTo !== null &&
+    Object.values(leftTo).every(Array.isArray) &&
     Array.isArray(slots) &&
     slots.every((each) => each === null || isEndpoint({ ...each, ports: [] })) &&
     [replicas, silent].every((list) => Array.isArray(list) && list.every(isEndpoint))

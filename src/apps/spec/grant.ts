@@ -1,5 +1,6 @@
 /** Which projects, and which names of services, secrets, volumes and images, belong to a deployer. Without a grant, all do. */
-import type { Grant } from "../../api/core/access.ts";
+import type { Budget, Grant } from "../../api/core/access.ts";
+import { binarySizeText } from "../../base/size-text.ts";
 import { ServiceError, type SpecLocation } from "./errors.ts";
 import { parseImage, pushedName, pushedRepository } from "./image.ts";
 import { defaultProject, isProjectName, projectOf, resolveName } from "./names.ts";
@@ -14,6 +15,65 @@ export function hasProject(grant: Grant | undefined, project: string): boolean {
   const matches = (pattern: string): boolean =>
     pattern.endsWith("*") ? project.startsWith(pattern.slice(0, -1)) : project === pattern;
   return project !== defaultProject && isProjectName(project) && grant.projects.some(matches);
+}
+
+/** A host name in which a label may end in `*`. */
+export function isDomainPattern(pattern: string): boolean {
+  const isLabel = (label: string): boolean => /^(?:[a-z0-9][a-z0-9-]{0,62})?\*?$/.test(label) && label !== "";
+  return pattern.length <= 253 && pattern.split(".").every(isLabel);
+}
+
+/** The `*` of a wildcard route is matched only by a label that is `*` alone. */
+export function hasDomain({ domains }: Grant, host: string): boolean {
+  const labels = host.split(".");
+  const fits = (label: string, index: number): boolean =>
+    label.endsWith("*") ? labels[index]!.startsWith(label.slice(0, -1)) : labels[index] === label;
+  const patterns = domains?.map((pattern) => pattern.split("."));
+  return patterns?.some((pattern) => pattern.length === labels.length && pattern.every(fits)) ?? true;
+}
+
+/** What a grant imposes on the replicas of a version. */
+export interface Restrictions {
+  readonly blocksLinkLocal?: true;
+  readonly lowPriority?: true;
+}
+
+export function restrictionsOf({ blocksLinkLocal, lowPriority }: Grant): Restrictions | undefined {
+  if (!blocksLinkLocal && !lowPriority) return undefined;
+  return { ...(blocksLinkLocal && { blocksLinkLocal }), ...(lowPriority && { lowPriority }) };
+}
+
+/** As lines of a deploy's diff. */
+export function restrictionChanges(before: Restrictions = {}, after: Restrictions = {}): string[] {
+  const texts = { blocksLinkLocal: "link-local addresses are blocked", lowPriority: "low priority" };
+  return (Object.keys(texts) as (keyof Restrictions)[])
+    .filter((field) => before[field] !== after[field])
+    .map((field) => `${after[field] ? "+" : "-"} grant: ${texts[field]}`);
+}
+
+export const amountTexts: Readonly<Record<keyof Budget, (amount: number) => string>> = {
+  memoryBytes: (amount) => `${binarySizeText(amount)} of memory`,
+  cpuMillis: (amount) => `${amount / 1000} CPU${amount === 1000 ? "" : "s"}`,
+  diskBytes: (amount) => `${binarySizeText(amount)} of disk space`,
+  replicas: (amount) => `${amount} replica${amount === 1 ? "" : "s"}`,
+};
+
+export function budgetText(budget: Budget): string {
+  const fields = Object.keys(amountTexts) as (keyof Budget)[];
+  return fields.flatMap((field) => (budget[field] ? amountTexts[field](budget[field]) : [])).join(", ");
+}
+
+/**
+ * Whether a grant may take one more of something that all share. It may hold as many as remain free, so the first grant gets up to half,
+ * the next a quarter, and some are always left.
+ */
+export function isWithinShare({ own, all, limit }: { own: number; all: number; limit: number }): boolean {
+  return own + 1 < limit - all;
+}
+
+/** Equal for credentials with the same projects. */
+export function grantKey({ projects }: Grant): string {
+  return projects.join();
 }
 
 export function forbidden(problem: string, at?: SpecLocation): ServiceError {

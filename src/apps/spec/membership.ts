@@ -18,6 +18,7 @@ export interface Member {
   readonly isInternal: boolean;
   /** It may connect to the servers although it is internal. */
   readonly storeAccess?: true;
+  readonly blocksLinkLocal?: true;
   /** Its own ports behind the published ones and the routes, such as `80/tcp`. */
   readonly ports: readonly string[];
 }
@@ -35,6 +36,8 @@ export interface Membership {
   readonly aliases: readonly string[];
   /** Replace the host's resolvers for its replicas. */
   readonly dnsServers: readonly string[];
+  /** A deployer manages it, so a bare name never means a service of another named project. */
+  readonly confined?: true;
   readonly replicas: readonly Member[];
 }
 
@@ -82,6 +85,7 @@ export interface Access extends Pick<Member, "networks" | "isInternal" | "ports"
   readonly service: Membership;
   readonly isIsolated: boolean;
   readonly storeAccess?: true;
+  readonly blocksLinkLocal?: true;
 }
 
 /** The members by address. The cost of a change depends only on the size of the changed service. */
@@ -123,6 +127,7 @@ export class MemberIndex {
       isIsolated: members.some((each) => each.networks.length > 0),
       isInternal: members.some(({ isInternal }) => isInternal),
       ...(members.some(({ storeAccess }) => storeAccess) && { storeAccess: true }),
+      ...(members.some(({ blocksLinkLocal }) => blocksLinkLocal) && { blocksLinkLocal: true }),
       ports: networks.length > 0 ? members.flatMap(({ ports }) => ports) : [],
     };
   }

@@ -45,6 +45,7 @@ export interface ReplicaSettings
   readonly runtime?: 2;
   /** See Version.confined. */
   readonly confined?: true;
+  readonly lowPriority?: true;
   /** A job that succeeds as soon as the image is on the host. */
   readonly pullOnly?: true;
   /** A job whose main process only waits, while a session runs a command in it. */

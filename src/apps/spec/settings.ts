@@ -70,8 +70,15 @@ const choices: ReadonlySet<string> = new Set(
 /** Support for `Version.confined`. A leader without it would omit the flag from units, and a host would ignore it. */
 export const confinedFeature: string = settingFeature("confined");
 
+/** Support for `Version.restrictions`, in the leader's records and in the host's packet filter. */
+export const restrictedFeature: string = settingFeature("restrictions");
+
 /** The entries that this release adds to `HostOffer.features`. */
-export const settingFeatures: readonly string[] = [...addedSettings.map(settingFeature), confinedFeature];
+export const settingFeatures: readonly string[] = [
+  ...addedSettings.map(settingFeature),
+  confinedFeature,
+  restrictedFeature,
+];
 
 /** Every plan of a service asks for them, and a spec never changes. */
 const newerSettings = new WeakMap<ServiceSpec, readonly string[]>();

@@ -38,6 +38,7 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
   const volumes = new VolumeAccess({ services, hosts, pass: leaderPass, tls, signal: scope.signal });
   context.volumeSearch.provide({
     findVolumes: async () => (await volumes.leader.local())?.find(),
+    measureVolumes: async (wanted) => (await volumes.leader.local())?.measure(wanted),
     removeVolume: async (...request) => (await volumes.leader.local())?.removeFor(...request),
     prepareStandby: async (...request) => (await volumes.leader.local())?.standbys.beforeDeploy(...request),
     saveImageData: async (...request) => (await hosts()).saveImageData(...request),

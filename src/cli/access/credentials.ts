@@ -3,12 +3,13 @@
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { hasNewerLimits } from "../../api/core/access.ts";
 import { readOrEmpty } from "../../host/read-file.ts";
 import { resolveLinks } from "../../host/replace-file.ts";
+import { checkedGrant } from "../../trust/core/grant.ts";
 import { identityOf } from "../../trust/core/identity.ts";
 import type { CredentialView, Issued } from "../../trust/core/messages.ts";
 import { type CredentialRole, checkedName } from "../../trust/core/records.ts";
-import { checkedGrant } from "../../trust/core/roles.ts";
 import { newKeyPair } from "../../trust/host/ca.ts";
 import { writePrivateFile } from "../../trust/host/host-files.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -22,6 +23,7 @@ import { show, timeText } from "../output.ts";
 import { columns } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 import { showEach } from "../unit/each.ts";
+import { grantRequestOf, grantText } from "./grant.ts";
 
 export const handleCreate: Handler = async (given, terminal) => {
   const name = checkedName(given.text("name"));
@@ -34,16 +36,27 @@ export const handleCreate: Handler = async (given, terminal) => {
   const [role, ...others] = roles.filter((each) => each !== undefined);
   if (role === undefined || others.length > 0)
     throw usageError("agent credentials create: pass exactly one of --role, --prefix and --existing-user");
-  const grant = checkedGrant(role, given.list("project"), given.flag("delete-data"));
+  const { blocksLinkLocal, ...grant } = checkedGrant(role, grantRequestOf(given)) ?? {};
   const out = await outputOf(given, name, role);
   if (filesOf(out, role).some(existsSync))
     throw failure(`${out} already holds credentials; remove it, or choose another path with --out`);
   const client = await connect(given, terminal);
-  await obtain({ given, terminal, out }, (signing) =>
-    client.call("POST /argosy/v1/credentials", {
-      body: { name, role: role as CredentialRole, prefix, ...grant, ...signing },
-    }),
-  );
+  const linkLocal = given.flag("allow-link-local") && { allowLinkLocal: true };
+  await obtain({ given, terminal, out }, async (signing) => {
+    const issued = await client.call("POST /argosy/v1/credentials", {
+      body: { name, role: role as CredentialRole, prefix, ...grant, ...linkLocal, ...signing },
+    });
+    // An earlier release ignores the fields that it does not know.
+    if (hasNewerLimits(grant) && !hasNewerLimits(issued)) {
+      await client.call("DELETE /argosy/v1/credentials/:name", { params: { name } });
+      throw failure("the server runs a release without domains, budgets and priorities; upgrade all servers");
+    }
+    if (blocksLinkLocal && !issued.blocksLinkLocal)
+      terminal.complain(
+        "agent: note: this server's release cannot block link-local addresses; create the credentials again after the upgrade",
+      );
+    return issued;
+  });
   return 0;
 };
 
@@ -83,8 +96,7 @@ export const handleList: Handler = async (given, terminal) => {
   return show(given, terminal, credentials, () =>
     columns(credentials, {
       NAME: ({ name }) => name,
-      ROLE: ({ role, projects, deleteData }) =>
-        projects ? `${role} (${projects.join(", ")}${deleteData ? "; deletes data" : ""})` : role,
+      ROLE: (each) => (each.projects ? `${each.role} (${grantText(each)})` : each.role),
       PREFIX: ({ prefix }) => prefix ?? "",
       EXPIRES: ({ expires, caRetired }) => (caRetired ? "invalid (CA retired)" : timeText(expires)),
     }),

@@ -1,6 +1,6 @@
 /** The commands that manage access to a cluster created by `agent init`: tokens, credentials, the CA and the recovery key. */
 import type { Options } from "yargs";
-import type { Action, Group } from "../command.ts";
+import type { Action, Group, Option } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
 import { sshOption } from "../context/index.ts";
 
@@ -68,6 +68,10 @@ const fileOptions: Readonly<Record<string, Options>> = {
   ...sshOption("as with your own credentials"),
 };
 
+function budgetOption(describe: string): Option {
+  return { type: "string", noVariable: true, describe, defaultDescription: "no limit" };
+}
+
 export const credentials: Group = {
   name: "credentials",
   summary: "Manage the certificates of people and applications",
@@ -98,6 +102,29 @@ export const credentials: Group = {
             type: "boolean",
             describe: "Let a deployer delete the volumes and secrets of its projects",
           },
+          domain: {
+            type: "string",
+            isRepeatable: true,
+            noVariable: true,
+            describe:
+              "Host name for a deployer's routes, or a pattern such as 'pr-*.example.com'; may be repeated",
+            defaultDescription: "any that is free",
+          },
+          "max-memory": budgetOption("Sum of the memory limits of a deployer's replicas, such as 4G"),
+          "max-cpus": budgetOption("Sum of the CPU limits of a deployer's replicas, such as 2.5"),
+          "max-disk": budgetOption("Size of a deployer's volumes and pushed images, such as 20G"),
+          "max-replicas": budgetOption("Number of a deployer's replicas"),
+          "low-priority": {
+            noVariable: true,
+            type: "boolean",
+            describe: "Make a deployer's replicas give way to all others when memory or CPU is short",
+          },
+          "allow-link-local": {
+            noVariable: true,
+            type: "boolean",
+            describe:
+              "Let a deployer's containers reach link-local addresses, such as a cloud's metadata service",
+          },
           prefix: { type: "string", describe: "Key prefix that an application may read and write" },
           "existing-user": {
             type: "boolean",
@@ -110,6 +137,10 @@ export const credentials: Group = {
           [
             "credentials create ci --role deployer --project shop",
             "Let CI deploy one project, without access to the hosts",
+          ],
+          [
+            "credentials create previews --role deployer --project 'pr-*' --max-memory 4G --low-priority",
+            "Give previews a budget",
           ],
           [
             "credentials create shop --prefix /shop/",

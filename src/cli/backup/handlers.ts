@@ -1,18 +1,24 @@
 /** The `agent backup` commands apart from `restore`, and `agent volume backup`. */
 
+import { removableBackups, removalMax } from "../../apps/backup/core/removal.ts";
 import { backupOf, isoTime } from "../../apps/backup/core/snapshots.ts";
-import type { BackupStatus, JobView } from "../../apps/backup/core/views.ts";
+import type { BackupStatus, BackupView, JobView } from "../../apps/backup/core/views.ts";
 import { calendarOf } from "../../apps/spec/cron.ts";
+import { deployProject } from "../../apps/spec/grant.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
+import { ownGrant } from "../access/own-grant.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
 import { show, timeText, wantsJson } from "../output.ts";
+import { checkProjectName } from "../service/names.ts";
+import { quoted } from "../ssh/options.ts";
 import { streamOutput } from "../stream-output.ts";
 import { columns } from "../table.ts";
+import { confirm } from "../volume/confirm.ts";
 import { ofVolume } from "../volume/names.ts";
 import { reportProblems } from "../volume/task.ts";
 import { atOf, credentialsOf } from "./flags.ts";
@@ -92,7 +98,46 @@ export const handleList: Handler = async (given, terminal) => {
 
 export const handleRun: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  return reportBackups(await client.call("POST /argosy/v1/backup/run"), { client, given, terminal });
+  const grant = await ownGrant(client);
+  const name = grant ? deployProject(grant, given.maybe("project")) : given.maybe("project");
+  if (name !== undefined) checkProjectName(name);
+  const job = await (name === undefined
+    ? client.call("POST /argosy/v1/backup/run")
+    : client.call("POST /argosy/v1/projects/:name/backup", { params: { name } }));
+  return reportBackups(job, { client, given, terminal });
+};
+
+export const handleRemove: Handler = async (given, terminal) => {
+  const subject = given.text("volume-or-project");
+  const client = await connect(given, terminal);
+  const context = { client, given, terminal };
+  const existing = (await client.call("GET /argosy/v1/volumes")).volumes.map(({ id }) => id);
+  const found = removableBackups(subject, await listBackups(context), existing);
+  const snapshots = [...new Set(found.map(({ snapshot }) => snapshot))];
+  if (snapshots.length === 0)
+    throw failure(`${subject} has no backups of a volume that was removed; see agent backup list`);
+  const volumes = [...new Set(found.map(({ volume }) => volume))].join(", ");
+  const effect = `permanently deletes all backups of ${volumes}`;
+  await confirm(
+    { name: subject, effect, command: `agent backup remove ${quoted(subject)}` },
+    given,
+    terminal,
+  );
+  const [backups, problems]: [BackupView[], string[]] = [[], []];
+  while (snapshots.length > 0 && problems.length === 0) {
+    const body = { subject, snapshots: snapshots.splice(0, removalMax) };
+    const job = await followJob(await client.call("POST /argosy/v1/backup/remove", { body }), context);
+    backups.push(...job.backups);
+    problems.push(...job.problems);
+  }
+  show(given, terminal, { backups, problems }, () =>
+    [...Map.groupBy(backups, ({ volume }) => volume)]
+      .map(
+        ([volume, { length }]) => escaping`${volume}: deleted ${length} backup${length === 1 ? "" : "s"}\n`,
+      )
+      .join(""),
+  );
+  return reportProblems(problems, terminal);
 };
 
 export const handleVerify: Handler = async (given, terminal) => {

@@ -1,6 +1,7 @@
 /** `agent backup`, and the options that `agent volume` and `agent init` share with it. */
 import type { Action, Group, Option } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { projectOption } from "../project/index.ts";
 
 const handlers = () => import("./handlers.ts");
 const common = { ...outputOption, ...connectionOptions };
@@ -116,8 +117,11 @@ export const backup: Group = {
       name: "run",
       summary: "Back up all volumes and the store now, verify the repository, and remove expired backups",
       positionals: "",
-      options: common,
-      examples: [["backup run", "Run a backup and wait for the result"]],
+      options: { ...projectOption("Back up only the volumes of this project, as a deployer can"), ...common },
+      examples: [
+        ["backup run", "Run a backup and wait for the result"],
+        ["backup run -p shop", "Back up a project before a migration"],
+      ],
       load: async () => (await handlers()).handleRun,
     },
     {
@@ -159,6 +163,17 @@ export const backup: Group = {
         ["backup restore db.shop --copies --at 2h", "Undo the restores of the last two hours"],
       ],
       load: async () => (await import("./restore.ts")).handleServiceRestore,
+    },
+    {
+      name: "remove",
+      summary: "Permanently delete the backups of a removed volume, or of the removed volumes of a project",
+      positionals: "<volume-or-project>",
+      options: { confirm: value("The same name again, to confirm without a prompt"), ...common },
+      examples: [
+        ["backup remove db.staging/data", "Delete the backups of one removed volume"],
+        ["backup remove 'pr-*' --confirm 'pr-*'", "Delete those of all removed previews"],
+      ],
+      load: async () => (await handlers()).handleRemove,
     },
     {
       name: "disable",

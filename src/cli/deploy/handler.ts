@@ -5,8 +5,9 @@ import { delimiter } from "node:path";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
-import { withDependencies } from "../../apps/spec/application.ts";
+import { type Application, withDependencies } from "../../apps/spec/application.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
+import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -69,6 +70,8 @@ export async function deployFiles(
     prune: given.flag("prune"),
     replace: given.flag("replace"),
     startEmpty: given.flag("start-empty"),
+    ...(given.flag("share-hosts") && { sharesHosts: true }),
+    ...lifetimeOf(given),
   };
   const all = await withProjectImages(files, client, given);
   const specs = only ? withDependencies(only, all) : all;
@@ -106,6 +109,16 @@ export async function deployFiles(
     previewText(changes, orphans, given.flag("show-values")),
   );
   return { code, changes };
+}
+
+function lifetimeOf(given: Arguments): Pick<Application, "lifetimeMs" | "confirm"> {
+  const [text, confirm] = [given.maybe("lifetime"), given.maybe("confirm")];
+  if (text === undefined) return {};
+  // A number alone could be meant as seconds, hours or days.
+  const lifetimeMs = text === "0" ? 0 : /[a-z]$/.test(text) ? parseFiniteSpan(text) : undefined;
+  if (typeof lifetimeMs !== "number")
+    throw usageError(`--lifetime: "${text}" is not a duration such as 72h or 7d`);
+  return { lifetimeMs: Math.round(lifetimeMs), ...(confirm !== undefined && { confirm }) };
 }
 
 /** Without arguments, the files that Compose would read. */

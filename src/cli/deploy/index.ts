@@ -45,6 +45,24 @@ export const deploy: Action = {
       noVariable: true,
       describe: "Create volumes whose data has not been imported",
     },
+    "share-hosts": {
+      type: "boolean",
+      noVariable: true,
+      describe:
+        "Add a route although a deployer's service in another project would receive a part of its requests",
+    },
+    lifetime: {
+      type: "string",
+      noVariable: true,
+      describe:
+        "Delete the project with its data this long after its last deploy, such as 72h or 7d; 0 keeps it",
+      defaultDescription: "the project's present one",
+    },
+    confirm: {
+      type: "string",
+      noVariable: true,
+      describe: "Name of the project, to give an existing one its first --lifetime",
+    },
     "dry-run": { type: "boolean", describe: "Show the changes and the placement without deploying" },
     "show-values": {
       type: "boolean",

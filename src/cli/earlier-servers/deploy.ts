@@ -36,6 +36,11 @@ export async function submit(
     }
     if (error.detail.at?.field === "standby" && error.message.includes("is not a known field"))
       throw failure("the server runs a release without Standby; upgrade all servers");
+    if (
+      /^application\.(lifetimeMs|confirm|sharesHosts)$/.test(error.detail.at?.field ?? "") &&
+      error.message.includes("is not a known field")
+    )
+      throw failure("the server runs a release without --lifetime and --share-hosts; upgrade all servers");
     if (error.detail.at?.field === "application.only")
       throw failure("the server runs a release that can only deploy whole files; upgrade all servers");
     // Those releases have no error code for this.

@@ -58,7 +58,8 @@ export const handleList: Handler = async (given, terminal) => {
       PROJECT: ({ name }) => name,
       SERVICES: ({ services }) => services.length,
       VOLUMES: ({ volumes }) => volumes.length,
-      STATUS: ({ status }) => status,
+      STATUS: ({ status, expiresAt }) =>
+        expiresAt ? `${status}; expires at ${timeText(expiresAt)}` : status,
     }),
   );
 };
@@ -119,6 +120,8 @@ function recordTexts(record: ProjectStatus): string[] {
     Standby:
       standby &&
       `${standby.state}; the volumes are on ${standby.primary}${standby.host ? `, and their copy on ${standby.host}` : ""}`,
+    "Deleted with its data at":
+      record.expiresAt && `${timeText(record.expiresAt)}, unless it is deployed again`,
     "Deployed from": source?.path,
     Profiles: source?.profiles.join(", "),
     Operation: operation && `${operation}; follow it with agent operation follow ${operation}`,

@@ -4,10 +4,11 @@ import { pageOf } from "../../api/openapi/pages.ts";
 import { checkedByHandler, empty, object, text } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import type { Logger } from "../../base/ports.ts";
+import { checkedGrant } from "../core/grant.ts";
 import { certificateLifetimeMs } from "../core/identity.ts";
 import { fieldOf } from "../core/join.ts";
 import { checkedName } from "../core/records.ts";
-import { checkedApplicationPrefix, checkedGrant } from "../core/roles.ts";
+import { checkedApplicationPrefix } from "../core/roles.ts";
 import type { Authority } from "../shell/authority.ts";
 import type { ClusterKey } from "../shell/cluster-key.ts";
 import type { Credentials } from "../shell/credentials.ts";
@@ -70,7 +71,7 @@ export const credentialRoutes = {
         role: schemas.credentialRole,
         name: checkedByHandler(text("alice")),
         prefix: checkedByHandler(schemas.prefix),
-        ...schemas.grant,
+        ...schemas.grantRequest,
         ...schemas.signing,
       }),
       response: schemas.issuedCredential,
@@ -79,7 +80,7 @@ export const credentialRoutes = {
         const { role, name, prefix, publicKey, ttlMs = certificateLifetimeMs } = body;
         const keys = role === "application" ? { prefix: checkedApplicationPrefix(prefix) } : {};
         return credentials.create(
-          { name: checkedName(name), role, ...keys, ...checkedGrant(role, body.projects, body.deleteData) },
+          { name: checkedName(name), role, ...keys, ...checkedGrant(role, body) },
           { publicKey, lifetimeMs: ttlMs },
         );
       },

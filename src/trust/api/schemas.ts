@@ -1,4 +1,6 @@
 /** The schemas of the types in core/messages.ts. */
+
+import { grantFields } from "../../api/openapi/grant.ts";
 import {
   choice,
   flag,
@@ -60,9 +62,10 @@ export const credentialRole = roleField(
   "deployer",
   "metrics",
 );
-export const grant = {
-  projects: optional(list(text("pr-*"), "The projects of a deployer: names, or prefixes that end in `*`")),
-  deleteData: optional(flag(false, "The deployer may delete volumes and secrets")),
+const { blocksLinkLocal: _blocksLinkLocal, ...requestedFields } = grantFields;
+export const grantRequest = {
+  ...requestedFields,
+  allowLinkLocal: optional(flag(false, "Let the deployer's containers connect to link-local addresses")),
 };
 export const prefix = optional(text("/shop/", "The keys that an application may use"));
 export const signing = { publicKey, ttlMs: ttl(certificateLifetimeMs, 3650) };
@@ -83,7 +86,7 @@ const credentialFields: PropertiesOf<CredentialView> = {
   name: text("alice"),
   role: credentialRole,
   prefix,
-  ...grant,
+  ...grantFields,
   expires: time,
 };
 const issued: PropertiesOf<Issued> = {

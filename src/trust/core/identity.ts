@@ -21,6 +21,8 @@ const serviceUserPrefix = "argosy:service:";
  * IDs. As a part of the ID, it stays in a certificate that such a release renews.
  */
 export const limitedIdPrefix = "limited-";
+/** Likewise for a grant with limits that release 0.4.0 would ignore. */
+export const restrictedIdPrefix = "restricted-";
 
 /** The store's user, which is also the certificate's common name. */
 export function userOf({ kind, name }: Pick<Identity, "kind" | "name">): string {
@@ -49,7 +51,7 @@ export function identityOf(subject: string): Identity | null {
   const service = /^O=argosy:service:([0-9a-f]+):([0-9a-f]+)\nCN=argosy:service:(.+)$/.exec(subject);
   if (service) return { kind: "service", name: service[3]!, id: service[1]!, host: service[2]! };
   const [, kind, id, user] =
-    /^O=argosy:(server|worker|credential):((?:limited-)?[0-9a-f]+)\nCN=(.+)$/.exec(subject) ?? [];
+    /^O=argosy:(server|worker|credential):((?:limited-|restricted-)?[0-9a-f]+)\nCN=(.+)$/.exec(subject) ?? [];
   const name = kind === "credential" ? user : hostNameOf(user);
   return id && name ? { kind: kind as Identity["kind"], name, id } : null;
 }

@@ -1,4 +1,6 @@
 /** What a secured cluster keeps in the store, as JSON under one reserved prefix (docs/internals/format-trust.md). Times are Unix milliseconds. */
+
+import type { Grant } from "../../api/core/access.ts";
 import { TrustError } from "./errors.ts";
 
 export const trustPrefix = "/_argosy/trust/";
@@ -58,16 +60,14 @@ export type CredentialRole =
   | "application"
   | "existing";
 
-export interface CredentialRecord {
+/** A deployer also has the fields of its grant. */
+export interface CredentialRecord extends Partial<Grant> {
   /** Also the name of the store's user. */
   readonly name: string;
   readonly id: string;
   readonly role: CredentialRole;
   /** The keys of an application. */
   readonly prefix?: string;
-  /** These two are the grant of a deployer. */
-  readonly projects?: readonly string[];
-  readonly deleteData?: boolean | undefined;
   /** These two describe the latest certificate. */
   readonly issuer: string;
   readonly expires: number;

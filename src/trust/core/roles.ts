@@ -1,6 +1,5 @@
 /** The store roles of a secured cluster, and the kind of caller that a user's roles make it. */
-import type { Grant, Role } from "../../api/core/access.ts";
-import { isProjectPattern } from "../../apps/spec/grant.ts";
+import type { Role } from "../../api/core/access.ts";
 import { registryPrefix } from "../../units/core/registry.ts";
 import { TrustError } from "./errors.ts";
 import { type CredentialRecord, type HostRole, networkPrefix } from "./records.ts";
@@ -35,28 +34,6 @@ export function roleOfHost(role: HostRole): string {
 export function roleOfCredential({ name, role }: Pick<CredentialRecord, "name" | "role">): string | null {
   if (role === "existing") return null;
   return role === "application" ? `argosy:application:${name}` : roleNames[role];
-}
-
-const projectsMax = 32;
-
-/** Throws TrustError. */
-export function checkedGrant(
-  role: string,
-  projects: readonly string[] = [],
-  deleteData = false,
-): Grant | undefined {
-  const invalid = (message: string): TrustError => new TrustError("trust.invalid", message);
-  if (role !== "deployer") {
-    if (projects.length > 0 || deleteData) throw invalid("--project and --delete-data need --role deployer");
-    return undefined;
-  }
-  if (projects.length === 0 || projects.length > projectsMax)
-    throw invalid(`a deployer needs 1 to ${projectsMax} projects; pass --project NAME`);
-  const wrong = projects.find((each) => !isProjectPattern(each));
-  if (wrong === undefined) return { projects, ...(deleteData && { deleteData }) };
-  throw invalid(
-    `cannot grant the project ${JSON.stringify(wrong)}; use a name other than default, or a pattern such as pr-*`,
-  );
 }
 
 export const reservedPrefixes: readonly string[] = ["/_argosy/", "/_coreos.com/", `${networkPrefix}/`];

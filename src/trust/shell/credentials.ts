@@ -1,9 +1,11 @@
 /** Certificates for people and applications. Each belongs to the store's user of the same name. */
+
+import { hasNewerLimits } from "../../api/core/access.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { TrustError } from "../core/errors.ts";
 import { lastExpiry } from "../core/housekeeping.ts";
-import { limitedIdPrefix } from "../core/identity.ts";
+import { limitedIdPrefix, restrictedIdPrefix } from "../core/identity.ts";
 import type { CredentialView, Issued } from "../core/messages.ts";
 import {
   type AuthorityRecord,
@@ -70,7 +72,8 @@ export class Credentials {
         throw new TrustError("trust.not-found", `the store has no user ${name}; see agent user list`);
       if (credentials.length >= credentialsMax)
         throw conflict(`there are already ${credentialsMax} credentials; revoke some`);
-      return { ...wanted, id: (isLimited ? limitedIdPrefix : "") + randomHex(8) };
+      const idPrefix = hasNewerLimits(wanted) ? restrictedIdPrefix : isLimited ? limitedIdPrefix : "";
+      return { ...wanted, id: idPrefix + randomHex(8) };
     });
     if (role === null) return issued;
     if (prefix !== undefined) {

@@ -18,6 +18,7 @@ import type { Instant } from "../../base/ids.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { Custody } from "./custody.ts";
 import { type MachineVerdict, reasonOf, type UnitExplanation, unavailability } from "./explain.ts";
+import { heldBy, heldPrefix } from "./held-reservations.ts";
 import { hostStatesKey } from "./host-record.ts";
 import { mayTakeReplicas } from "./host-state.ts";
 import type { MachineTable, ReportChange } from "./machine-table.ts";
@@ -88,12 +89,14 @@ export class Engine {
     const isGone = (machine: string): boolean => this.#placement.machine(machine).condition === "gone";
     this.#custody = new Custody({ registry, table, isGone });
     this.#limits = new OutageLimits({ registry, table, placement: this.#placement });
+    this.#takeHeld(registry.records.keys());
   }
 
   // --- What happens ---
 
   registryChanged(delta: RegistryDelta): void {
     for (const unit of delta.units) this.#changedUnits.add(unit);
+    this.#takeHeld(delta.records);
     for (const machine of delta.metadata) this.#changedMachines.add(machine);
     if (delta.everywhere || delta.records.has(hostStatesKey))
       for (const machine of this.#placement.machines.keys()) this.#changedMachines.add(machine);
@@ -293,6 +296,17 @@ export class Engine {
 
   // --- Taking note ---
 
+  /** At once, so that the reservation is held before the unit that had it is forgotten. */
+  #takeHeld(keys: Iterable<string>): void {
+    for (const key of keys) {
+      if (!key.startsWith(heldPrefix)) continue;
+      const service = key.slice(heldPrefix.length);
+      const before = this.#placement.reservations.hold(service, heldBy(service, this.#registry));
+      for (const { machine } of before)
+        if (this.#placement.machines.has(machine)) this.#changedMachines.add(machine);
+    }
+  }
+
   #takeUnit(name: string, now: Instant): undefined {
     const unit = this.#placement.unit(name);
     if (unit.pending) return;
@@ -386,6 +400,9 @@ export class Engine {
       this.#refreshGlobals(machine);
       for (const other of machine.units.values()) if (inConflict(unit, other)) this.#wake(other);
     }
+    const { low } = machine.reserved;
+    for (const other of reserves(unit) && low.cpuMillis + low.memoryBytes > 0 ? machine.units.values() : [])
+      if (other.unit?.requirements.replica?.lowPriority) this.#wake(other);
     for (const other of machine.replacers.has(unit) ? machine.units.values() : [])
       if (this.#placement.replaces(unit, other)) this.#wake(other);
   }

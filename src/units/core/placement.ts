@@ -11,7 +11,7 @@ import type { Unit } from "./registry.ts";
 import type { HostOffer } from "./replica.ts";
 import { drainingKey } from "./report.ts";
 import { machineFits, unmet } from "./requirements.ts";
-import { count, Reservations, type Reserved, roomObstacle, settingObstacle } from "./reservations.ts";
+import { count, Reservations, type Reserved, settingObstacle } from "./reservations.ts";
 
 /** A unit in the engine's eyes. */
 export interface PlacedUnit {
@@ -151,7 +151,7 @@ export class Placement {
       isLastResort: false,
       metadata: null,
       offer: null,
-      reserved: { cpuMillis: 0, memoryBytes: 0, exclusive: new Map() },
+      reserved: { cpuMillis: 0, memoryBytes: 0, low: { cpuMillis: 0, memoryBytes: 0 }, exclusive: new Map() },
       units: new Map(),
       globals: new Set(),
       replacers: new Set(),
@@ -251,7 +251,7 @@ export class Placement {
   isAble(unit: PlacedUnit, machine: PlacedMachine): boolean {
     return (
       fits(unit, machine) &&
-      lacksRoom(unit, machine) === undefined &&
+      this.#lacksRoom(unit, machine) === undefined &&
       unit.unit!.requirements.peers.every((peer) => machine.units.has(peer)) &&
       !this.hasConflict(unit, machine) &&
       this.replacerOf(unit, machine) === undefined
@@ -262,13 +262,21 @@ export class Placement {
   obstacle(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
     if (this.isAble(unit, machine)) return undefined;
     if (!fits(unit, machine)) return unmet(unit.unit!.requirements, machine);
-    const full = lacksRoom(unit, machine);
+    const full = this.#lacksRoom(unit, machine);
     if (full !== undefined) return full;
     const missing = unit.unit!.requirements.peers.find((peer) => !machine.units.has(peer));
     if (missing !== undefined) return `peer ${missing} is not scheduled on this machine`;
     const replacer = this.replacerOf(unit, machine);
     const other = [...machine.units.values()].find((one) => one !== unit && inConflict(one, unit));
     return other ? `conflicts with ${other.name}` : `replaced by ${replacer?.name}`;
+  }
+
+  /** A replica keeps the room that it was given, even if its host offers less later. It leaves a host that was downgraded. */
+  #lacksRoom(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
+    const { replica } = unit.unit!.requirements;
+    if (!replica) return undefined;
+    if (unit.at !== machine) return this.reservations.obstacle(replica, machine);
+    return settingObstacle(replica, machine.offer) ?? this.reservations.displacement(replica, machine);
   }
 
   hasConflict(unit: PlacedUnit, machine: PlacedMachine): boolean {
@@ -292,11 +300,23 @@ export class Placement {
     return one !== other && this.#moves.replaces(one.name, other.name);
   }
 
-  /** The least loaded open machine that can run the unit and is not excluded. Replicas are spread first. */
+  /** The least loaded open machine that can run the unit and is not excluded. Replicas are spread first, and displace others last. */
   find(unit: PlacedUnit, allows: (machine: PlacedMachine) => boolean): PlacedMachine | undefined {
-    const best = this.#findAmong(unit, allows);
-    if (!best?.isLastResort) return best;
-    return this.#findAmong(unit, (machine) => !machine.isLastResort && allows(machine)) ?? best;
+    const { replica } = unit.unit!.requirements;
+    const preferences = [
+      (machine: PlacedMachine): boolean => !machine.isLastResort,
+      (machine: PlacedMachine): boolean =>
+        !replica || unit.at === machine || !this.reservations.obstacle(replica, machine, false),
+    ];
+    let best = this.#findAmong(unit, allows);
+    let allowed = allows;
+    for (const isPreferred of preferences) {
+      const wider = allowed;
+      const narrower = (machine: PlacedMachine): boolean => isPreferred(machine) && wider(machine);
+      const found = best && (isPreferred(best) ? best : this.#findAmong(unit, narrower));
+      if (found) [best, allowed] = [found, narrower];
+    }
+    return best;
   }
 
   #findAmong(unit: PlacedUnit, allows: (machine: PlacedMachine) => boolean): PlacedMachine | undefined {
@@ -356,13 +376,6 @@ export function inConflict(one: PlacedUnit, other: PlacedUnit): boolean {
 
 function fits(unit: PlacedUnit, { id, metadata }: PlacedMachine): boolean {
   return metadata !== null && machineFits(unit.unit!.requirements, { id, metadata });
-}
-
-/** A replica keeps the room that it was given, even if its host offers less later. It leaves a host that was downgraded. */
-function lacksRoom(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
-  const { replica } = unit.unit!.requirements;
-  if (!replica) return undefined;
-  return unit.at === machine ? settingObstacle(replica, machine.offer) : roomObstacle(replica, machine);
 }
 
 export function byLoad(one: PlacedMachine, other: PlacedMachine): number {

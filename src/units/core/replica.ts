@@ -10,6 +10,8 @@ export interface ReplicaNeeds {
   readonly slot?: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
+  /** Other replicas may take its reservation, and it then leaves the host. */
+  readonly lowPriority?: true;
   readonly spread: string | null;
   /** The most replicas of this version on one host. */
   readonly perHost?: number;
@@ -83,6 +85,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     ...(count("Slot") > 0 && { slot: count("Slot") }),
     cpuMillis: count("CPU"),
     memoryBytes: count("Memory"),
+    ...(all("Priority")[0] === "low" && { lowPriority: true }),
     spread: all("Spread")[0] ?? null,
     ...(count("PerHost") > 0 && { perHost: count("PerHost") }),
     features: all("Needs"),
@@ -104,6 +107,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ["Slot", needs.slot ?? null],
     ["CPU", needs.cpuMillis],
     ["Memory", needs.memoryBytes],
+    ["Priority", needs.lowPriority ? "low" : null],
     ["Spread", needs.spread],
     ["PerHost", needs.perHost ?? null],
     ...needs.features.map((feature) => ["Needs", feature] as const),

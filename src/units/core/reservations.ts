@@ -1,10 +1,14 @@
 /** What replicas reserve on each machine, and how evenly a service is spread. Part of the engine's placement model. */
+
+import type { HeldReservation } from "./held-reservations.ts";
 import type { Condition } from "./machine-table.ts";
 import { type HostOffer, missingSetting, offers, type ReplicaNeeds } from "./replica.ts";
 
-export interface Reserved {
-  cpuMillis: number;
-  memoryBytes: number;
+type Amounts = Record<"cpuMillis" | "memoryBytes", number>;
+
+export interface Reserved extends Amounts {
+  /** The part that replicas with a low priority have. */
+  readonly low: Amounts;
   /** Holders of each exclusive resource, and replicas of each version with `perHost`. */
   readonly exclusive: Map<string, number>;
 }
@@ -58,17 +62,6 @@ export function offerObstacle(needs: ReplicaNeeds, offer: HostOffer | null | und
   return shortage(needs, offer.cpuMillis, offer.memoryBytes);
 }
 
-/** Why a host has no room for one more replica. */
-export function roomObstacle(needs: ReplicaNeeds, { offer, reserved }: Host): string | undefined {
-  const lacking = offerObstacle(needs, offer);
-  if (lacking !== undefined) return lacking;
-  if (needs.perHost && (reserved.exclusive.get(groupOf(needs)) ?? 0) >= needs.perHost)
-    return `has reached max_replicas_per_node, ${needs.perHost}`;
-  const taken = needs.exclusive.find((resource) => reserved.exclusive.has(resource));
-  if (taken !== undefined) return `${taken} is in use by another replica`;
-  return shortage(needs, offer!.cpuMillis - reserved.cpuMillis, offer!.memoryBytes - reserved.memoryBytes);
-}
-
 function shortage(needs: ReplicaNeeds, cpuMillis: number, memoryBytes: number): string | undefined {
   const mebibytes = (bytes: number): string => `${Math.floor(Math.max(0, bytes) / 2 ** 20)}M`;
   if (needs.cpuMillis > Math.max(0, cpuMillis))
@@ -83,6 +76,56 @@ export class Reservations {
   readonly #groups = new Map<string, Map<Host, number>>();
   /** The units in each slot of a service, placed or not. */
   readonly #slots = new Map<string, Map<number, number>>();
+
+  /** The placed units, by `slotKey`. */
+  readonly #placed = new Map<string, number>();
+  /** By service. */
+  readonly #held = new Map<string, readonly HeldReservation[]>();
+
+  /** Returns the reservations that the service held before. */
+  hold(service: string, held: readonly HeldReservation[]): readonly HeldReservation[] {
+    const before = this.#held.get(service) ?? [];
+    if (held.length > 0) this.#held.set(service, held);
+    else this.#held.delete(service);
+    return before;
+  }
+
+  /** Why a host has no room for one more replica. With `mayDisplace`, replicas with a low priority make room for one without. */
+  obstacle(needs: ReplicaNeeds, host: Host, mayDisplace = true): string | undefined {
+    const { offer, reserved } = host;
+    const lacking = offerObstacle(needs, offer);
+    if (lacking !== undefined) return lacking;
+    if (needs.perHost && (reserved.exclusive.get(groupOf(needs)) ?? 0) >= needs.perHost)
+      return `has reached max_replicas_per_node, ${needs.perHost}`;
+    const taken = needs.exclusive.find((resource) => reserved.exclusive.has(resource));
+    if (taken !== undefined) return `${taken} is in use by another replica`;
+    const displaces = mayDisplace && !needs.lowPriority;
+    const held = this.#heldAgainst(needs, host).filter(({ lowPriority }) => !(displaces && lowPriority));
+    const free = (field: keyof Amounts): number =>
+      held.reduce((left, each) => left - each[field], offer![field] - reserved[field]) +
+      (displaces ? reserved.low[field] : 0);
+    return shortage(needs, free("cpuMillis"), free("memoryBytes"));
+  }
+
+  /** Why a replica with a low priority has to leave the host that it is on. */
+  displacement(needs: ReplicaNeeds, { offer, reserved }: Host): string | undefined {
+    if (!needs.lowPriority || !offer) return undefined;
+    const isShort = (field: keyof Amounts): boolean => needs[field] > 0 && reserved[field] > offer[field];
+    const resource = isShort("memoryBytes") ? "memory" : isShort("cpuMillis") ? "CPU" : undefined;
+    return resource && `it has a low priority, and other replicas need its ${resource}`;
+  }
+
+  /** A unit without a slot, as in a trial, stands for any replica of its service. */
+  #heldAgainst({ service: own, slot: ownSlot }: ReplicaNeeds, { id }: Host): HeldReservation[] {
+    return [...this.#held].flatMap(([service, held]) =>
+      held.filter(
+        ({ machine, slot }) =>
+          machine === id &&
+          !(service === own && (ownSlot ?? slot) === slot) &&
+          !this.#placed.has(slotKey(service, slot)),
+      ),
+    );
+  }
 
   countSlot(needs: ReplicaNeeds | null | undefined, by: 1 | -1): void {
     if (!needs?.slot) return;
@@ -105,6 +148,11 @@ export class Reservations {
   change(needs: ReplicaNeeds, host: Host, by: 1 | -1): void {
     host.reserved.cpuMillis += by * needs.cpuMillis;
     host.reserved.memoryBytes += by * needs.memoryBytes;
+    if (needs.lowPriority) {
+      host.reserved.low.cpuMillis += by * needs.cpuMillis;
+      host.reserved.low.memoryBytes += by * needs.memoryBytes;
+    }
+    if (needs.slot) count(this.#placed, slotKey(needs.service, needs.slot), by);
     for (const resource of needs.exclusive) count(host.reserved.exclusive, resource, by);
     if (needs.perHost) count(host.reserved.exclusive, groupOf(needs), by);
     const group = this.#groups.get(groupOf(needs)) ?? new Map<Host, number>();
@@ -145,6 +193,10 @@ export class Reservations {
       return recency * 2 ** 40 + Number(isAway) * 2 ** 39 + inZone * 2 ** 20 + (group?.get(host) ?? 0);
     };
   }
+}
+
+function slotKey(service: string, slot: number): string {
+  return `${service}/${slot}`;
 }
 
 export function groupOf({ service, version }: ReplicaNeeds): string {

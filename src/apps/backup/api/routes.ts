@@ -1,7 +1,14 @@
 /** The routes of backups. Those that use the repository return a job, which the client follows. */
 import type { Readable } from "node:stream";
 import { connectionUser } from "../../../api/connection-user.ts";
-import { admins, operators, readsUnits, viewers } from "../../../api/core/access.ts";
+import {
+  admins,
+  deployers,
+  operators,
+  projectViewers,
+  readsUnits,
+  viewers,
+} from "../../../api/core/access.ts";
 import { flag, list, nullable, object, optional, text, time, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { operationId, waitOf, waitQuery } from "../../operations/api/schemas.ts";
@@ -10,6 +17,7 @@ import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { removalMax } from "../core/removal.ts";
 import type { BackupOperations } from "../shell/operations.ts";
 import * as schemas from "./schemas.ts";
 
@@ -38,6 +46,11 @@ export const backupRoutes = {
         ? new ServiceError("services.invalid", "the request body must be a JSON object of at most 64 KiB")
         : error,
     ),
+  confine: ({ leader }, grant) => ({
+    leader: {
+      call: (operation: string, ...args: unknown[]) => leader.call("confined", grant, operation, args),
+    } as typeof leader,
+  }),
   routes: [
     route("GET /argosy/v1/backup", {
       summary: "Get the backup settings and the state of each volume's backups",
@@ -66,6 +79,7 @@ export const backupRoutes = {
     route("GET /argosy/v1/backup/jobs/:id", {
       summary: "Get the progress and result of a backup job",
       ...reading,
+      roles: projectViewers,
       dashboard: {},
       query: waitQuery,
       response: schemas.job,
@@ -78,6 +92,7 @@ export const backupRoutes = {
     route("POST /argosy/v1/backup/list", {
       summary: "Start listing the backups in the repository",
       ...starting,
+      roles: deployers,
       audit: () => false,
       dashboard: { fields: ["volume"] },
       body: closed({ volume: optional(text("db/data")) }, {}),
@@ -87,6 +102,30 @@ export const backupRoutes = {
       summary: "Start backing up all volumes and the store",
       ...starting,
       handle: ({ raw }, { leader }) => leader.call("run", connectionUser(raw.socket)),
+    }),
+    route("POST /argosy/v1/projects/:name/backup", {
+      summary: "Start backing up the volumes of a project",
+      ...starting,
+      roles: deployers,
+      handle: ({ params, raw }, { leader }) =>
+        leader.call("backUpProject", params.name, connectionUser(raw.socket)),
+    }),
+    route("POST /argosy/v1/backup/remove", {
+      summary: "Start deleting the backups of volumes that no longer exist",
+      ...starting,
+      bodyLimit: 2 * bodyLimit - 1024,
+      body: closed(
+        {
+          subject: where(text("pr-*", "A volume's ID, a project, or a prefix of projects that ends in `*`"), {
+            maxLength: 256,
+          }),
+          snapshots: where(list(text("0".repeat(64)), "Those that the user has confirmed. Others stay."), {
+            maxItems: removalMax,
+          }),
+        },
+        { subject: "pr-*", snapshots: [] },
+      ),
+      handle: ({ body }, { leader }) => leader.call("remove", body.subject, body.snapshots),
     }),
     route("POST /argosy/v1/backup/verify", {
       summary: "Start verifying the repository",
@@ -152,6 +191,7 @@ export const backupRoutes = {
     route("POST /argosy/v1/volumes/:id/backup", {
       summary: "Start backing up a volume, with the other volumes of its replica",
       ...starting,
+      roles: deployers,
       handle: ({ params, raw }, { leader }) => leader.call("backUp", params.id, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/volumes/:id/restore", {

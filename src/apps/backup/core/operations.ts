@@ -16,6 +16,10 @@ export interface BackupIntent {
   /** Null for all volumes and the store. */
   readonly volume: string | null;
   readonly isScheduled?: true;
+  /** Limits a null `volume` to the volumes of this project. */
+  readonly project?: string;
+  /** It gives way to other backups (turns.ts). */
+  readonly yields?: true;
 }
 
 export interface BackupResult extends Report {

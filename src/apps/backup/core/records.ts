@@ -49,6 +49,8 @@ export type Method = "idle" | "reflink" | "freeze" | "dump" | "snapshot";
 export interface Pause {
   readonly method: Method;
   readonly pauseMs: number;
+  /** How long the whole backup took. Releases before 0.5.0 do not record it. */
+  readonly tookMs?: number;
 }
 
 export interface State {

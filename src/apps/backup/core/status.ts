@@ -86,7 +86,8 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
     const { backupProblem, createdAt, hasData } = volume;
     const id = volumeId(volume);
     const policy = policyOf(volume, catalog);
-    const common = { id, lastBackupAt: volume.lastBackupAt, method: null, pauseMs: null, ...pauses[id] };
+    const { method = null, pauseMs = null } = pauses[id] ?? {};
+    const common = { id, lastBackupAt: volume.lastBackupAt, method, pauseMs };
     if (policy === "off") return { ...common, state: "off", problem: null };
     // Earlier releases saved only the dump.
     const lacksFiles = policy !== "files" && policy.isExtra && common.method === "dump";

@@ -25,6 +25,7 @@ import {
   writerTag,
 } from "../core/snapshots.ts";
 import { type DumpPolicy, lossesOf, policyOf, primarySource, type Source, statusOf } from "../core/status.ts";
+import { rankOf, turnMsOf } from "../core/turns.ts";
 import { isVerificationDue } from "../core/verification.ts";
 import type { HostRequest } from "../host/host-backups.ts";
 import type { Job } from "./jobs.ts";
@@ -40,17 +41,38 @@ interface Opened {
   readonly backups: readonly Backup[];
 }
 
+/** The time that the backup of a volume may take, as of now. */
+export type TimeLimit = (turnMs: number, isDeployers: boolean) => number;
+
+/** The turn of a backup is over. */
+class TurnOver extends ServiceError {
+  constructor() {
+    super("services.conflict", "it gave way to other backups");
+  }
+}
+
 export class BackupRun {
+  /** The IDs of the volumes whose turn was over before they were saved, one for each replica. */
+  readonly unfinished: string[] = [];
+  readonly #limit: TimeLimit;
   readonly #leader: BackupLeader;
   readonly #job: Job;
   readonly #signal: AbortSignal;
   #opened: Promise<Opened> | undefined;
+  /** Of the dumps and files of the replica that is being backed up. */
+  #longestMs = 0;
   /** Once the repository has stayed locked, the remaining replicas are not paused in vain. */
   #lock: ServiceError | null = null;
   /** By service, the outcome of the one dump of its primary. */
   readonly #primaryDumps = new Map<string, Promise<string | null>>();
 
-  constructor(leader: BackupLeader, job: Job, signal: AbortSignal = leader.volumes.signal) {
+  constructor(
+    leader: BackupLeader,
+    job: Job,
+    signal: AbortSignal = leader.volumes.signal,
+    limit: TimeLimit = () => Number.POSITIVE_INFINITY,
+  ) {
+    this.#limit = limit;
     this.#signal = signal;
     this.#leader = leader;
     this.#job = job;
@@ -68,18 +90,10 @@ export class BackupRun {
   }
 
   async #all(since: number): Promise<void> {
-    const { volumes, modules, registry } = this.#leader;
+    const { modules, registry } = this.#leader;
     const isFresh = (time: number | null, problem: string | null): boolean =>
       time !== null && time >= since && problem === null;
-    const { catalog } = volumes.cluster;
-    const seen = new Set<string>();
-    let hasSaved = false;
-    for (const id of catalog.allVolumes().map(volumeId).sort()) {
-      const volume = catalog.allVolumes().find((each) => volumeId(each) === id);
-      if (!volume || seen.has(id) || isFresh(volume.lastBackupAt, volume.backupProblem)) continue;
-      for (const each of await this.#group(volume)) seen.add(volumeId(each));
-      hasSaved = true;
-    }
+    const hasSaved = await this.#volumes((volume) => !isFresh(volume.lastBackupAt, volume.backupProblem));
     const state = stateIn(registry);
     // The snapshot that this store came from must stay the newest, and retention must wait, until the volumes are back too.
     if (state.storeId !== modules.storeId && this.#job.problems.length > 0) {
@@ -110,6 +124,36 @@ export class BackupRun {
     if (retentionProblem !== null && !verifies) await this.#verify(false);
   }
 
+  /** False if no volume is wanted. */
+  async #volumes(isWanted: (volume: Volume) => boolean): Promise<boolean> {
+    const { catalog } = this.#leader.volumes.cluster;
+    const ranked = catalog
+      .allVolumes()
+      .map((volume) => ({ id: volumeId(volume), rank: rankOf(volume, catalog) }));
+    const seen = new Set<string>();
+    for (const { id } of ranked.sort((a, b) => a.rank - b.rank || (a.id < b.id ? -1 : 1))) {
+      const volume = catalog.allVolumes().find((each) => volumeId(each) === id);
+      if (!volume || seen.has(id) || !isWanted(volume)) continue;
+      try {
+        for (const each of await this.#group(volume)) seen.add(volumeId(each));
+      } catch (error) {
+        if (!(error instanceof TurnOver)) throw error;
+        this.unfinished.push(id);
+        for (const each of this.#sameBackup(volume)) seen.add(volumeId(each));
+      }
+    }
+    return seen.size > 0;
+  }
+
+  /** The members of a database with a primary have one dump. */
+  #sameBackup(volume: Volume): Volume[] {
+    const { catalog } = this.#leader.volumes.cluster;
+    const policy = policyOf(volume, catalog);
+    const isMember = (each: Volume): boolean =>
+      typeof policy === "object" && policy.onPrimary === true && each.services.includes(policy.service);
+    return [volume, ...writtenWith(volume, catalog), ...catalog.allVolumes().filter(isMember)];
+  }
+
   async #verify(readsAll: boolean): Promise<void> {
     const leader = this.#leader;
     const verifyProblem = await this.#attempt("failed to verify the backups", async () => {
@@ -126,10 +170,14 @@ export class BackupRun {
     this.#job.problems.push(...lossesOf(statusOf(catalog, wallMs).subjects, stateIn(catalog.registry)));
   }
 
-  /** The volume, and the others of its replica. */
-  async one(volume: Volume): Promise<void> {
-    await this.#group(volume);
-    if (stateIn(this.#leader.registry).damage !== null) return this.#reportLosses();
+  /** The wanted volumes, and the others of their replicas. The losses of other projects are not for a deployer to see. */
+  async some(isWanted: (volume: Volume) => boolean, isForDeployer: boolean): Promise<void> {
+    await this.#volumes(isWanted);
+    if (stateIn(this.#leader.registry).damage !== null) {
+      if (isForDeployer) this.#job.problems.push("the backup repository is damaged; ask an operator");
+      else this.#reportLosses();
+      return;
+    }
     if (this.#job.backups.length === 0) return;
     const restic = (await this.#open()).repository.restic(this.#signal);
     // Retention removes them otherwise.
@@ -141,6 +189,7 @@ export class BackupRun {
     const { volumes: leader } = this.#leader;
     const { catalog } = leader.cluster;
     if (policyOf(volume, catalog) === "off") return [volume];
+    this.#longestMs = 0;
     // Volumes without a writer need no pause, and a service that returns may need them from one backup.
     const isIdle = (each: Volume): boolean => writersOf(each, catalog).length === 0;
     const together = isIdle(volume) ? groupOf(volume, catalog).filter(isIdle) : writtenWith(volume, catalog);
@@ -217,7 +266,14 @@ export class BackupRun {
       const problem = this.#obstacle(volumes);
       if (problem) changed.abort(problem);
     };
-    const stopWatching = repeat(modules.clock, watchMs, watch);
+    const { catalog } = leader.cluster;
+    const [turnMs, isDeployers] = [turnMsOf(first, catalog), rankOf(first, catalog) > 0];
+    const begunAt = modules.clock.now();
+    const stopWatching = repeat(modules.clock, watchMs, () => {
+      watch();
+      if (!changed.signal.aborted && modules.clock.now() - begunAt > this.#limit(turnMs, isDeployers))
+        changed.abort(new TurnOver());
+    });
     const signal = AbortSignal.any([this.#signal, changed.signal]);
     const progress = (bytes: number): void => {
       job.bytes += bytes;
@@ -236,6 +292,8 @@ export class BackupRun {
       });
       watch();
       signal.throwIfAborted();
+      stopWatching();
+      this.#longestMs = Math.max(this.#longestMs, Math.round(modules.clock.now() - begunAt));
       await this.#commit(captured);
       if (dump?.isExtra) return;
       await this.#record(covered, { lastBackupAt: captured.time, backupProblem: null });
@@ -284,6 +342,13 @@ export class BackupRun {
     return null;
   }
 
+  /** For a volume that has used up its attempts. */
+  async giveUp(id: string, backupProblem: string): Promise<void> {
+    const volume = this.#leader.volumes.cluster.catalog.allVolumes().find((each) => volumeId(each) === id);
+    this.#job.problems.push(`the backup of ${id} failed: ${backupProblem}`);
+    if (volume) await this.#record(this.#sameBackup(volume), { backupProblem });
+  }
+
   #record(
     volumes: readonly Volume[],
     fields: Partial<Pick<Volume, "lastBackupAt" | "backupProblem">>,
@@ -305,7 +370,7 @@ export class BackupRun {
     return this.#leader.updateState(({ pauses }) => ({
       pauses: Object.fromEntries([
         ...Object.entries(pauses).filter(([id]) => known.has(id)),
-        ...volumes.map((volume) => [volumeId(volume), { method, pauseMs }]),
+        ...volumes.map((volume) => [volumeId(volume), { method, pauseMs, tookMs: this.#longestMs }]),
       ]),
     }));
   }
@@ -383,6 +448,17 @@ export class BackupRun {
     this.#job.add(made);
   }
 
+  /** A restore skips or interrupts the prune, and the next run then frees the space. */
+  async forget(snapshots: readonly string[]): Promise<void> {
+    const { repository } = await this.#open();
+    this.#job.begin("removing the backups");
+    await this.#unlocking(() => repository.restic(this.#signal).forget(snapshots));
+    if (stateIn(this.#leader.registry).damage === null)
+      await this.#leader.pruning((signal) =>
+        this.#unlocking(() => repository.restic(signal).prune(), signal),
+      );
+  }
+
   async #retain(): Promise<void> {
     const { repository } = await this.#open();
     this.#job.begin("removing old backups");
@@ -438,8 +514,10 @@ export class BackupRun {
 
   async #attempt(failure: string, work: () => Promise<void>): Promise<string | null> {
     const { jobs, modules } = this.#leader;
-    const problem = await jobs.attempt(work);
+    const result = work();
+    const problem = await jobs.attempt(() => result);
     this.#signal.throwIfAborted();
+    await result.catch((error: unknown) => error instanceof TurnOver && Promise.reject(error));
     if (problem === null) return null;
     this.#job.problems.push(`${failure}: ${problem}`);
     modules.logger.warn({ problem: `${failure}: ${problem}` }, "backup failed");

@@ -42,6 +42,10 @@ export class Jobs {
     this.#logger = logger;
   }
 
+  get running(): number {
+    return [...this.#jobs.values()].filter(({ isDone }) => !isDone).length;
+  }
+
   start(work: (job: Job) => Promise<void>): Job {
     const [done = [], running = []] = [true, false].map((isDone) =>
       [...this.#jobs.values()].filter((job) => job.isDone === isDone),

@@ -9,14 +9,16 @@ import type { Intent } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { projectOfVolume } from "../../spec/grant.ts";
+import { grantKey, isWithinShare, projectOfVolume } from "../../spec/grant.ts";
 import { defaultProject } from "../../spec/names.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
 import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";
 import type { Standbys } from "../../volumes/standby/shell/standbys.ts";
+import type { BackupIntent } from "../core/operations.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
+import type { Waiting } from "../core/turns.ts";
 import type { BackupView } from "../core/views.ts";
 import { type Job, Jobs, jobLimits } from "./jobs.ts";
 import { openRepository, type Repository, type RepositoryModules, requireSettings } from "./repository.ts";
@@ -46,6 +48,7 @@ export class BackupLeader {
   /** By operation. */
   readonly loadErrors: Map<number, string> = new Map();
   readonly #queue = new SerialQueue();
+  readonly #waiters = new Set<{ readonly yields: boolean }>();
   /** A host restores one replica's volumes at a time. */
   readonly #fills = new SerialQueue();
   /** Commands decide on the operations that are running, so they are recorded one at a time. */
@@ -70,20 +73,39 @@ export class BackupLeader {
   }
 
   /** Records an operation, and returns its ID. */
-  begin(decide: (cluster: Cluster) => Omit<Intent, "project">, needsRepository = true): Promise<number> {
+  begin(
+    decide: (cluster: Cluster) => Omit<Intent, "project"> & { readonly project?: string | undefined },
+    needsRepository = true,
+  ): Promise<number> {
     const { operations } = this.volumes.controller;
     return this.#begins.run(() =>
       this.volumes.step(({ cluster, write }) => {
         const intent = decide(cluster);
         if (needsRepository) requireSettings(this.registry);
-        const { length } = operations.active("backup", "restore");
+        const active = operations.active<Partial<BackupIntent>, unknown>("backup", "restore");
+        const { length } = active;
+        const holderOf = ({ grant }: Pick<Intent, "grant">): string | undefined => grant && grantKey(grant);
+        const own = active.filter(
+          (each) => each.request.yields && holderOf(each) === holderOf(intent),
+        ).length;
+        const isCounted = (intent.request as Partial<BackupIntent>).yields;
+        if (isCounted && !isWithinShare({ own, all: length, limit: jobLimits.running }))
+          throw new ServiceError(
+            "services.busy",
+            `${own} backups of deployers' volumes are waiting; try again later`,
+          );
         if (length >= jobLimits.running)
           throw new ServiceError("services.busy", `${length} backup operations are running; try again later`);
         // Only a full name, such as db.shop or db.shop/data, says which project it concerns.
-        const project = projectOfVolume(`${intent.subject}/`);
+        const project = intent.project ?? projectOfVolume(`${intent.subject}/`);
         return operations.begin(write, { ...intent, project: project === defaultProject ? null : project });
       }),
     );
+  }
+
+  get waiting(): Waiting {
+    if (this.#waiters.size === 0) return "none";
+    return [...this.#waiters].every(({ yields }) => yields) ? "yielding" : "others";
   }
 
   /** `signal` ends the wait for its turn. */
@@ -91,13 +113,20 @@ export class BackupLeader {
     job: Pick<Job, "begin">,
     work: () => Promise<Result>,
     signal: AbortSignal = this.volumes.signal,
+    yields = false,
   ): Promise<Result> {
     job.begin("waiting for another backup");
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const giveUp = (): void => reject(signal.reason);
+      const waiter = { yields };
+      this.#waiters.add(waiter);
+      const giveUp = (): void => {
+        this.#waiters.delete(waiter);
+        reject(signal.reason);
+      };
       signal.addEventListener("abort", giveUp);
       const result = this.#queue.run(() => {
+        this.#waiters.delete(waiter);
         signal.removeEventListener("abort", giveUp);
         signal.throwIfAborted();
         job.begin("starting");

@@ -1,17 +1,21 @@
 /** The backup commands as the leader performs them. The routes have checked the types of the arguments. */
 
+import type { Grant } from "../../../api/core/access.ts";
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../operations/shell/runner.ts";
+import type { Catalog } from "../../services/core/catalog.ts";
 import { assertNoneOf } from "../../services/core/project-operations.ts";
-import { conflict } from "../../spec/errors.ts";
-import { projectOf, resolveName } from "../../spec/names.ts";
-import { isHostPath, volumeId } from "../../spec/volumes.ts";
-import { findVolume, isLive, matchingVolume } from "../../volumes/core/groups.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { assertProject, forbidden, hasProject, projectOfVolume } from "../../spec/grant.ts";
+import { defaultProject, projectOf, resolveName } from "../../spec/names.ts";
+import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
+import { findVolume, groupOf, isLive, matchingVolume, writersOf } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
 import { backupKeys } from "../core/records.ts";
-import { listedId, projectAndName, underPresentIds } from "../core/renames.ts";
+import { removableBackups } from "../core/removal.ts";
+import { type FoundBackup, listedId, projectAndName, underPresentIds } from "../core/renames.ts";
 import { planServiceRestore, type ServiceRestoreRecord } from "../core/service-restore.ts";
 import { snapshotSourceOf } from "../core/snapshot-restore.ts";
 import { backupsOf } from "../core/snapshots.ts";
@@ -25,7 +29,7 @@ import type {
 } from "../core/views.ts";
 import { BackupRun } from "./backup-run.ts";
 import { Backups } from "./backups.ts";
-import type { Job } from "./jobs.ts";
+import { type Job, jobLimits } from "./jobs.ts";
 import { BackupLeader, type BackupModules } from "./leader.ts";
 import { requireSettings } from "./repository.ts";
 import { type RestoreOperation, VolumeRestore } from "./restores.ts";
@@ -89,16 +93,45 @@ export class BackupOperations {
   }
 
   /** `text` may also be the ID of a volume that was removed. */
-  async list(text: string | null): Promise<JobView> {
+  async list(text: string | null, grant?: Grant): Promise<JobView> {
     const leader = this.#leader;
+    if (text !== null) assertProject(grant, projectOfVolume(text), `the volume ID ${text}`);
     const known = text === null ? undefined : matchingVolume(text, leader.volumes.cluster.catalog);
+    if (grant && this.#leader.jobs.running >= jobLimits.running / 2)
+      throw new ServiceError("services.busy", "too many lists of backups are being read; try again later");
     return this.#start(async (job) => {
       job.begin("listing the backups");
-      const snapshots = await (await leader.open()).restic(leader.volumes.signal).snapshots();
-      const found = underPresentIds(backupsOf(snapshots), leader.volumes.cluster.catalog.allVolumes());
+      const found = (await this.#found()).filter(({ volume }) => hasProject(grant, projectOfVolume(volume)));
       const id = known ? volumeId(known) : text && (listedId(text, found) ?? text);
       job.add(found.filter(({ volume }) => id === null || volume === id));
     });
+  }
+
+  /** Runs a command of a deployer. A leader of an earlier release would ignore a grant among the arguments. */
+  async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
+    const [subject, second] = args as [string, never];
+    if (operation === "list") return this.list(subject, grant);
+    if (operation === "backUp") return this.backUp(subject, second, grant);
+    if (operation === "backUpProject") return this.backUpProject(subject, second, grant);
+    if (operation !== "job" && operation !== "watch") throw forbidden("this command needs the operator role");
+    const found = this.#runner.find(Number(subject));
+    // The ID of a job in memory is random, and only its caller knows it.
+    if (found && !(found.grant && hasProject(grant, found.project ?? defaultProject)))
+      throw new ServiceError("services.not-found", "backup job not found; see agent operation list");
+    return this.watch(subject, second ?? {});
+  }
+
+  async remove(subject: string, snapshots: readonly string[]): Promise<JobView> {
+    const leader = this.#leader;
+    const work = async (job: Job): Promise<void> => {
+      const existing = leader.volumes.cluster.catalog.allVolumes().map(volumeId);
+      const removed = removableBackups(subject, await this.#found(), existing).filter(({ snapshot }) =>
+        snapshots.includes(snapshot),
+      );
+      await new BackupRun(leader, job).forget([...new Set(removed.map(({ snapshot }) => snapshot))]);
+      job.add(removed);
+    };
+    return this.#start((job) => leader.exclusively(job, () => work(job)));
   }
 
   async run(user?: string): Promise<JobView> {
@@ -110,10 +143,28 @@ export class BackupOperations {
     return this.#start((job) => leader.exclusively(job, () => new BackupRun(leader, job).verify(readsAll)));
   }
 
-  async backUp(text: string, user?: string): Promise<JobView> {
+  async backUpProject(project: string, user?: string, grant?: Grant): Promise<JobView> {
+    const { catalog } = this.#leader.volumes.cluster;
+    assertProject(grant, project, project);
+    const volumes = catalog.allVolumes().filter(({ owner }) => projectOf(owner) === project);
+    for (const volume of volumes) assertWithinGrant(volume, grant, catalog);
+    // Before its first deploy, CI has nothing to save. An operator has more likely mistyped the name.
+    if (!grant && volumes.length + catalog.inProject(project).length === 0)
+      throw new ServiceError(
+        "services.not-found",
+        `project ${JSON.stringify(project)} not found; run agent project list`,
+      );
+    return this.#job(
+      await this.#backups.begin({ volume: null, project, ...(grant && { yields: true }) }, user, grant),
+    );
+  }
+
+  async backUp(text: string, user?: string, grant?: Grant): Promise<JobView> {
     const leader = this.#leader;
     const { catalog } = leader.volumes.cluster;
+    assertProject(grant, projectOfVolume(text), `the volume ID ${text}`);
     const volume = findVolume(text, catalog);
+    assertWithinGrant(volume, grant, catalog);
     const id = volumeId(volume);
     if (isHostPath(volume))
       throw conflict(`${id} is a host path, which is not backed up; use a named volume`);
@@ -121,7 +172,7 @@ export class BackupOperations {
       throw conflict(
         `the services of ${id} have turned backups off; remove that setting, or use agent volume export ${id} PATH`,
       );
-    return this.#job(await this.#backups.begin({ volume: id }, user));
+    return this.#job(await this.#backups.begin({ volume: id, ...(grant && { yields: true }) }, user, grant));
   }
 
   async restore(text: string, request: RestoreRequest, user?: string): Promise<JobView> {
@@ -182,6 +233,12 @@ export class BackupOperations {
     return this.#job(id);
   }
 
+  async #found(): Promise<FoundBackup[]> {
+    const { volumes } = this.#leader;
+    const snapshots = await (await this.#leader.open()).restic(volumes.signal).snapshots();
+    return underPresentIds(backupsOf(snapshots), volumes.cluster.catalog.allVolumes());
+  }
+
   #job(id: string | number): JobView {
     const operation = this.#runner.find(Number(id));
     return operation?.kind === "backup" || operation?.kind === "restore"
@@ -193,4 +250,11 @@ export class BackupOperations {
     requireSettings(this.#leader.registry);
     return this.#leader.jobs.start(work);
   }
+}
+
+/** A backup pauses every writer of the volume, and saves their other volumes too. */
+function assertWithinGrant(volume: Volume, grant: Grant | undefined, catalog: Catalog): void {
+  const services = groupOf(volume, catalog).flatMap((each) => [each.owner, ...writersOf(each, catalog)]);
+  for (const name of [volume.owner, ...services])
+    assertProject(grant, projectOf(name), `a service or volume that is backed up with ${volumeId(volume)}`);
 }

@@ -8,6 +8,7 @@ export interface BalancerHost {
   /** This host's subnet, such as 10.5.3.0/24. */
   readonly subnet: string;
   readonly gateway: string;
+  readonly machineId?: string;
 }
 
 export const frontendKinds = ["virtual", "tcp", "udp"] as const;
@@ -26,6 +27,8 @@ export interface Frontend {
   readonly healthy: readonly string[];
   /** Established connections to other targets are closed too. */
   readonly primaryOnly?: true;
+  /** A deployer's port, which gives way to the host's daemons. */
+  readonly yields?: true;
 }
 
 export interface FrontendChange {
@@ -41,6 +44,10 @@ export function idOf({ kind, key }: Pick<Frontend, "kind" | "key">): string {
 export function ipv4Of({ addresses }: Pick<Endpoint, "addresses">): string | undefined {
   const bytes = addresses.map(addressBytes).find((each) => each?.length === 4);
   return bytes ? addressText(bytes) : undefined;
+}
+
+function leftPortsOf({ leftTo = {} }: Endpoints, { machineId = "" }: BalancerHost): string[] {
+  return Object.keys(leftTo).filter((port) => leftTo[port]!.includes(machineId));
 }
 
 export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] {
@@ -62,7 +69,7 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
     frontends.push({ kind: "virtual", key, targets: addresses, healthy: addresses });
   for (const { hostPort, protocol, localOnly, address: bound } of portsIn(service)) {
     const address = bound && ipv4Of({ addresses: [bound] });
-    if (bound && !address) continue;
+    if ((bound && !address) || leftPortsOf(service, host).includes(`${hostPort}/${protocol}`)) continue;
     const targetsOf = ({ address, ports }: (typeof replicas)[number]): string[] =>
       ports
         .filter((each) => each.hostPort === hostPort && each.protocol === protocol)
@@ -71,7 +78,14 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
     if (localOnly && local.length === 0) continue;
     const healthy = [...new Set([...replicas.flatMap(targetsOf), ...local])];
     const targets = (local.length > 0 ? local : healthy).toSorted();
-    frontends.push({ kind: protocol, key: String(hostPort), targets, healthy, ...(address && { address }) });
+    frontends.push({
+      kind: protocol,
+      key: String(hostPort),
+      targets,
+      healthy,
+      ...(address && { address }),
+      ...(service.leftTo && { yields: true }),
+    });
   }
   return service.primaryOnly ? frontends.map((each) => ({ ...each, primaryOnly: true })) : frontends;
 }

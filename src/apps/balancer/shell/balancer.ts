@@ -29,6 +29,7 @@ const repairMs = 50;
 const servicesPerSlice = 100;
 
 export interface BalancerModules {
+  readonly machineId?: string;
   readonly directory: Pick<Directory, "services" | "revision" | "onChange">;
   readonly hosts: () => OverlayHosts | undefined;
   readonly libc: Libc;
@@ -83,7 +84,8 @@ export class Balancer {
 
   get host(): BalancerHost {
     const { networks, subnets, gateways } = this.#overlay;
-    return { network: networks[0]!, subnet: networkText(subnets[0]!), gateway: gateways[0]! };
+    const { machineId = "" } = this.#modules;
+    return { network: networks[0]!, subnet: networkText(subnets[0]!), gateway: gateways[0]!, machineId };
   }
 
   setOverlay(overlay: OverlayAddresses): void {
@@ -209,7 +211,7 @@ export class Balancer {
       await listeningPorts(
         this.#modules.libc,
         frontends.host.gateway,
-        this.#written?.frontends.active ?? new Set(),
+        this.#written?.frontends.active ?? new Map(),
       ),
     );
     const changes = this.#written ? removalOf(this.#written.frontends) : [];

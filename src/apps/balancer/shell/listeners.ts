@@ -22,21 +22,28 @@ type Protocol = keyof typeof listeningState;
 
 /**
  * Returns IDs such as `22/tcp`. Sockets on addresses where the port would not be published are left out. So are the
- * sockets of users other than root on ports that are already published: any user could otherwise take a service's traffic.
+ * sockets of users other than root on ports that are already published: any user could otherwise take a service's traffic. A port that
+ * `yields` also gives way to the accounts of daemons.
  */
 export async function listeningPorts(
   libc: Libc,
   gateway: string,
-  published: { has(id: string): boolean },
+  published: ReadonlyMap<string, { readonly yields?: true }>,
   protocols: readonly Protocol[] = ["tcp", "udp"],
 ): Promise<Set<string>> {
   const ports = new Set<string>();
   for (const protocol of protocols)
     for (const { address, port, uid } of fromNetlink(libc, protocol) ?? (await fromProc(protocol))) {
-      if (uid !== 0 && published.has(`${port}/${protocol}`)) continue;
+      const holder = published.get(`${port}/${protocol}`);
+      if (holder && uid !== 0 && !(holder.yields && isSystemUser(uid))) continue;
       if (conflicts(address, port, gateway)) ports.add(`${port}/${protocol}`);
     }
   return ports;
+}
+
+/** Outside the range of regular users and of user namespaces. See https://systemd.io/UIDS-GIDS/. */
+function isSystemUser(uid: number): boolean {
+  return uid < 1000 || (uid > 60_000 && uid < 65_536);
 }
 
 /** sock_diag(7), with `inet_diag_req_v2` and `inet_diag_msg`. Null if the kernel lacks it for this protocol. */

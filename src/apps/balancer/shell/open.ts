@@ -14,6 +14,7 @@ import type { ServiceExplanation } from "../core/explain.ts";
 import type { Balancer, BalancerModules } from "./balancer.ts";
 
 export interface BalancerOfAgentModules {
+  readonly machineId: string;
   readonly directory: Directory;
   readonly units: Pick<UnitsModule, "describe" | "machines">;
   readonly clock: Clock;

@@ -11,6 +11,8 @@ export interface ClientScope {
   readonly networks: readonly string[];
   readonly isInternal: boolean;
   readonly dnsServers: readonly string[];
+  /** See Membership.confined. */
+  readonly isConfined?: boolean;
 }
 
 export const openScope: ClientScope = {
@@ -66,7 +68,9 @@ export class Scopes {
     const own = fullName(name, scope.project);
     if (isBare && (exists(own) || this.#members.services.has(own)))
       return this.mayReach(own, scope) ? [own] : [];
-    const named = [...this.#byName.get(name)];
+    const isHidden = (service: string): boolean =>
+      isBare && scope.isConfined === true && ![scope.project, defaultProject].includes(projectOf(service));
+    const named = [...this.#byName.get(name)].filter((each) => !isHidden(each));
     const visible = named.filter(
       (each) => this.mayReach(each, scope) && namesOf(this.#members.services.get(each), scope).includes(name),
     );
@@ -85,11 +89,12 @@ export class Scopes {
     const { service, networks, isInternal } = access;
     const project = projectOf(service.name);
     return {
-      key: `${project} ${networks} ${isInternal}`,
+      key: `${project} ${networks} ${isInternal}${service.confined ? " confined" : ""}`,
       project,
       networks,
       isInternal,
       dnsServers: service.dnsServers,
+      ...(service.confined && { isConfined: true }),
     };
   }
 }

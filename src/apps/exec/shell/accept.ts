@@ -3,10 +3,12 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { WebSocketServer } from "ws";
+import { grantOf } from "../../../api/connection-user.ts";
 import { claimOf } from "../../../api/http-memory.ts";
 import { isStillAuthorized, upgradeHeadOf } from "../../../api/upgrades.ts";
 import { AgentError } from "../../../base/errors.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { grantKey, isWithinShare } from "../../spec/grant.ts";
 import { isStart, type Start, sessionLimits, sessionProtocol } from "../core/protocol.ts";
 import { heartbeatMs, Link, type LinkOptions, socketOptions } from "./link.ts";
 
@@ -56,18 +58,27 @@ export function startOf(link: Link): Promise<Start | null> {
 
 /** The sessions of one route. */
 export class Acceptor {
-  readonly #links = new Set<Link>();
+  /** With the `grantKey` of a deployer. */
+  readonly #links = new Map<Link, string | undefined>();
   readonly #serving = new Set<Promise<void>>();
 
   /** An AgentError from `serve` is sent to the client. Throws ServiceError before the handshake. */
   async accept(
-    { raw }: FastifyRequest,
+    request: FastifyRequest,
     reply: FastifyReply,
     serve: (link: Link, start: Start) => Promise<void>,
   ): Promise<void> {
+    const [{ raw }, grant] = [request, grantOf(request)];
+    const holder = grant && grantKey(grant);
     const [head, { socket }] = [upgradeHeadOf(raw), raw];
     if (!head)
       throw new ServiceError("services.invalid", "this route needs a WebSocket; use agent exec SERVICE");
+    const own = [...this.#links.values()].filter((each) => each === holder).length;
+    if (holder && !isWithinShare({ own, all: this.#links.size, limit: sessionLimits.sessions }))
+      throw new ServiceError(
+        "services.busy",
+        `these credentials have ${own} sessions, which is their share of the agent's limit; close one and try again`,
+      );
     if (this.#links.size >= sessionLimits.sessions)
       throw new ServiceError(
         "services.busy",
@@ -79,7 +90,7 @@ export class Acceptor {
     if (!link) return;
     // The window limits what is kept of the input.
     socket.on("data", (chunk: Buffer) => memory.consumed(chunk.length));
-    this.#links.add(link);
+    this.#links.set(link, holder);
     const recheck = setInterval(async () => {
       if (!(await isStillAuthorized(raw))) close(link, "the credentials no longer allow this session");
     }, heartbeatMs);
@@ -103,7 +114,7 @@ export class Acceptor {
 
   /** Resolves when the commands have ended. If the agent exited first, they would take that for the end of their input. */
   async closeAll(reason: string): Promise<void> {
-    for (const link of this.#links) close(link, reason);
+    for (const link of this.#links.keys()) close(link, reason);
     await Promise.allSettled(this.#serving);
   }
 }

@@ -1,24 +1,18 @@
 /** What the registry holds of images, and which images the cluster needs. See docs/internals/format-images.md. */
 
-import { type RecordKey, recordIn } from "../../../records/core/record.ts";
-import type { Registry } from "../../../units/core/registry.ts";
+import type { RecordKey } from "../../../records/core/record.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { prunedVersions } from "../../services/core/project-record.ts";
+import { type PushedTag, pushedTags, tagKey } from "../../services/core/pushed-tags.ts";
 import { type ServiceState, type Version, versionsInUse } from "../../services/core/records.ts";
-import { type ImageName, type ImagePin, imageText, isDigest, parseImage } from "../../spec/image.ts";
+import { type ImageName, type ImagePin, imageText, parseImage } from "../../spec/image.ts";
 import { isRunning, isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
 import { type Tool, toolImage, tools, toolVersion } from "./tools.ts";
 
 export const imageKeys = {
-  /** `name` is REPOSITORY:TAG. */
-  tag: (name: string): RecordKey<PushedTag> => `images/tags/${name}`,
+  tag: tagKey,
   logins: "images/logins" as RecordKey<{ readonly format: 1; readonly secretVersion: number }>,
 } as const;
-
-export interface PushedTag extends Pick<ImagePin, "digest" | "size" | "architectures"> {
-  readonly format: 1;
-  readonly pushedAt: number;
-}
 
 /** An image that a kept version, a pushed tag or a tool refers to. */
 export interface KnownImage {
@@ -33,22 +27,6 @@ export interface KnownImage {
   /** A version that has been rolled out uses it. */
   isDeployed: boolean;
   tool?: Tool;
-}
-
-export function pushedTag(registry: Registry, name: string): PushedTag | undefined {
-  const tag = recordIn(registry.records, imageKeys.tag(name)).value;
-  return tag?.format === 1 && isDigest(tag.digest) && Array.isArray(tag.architectures) ? tag : undefined;
-}
-
-export function pushedTags(registry: Registry): Map<string, PushedTag> {
-  const prefix = imageKeys.tag("");
-  const names = [...registry.records.keys()].filter((key) => key.startsWith(prefix));
-  return new Map(
-    names.flatMap((key) => {
-      const tag = pushedTag(registry, key.slice(prefix.length));
-      return tag ? [[key.slice(prefix.length), tag] as const] : [];
-    }),
-  );
 }
 
 export function pinOfTag({ digest, size, architectures }: PushedTag): ImagePin {

@@ -1,6 +1,7 @@
 /** The image and registry commands, which any server performs. Methods reject with AgentError. */
 import { AgentError } from "../../../base/errors.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
+import { pushedTag } from "../../services/core/pushed-tags.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import {
   familiarName,
@@ -12,7 +13,7 @@ import {
   shortDigest,
 } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
-import { imageKeys, type KnownImage, knownImages, pushedTag } from "../core/records.ts";
+import { imageKeys, type KnownImage, knownImages } from "../core/records.ts";
 import type { Login } from "../core/registry-settings.ts";
 import type { ImageList, LoginView, PruneResult } from "../core/views.ts";
 import type { Logins } from "./logins.ts";

@@ -4,10 +4,11 @@
  */
 import type { Grant } from "../../../api/core/access.ts";
 import { assertRepositoryUnprotected } from "../../services/core/confinement.ts";
-import { forbidden, hasProject, projectOfRepository } from "../../spec/grant.ts";
+import { pushedTags } from "../../services/core/pushed-tags.ts";
+import { forbidden, grantKey, hasProject, isWithinShare, projectOfRepository } from "../../spec/grant.ts";
 import { isDigest, shortDigest } from "../../spec/image.ts";
 import { ImageError } from "../core/errors.ts";
-import { parseDocument, partsOf } from "../core/manifest.ts";
+import { imageLimits, parseDocument, partsOf } from "../core/manifest.ts";
 import { tools } from "../core/tools.ts";
 import { digestOf } from "./content-store.ts";
 import type { Destination } from "./distribution.ts";
@@ -24,7 +25,7 @@ export function grantedPushes(
 ): (grant: Grant) => Destination {
   const uploaded = new Set<string>();
   return (grant) => {
-    const keyOf = (digest: string): string => `${grant.projects.join()} ${digest}`;
+    const keyOf = (digest: string): string => `${grantKey(grant)} ${digest}`;
     const has = (digest: string): boolean => uploaded.has(keyOf(digest));
     const add = (digest: string): void => {
       uploaded.add(keyOf(digest));
@@ -52,9 +53,21 @@ export function grantedPushes(
           );
         await records.sync();
         assertRepositoryUnprotected(repository, tools.flatMap(chosenImages), records.catalog);
+        if (!isDigest(reference)) assertTagWithinShare(`${repository}:${reference}`, grant, records);
         await pushes.putManifest(repository, reference, bytes);
         add(digestOf(bytes));
       },
     };
   };
+}
+
+function assertTagWithinShare(name: string, grant: Grant, { registry }: ImageRecords): void {
+  const names = [...pushedTags(registry).keys()];
+  const own = names.filter((each) => hasProject(grant, projectOfRepository(each))).length;
+  if (names.includes(name) || isWithinShare({ own, all: names.length, limit: imageLimits.pushedTags }))
+    return;
+  throw new ImageError(
+    "images.invalid",
+    `these credentials have ${own} pushed tags, which is their share of the cluster's limit; remove some with agent image remove`,
+  );
 }

@@ -1,9 +1,13 @@
 /** Accepts pushed images. A push is acknowledged only when a second host has the image. */
 import { AgentError } from "../../../base/errors.ts";
+import { type PushedTag, pushedTag, pushedTags } from "../../services/core/pushed-tags.ts";
+import { keptMs } from "../../services/core/records.ts";
+import { projectOfRepository } from "../../spec/grant.ts";
 import { imagesFeature, isDigest, shortDigest } from "../../spec/image.ts";
+import { defaultProject } from "../../spec/names.ts";
 import { ImageError } from "../core/errors.ts";
 import { imageLimits, nestedIndex, parseDocument, partsOf } from "../core/manifest.ts";
-import { imageKeys, knownImages, type PushedTag, pushedTag, pushedTags } from "../core/records.ts";
+import { imageKeys, knownImages } from "../core/records.ts";
 import type { ImageCache } from "./cache.ts";
 import { digestOf, mismatch } from "./content-store.ts";
 import type { Destination } from "./distribution.ts";
@@ -96,7 +100,11 @@ export class Pushes implements Destination {
     await this.#cache.complete(digest, pushed, []);
     const facts = await this.#resolver.describe(digest, pushed, clusterArchitectures(hosts));
     await this.copyElsewhere(digest, hosts);
-    const tag: PushedTag = { format: 1, digest, ...facts, pushedAt: Math.floor(clock.wallMs()) };
+    const pushedAt = Math.floor(clock.wallMs());
+    const expiry = projectOfRepository(repository) !== defaultProject && {
+      keptUntil: pushedAt + keptMs.removed,
+    };
+    const tag: PushedTag = { format: 1, digest, ...facts, pushedAt, ...expiry };
     await records.update(imageKeys.tag(name), () => tag);
   }
 

@@ -1,6 +1,7 @@
 /** Finds the exact image that a name means, on the leader. */
 import { AgentError } from "../../../base/errors.ts";
 import type { ImageLookup, RegistryAccess } from "../../services/core/image-choice.ts";
+import { pushedTag } from "../../services/core/pushed-tags.ts";
 import {
   architectureIn,
   type ImageName,
@@ -23,7 +24,7 @@ import {
   sizeOf,
   wrongArchitecture,
 } from "../core/manifest.ts";
-import { imagesFromElsewhere, knownImages, knownUnder, pinOfTag, pushedTag } from "../core/records.ts";
+import { imagesFromElsewhere, knownImages, knownUnder, pinOfTag } from "../core/records.ts";
 import type { ImageCache, Origin } from "./cache.ts";
 import { mismatch } from "./content-store.ts";
 import type { Peer } from "./peers.ts";

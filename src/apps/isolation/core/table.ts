@@ -20,6 +20,9 @@ export interface FilterHost {
 
 const table = `${isolationTable.family} ${isolationTable.name}`;
 
+/** Where clouds serve a host's credentials. Over IPv6, AWS uses a unique local address. */
+const linkLocal: Readonly<Record<string, string>> = { ip: "169.254.0.0/16", ip6: "fe80::/10, fd00:ec2::254" };
+
 const ipOf = (address: string): string => (familyOf(address) === "ipv4" ? "ip" : "ip6");
 /** A number as nft writes a packet priority. */
 const priority = (value: number): string => `${(value >>> 16).toString(16)}:${(value & 0xffff).toString(16)}`;
@@ -54,7 +57,7 @@ export function emptyTable({ network, gateway, subnets, tunnelPort, servers = []
   return `add table ${table}
 delete table ${table}
 table ${table} {
-${both((ip, type) => `set ${ip}_isolated { type ${type}; }\nset ${ip}_outbound { type ${type}; }`)}
+${both((ip, type) => `set ${ip}_isolated { type ${type}; }\nset ${ip}_outbound { type ${type}; }\nset ${ip}_no_link_local { type ${type}; }`)}
 ${both((ip, type) => `map ${ip}_networks { type ${type} . classid : classid; }\nset ${ip}_members { type ${type} . classid; }`)}
 set store_clients { type ipv4_addr; }
 set published { type ipv4_addr . inet_proto . inet_service; }
@@ -71,6 +74,7 @@ chain inbound {
   counter drop comment "no common network"
 }
 chain outbound {
+  ${both((ip) => `${ip} saddr @${ip}_no_link_local ${ip} daddr { ${linkLocal[ip]} } counter reject comment "link-local address"`)}
   ${both((ip) => `${ip} saddr @${ip}_outbound return`)}
   ${isDns} return
   ${servers.map((server) => `ip saddr @store_clients ip daddr ${server} tcp dport ${clientPort} return`).join("\n")}
@@ -125,6 +129,7 @@ export class FilterUpdates {
   /** By address, each as `SET KEY[ : VALUE]`. */
   readonly #elements = new Map<string, ReadonlySet<string>>();
   readonly #networkNumbers = new Map<string, number>();
+  #lastNumber = 0;
 
   /** Empty if the kernel needs no change. */
   commands(addresses: Iterable<string>, accessOf: (address: string) => Access | undefined): string {
@@ -139,7 +144,15 @@ export class FilterUpdates {
       if (wanted.size > 0) this.#elements.set(address, wanted);
       else this.#elements.delete(address);
     }
+    if (this.#networkNumbers.size > 2 * networksMax * this.#elements.size) this.#forgetUnusedNetworks();
     return elementCommands("delete", deleted) + elementCommands("add", added);
+  }
+
+  #forgetUnusedNetworks(): void {
+    const elements = [...this.#elements.values()].flatMap((each) => [...each]);
+    const used = new Set(elements.map((element) => element.split(" ").at(-1)));
+    for (const [name, number] of this.#networkNumbers)
+      if (!used.has(priority(number))) this.#networkNumbers.delete(name);
   }
 
   *#elementsOf(address: string, access: Access | undefined): Generator<string> {
@@ -147,9 +160,10 @@ export class FilterUpdates {
     const ip = ipOf(address);
     yield `${ip}_isolated ${address}`;
     if (!access.isInternal) yield `${ip}_outbound ${address}`;
+    if (access.blocksLinkLocal) yield `${ip}_no_link_local ${address}`;
     if (access.storeAccess && ip === "ip") yield `store_clients ${address}`;
     for (const [slot, name] of access.networks.entries()) {
-      if (!this.#networkNumbers.has(name)) this.#networkNumbers.set(name, this.#networkNumbers.size + 1);
+      if (!this.#networkNumbers.has(name)) this.#networkNumbers.set(name, ++this.#lastNumber);
       const number = priority(this.#networkNumbers.get(name)!);
       yield `${ip}_networks ${address} . ${priority(slot + 1)} : ${number}`;
       yield `${ip}_members ${address} . ${number}`;

@@ -37,10 +37,12 @@ export interface LogQuery {
   readonly follow: boolean;
   /** Includes what systemd and podman log about starts and stops. */
   readonly system?: true;
+  /** Stands for the grant of a deployer, whose streams every host counts. */
+  readonly holder?: string | undefined;
 }
 
-export function queryText({ lines, since, follow, system }: LogQuery): string {
-  return `lines=${lines}&since=${since}&follow=${follow}${system ? "&system=true" : ""}`;
+export function queryText({ lines, since, follow, system, holder }: LogQuery): string {
+  return `lines=${lines}&since=${since}&follow=${follow}${system ? "&system=true" : ""}${holder ? `&holder=${encodeURIComponent(holder)}` : ""}`;
 }
 
 /** Throws ServiceError. */

@@ -5,7 +5,7 @@ import type { Grant } from "../../../api/core/access.ts";
 import { repeat } from "../../../base/repeat.ts";
 import type { PassHolder } from "../../../units/shell/ports.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { visibleServices } from "../../spec/grant.ts";
+import { grantKey, isWithinShare, visibleServices } from "../../spec/grant.ts";
 import { ingressUnits } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
@@ -33,7 +33,8 @@ export class LogStreams {
   readonly #machineId: string;
   readonly #modules: LogStreamsModules;
   readonly #remote: RemoteLogs;
-  readonly #open = { cluster: 0, host: 0 };
+  /** The holder of each open stream. */
+  readonly #open: Record<"cluster" | "host", (string | undefined)[]> = { cluster: [], host: [] };
 
   constructor(options: { readonly machineId: string }, modules: LogStreamsModules) {
     this.#machineId = options.machineId;
@@ -45,12 +46,13 @@ export class LogStreams {
     const name = grant
       ? grantedName(typed, grant, await this.#modules.services())
       : await this.#fullName(typed);
-    const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
+    const holder = grant && grantKey(grant);
+    const request = { query: { ...parseLogQuery(given), holder }, target: await this.#resolve(name) };
     const streamOf: MergeModules["streamOf"] = (host, query, signal, emit) =>
       host.machineId === this.#machineId
         ? streamHostLogs({ target: request.target, query, signal }, emit, this.#modules)
         : this.#remote.stream({ host, name, query, signal }, emit);
-    return this.#serve("cluster", (emit, signal) =>
+    return this.#serve("cluster", holder, (emit, signal) =>
       new LogMerge({ ...request, signal }, emit, { ...this.#modules, streamOf }).run(),
     );
   }
@@ -60,7 +62,10 @@ export class LogStreams {
     if (given.machine !== undefined && given.machine !== this.#machineId)
       throw conflict("its client URL leads to another host; set --advertise-client-urls on it");
     const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
-    return this.#serve("host", (emit, signal) => streamHostLogs({ ...request, signal }, emit, this.#modules));
+    const holder = typeof given.holder === "string" ? given.holder : undefined;
+    return this.#serve("host", holder, (emit, signal) =>
+      streamHostLogs({ ...request, signal }, emit, this.#modules),
+    );
   }
 
   /** Adds the project to the bare name of a service or replica. A project's own name stands for all its services. */
@@ -98,14 +103,22 @@ export class LogStreams {
 
   #serve(
     route: "cluster" | "host",
+    holder: string | undefined,
     produce: (emit: Emit<object>, signal: AbortSignal) => Promise<void>,
   ): Readable {
-    if (this.#open[route] >= logLimits.streams)
+    const open = this.#open[route];
+    const own = open.filter((each) => each === holder).length;
+    if (holder && !isWithinShare({ own, all: open.length, limit: logLimits.streams }))
+      throw new ServiceError(
+        "services.busy",
+        `these credentials have ${own} log streams, which is their share of the agent's limit; close one and try again`,
+      );
+    if (open.length >= logLimits.streams)
       throw new ServiceError(
         "services.busy",
         `the agent already serves ${logLimits.streams} log streams; close one and try again`,
       );
-    this.#open[route]++;
+    open.push(holder);
     const body = new PassThrough();
     const ended = new AbortController();
     // There is a listener for each host.
@@ -135,7 +148,7 @@ export class LogStreams {
     void write("");
     void produce((record) => write(JSON.stringify(record)), ended.signal).then(() => {
       end();
-      this.#open[route]--;
+      open.splice(open.indexOf(holder), 1);
     });
     return body;
   }

@@ -199,6 +199,14 @@ export class ReplicaMonitor {
     this.#result = null;
   }
 
+  /** Fails the present run, and asks for its stop. False if there is none. */
+  abort(cause: Cause, now: number): boolean {
+    if (this.#phase !== "started") return false;
+    this.#fail(cause, now);
+    if (!this.#result) this.#stopAt = now;
+    return true;
+  }
+
   finish(result: JobResult): void {
     this.#enter("finished");
     this.#result = result;

@@ -90,7 +90,6 @@ const plainFlags = {
   groups: "group-add",
   labels: "label",
   annotations: "annotation",
-  oomScore: "oom-score-adj",
   timeZone: "tz",
   tty: "tty",
   stdinOpen: "interactive",
@@ -139,7 +138,8 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
   const { pidsLimit, cpuShares, cpuSet } = container;
   // The unit's cgroup also holds the threads of podman and conmon.
   if (pidsLimit && !limitsPids(host)) lines.push(["TasksMax", `${pidsLimit + 32}`]);
-  if (cpuShares) lines.push(["CPUWeight", `${Math.min(10_000, Math.ceil(cpuShares / 10.24))}`]);
+  if (cpuShares && !unit.settings.lowPriority)
+    lines.push(["CPUWeight", `${Math.min(10_000, Math.ceil(cpuShares / 10.24))}`]);
   if (cpuSet) lines.push(["AllowedCPUs", cpuSet]);
   if (host.driver === "systemd") lines.push(["Delegate", "yes"]);
   const notifies = unit.settings.health?.probe.type === "notify";
@@ -155,6 +155,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
   const isOverlay = settings.network === "overlay";
   const isInside = startsInNamespace(unit, container);
   const isDetached = detaches(unit, container, host);
+  const oomScore = oomScoreOf(settings, container);
   const words = [
     ...(host.runtimePath ? [`--runtime=${host.runtimePath}`] : []),
     "run",
@@ -195,6 +196,7 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     ...Object.entries(plainFlags).flatMap(([field, flag]) =>
       [container[field as keyof typeof plainFlags] ?? []].flat().map((value) => `--${flag}=${value}`),
     ),
+    oomScore !== undefined && `--oom-score-adj=${oomScore}`,
     settings.secrets.some(({ variable }) => variable) && `--env-file=${files.secretVariables}`,
     ...mountArguments(unit, container, host),
     ...(settings.storeAccess ? storeArguments(unit, host) : []),
@@ -211,6 +213,16 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     ...(command ?? []),
   ];
   return words.filter((word) => word !== false);
+}
+
+/** When memory runs out, the kernel chooses a deployer's container before an operator's, unless that is much larger. */
+function oomScoreOf(
+  { confined, lowPriority }: ReplicaSettings,
+  { oomScore }: ContainerSpec,
+): number | undefined {
+  if (lowPriority) return 1000;
+  // Only an operator can set a negative score.
+  return confined && (oomScore ?? 0) >= 0 ? Math.max(oomScore ?? 0, 300) : oomScore;
 }
 
 function storeArguments(unit: ReplicaUnit, { driver }: RenderHost): string[] {

@@ -52,12 +52,19 @@ function defaultLines(settings: ReplicaSettings, { driver }: RenderHost): Line[]
   if (settings.slot && !container) lines.push(["Environment", `ARGOSY_SLOT=${settings.slot}`]);
   if (memoryBytes) lines.push(["MemorySwapMax", "0"]);
   if (driver !== "systemd") return lines;
-  // More than journald can take. Older versions of systemd read 0 as the host's default, not as unlimited.
-  lines.push(["LogRateLimitIntervalSec", "1s"], ["LogRateLimitBurst", "10000000"]);
+  const [interval, burst] = logRateOf(settings);
+  lines.push(["LogRateLimitIntervalSec", interval], ["LogRateLimitBurst", `${burst}`]);
   // journald reads these with a unit's first line, and uses the host's limit if the unit has ended by then.
   if (mode === "job" && settings.runtime) lines.push(["ExecStopPost", "-+timeout 9 journalctl --sync"]);
   if (container) lines.push(["SyslogLevelPrefix", "no"], ["SyslogIdentifier", "podman"]);
   return lines;
+}
+
+/** A deployer's flood of lines would push those of other projects out of the journal. */
+function logRateOf({ confined, lowPriority }: ReplicaSettings): [interval: string, lines: number] {
+  if (confined) return [lowPriority ? "10min" : "1min", 10_000];
+  // More than journald can take. Older versions of systemd read 0 as the host's default, not as unlimited.
+  return ["1s", 10_000_000];
 }
 
 function lifeCycleLines(unit: ReplicaUnit): Line[] {

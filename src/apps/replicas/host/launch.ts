@@ -119,6 +119,9 @@ export class Launch {
 
   #verdict(): GateVerdict {
     const { unit, host } = this.#context;
+    // A one-off replica can delete the files.
+    const fullDisk = !unit.settings.oneOff && host.fullDiskStops.get(unit.settings.service);
+    if (fullDisk) return { type: "wait", problem: fullDisk };
     const earlier = predecessorOf(this.#context);
     if (earlier) {
       const problem = `waiting for ${earlier.name} to stop, because it has the data of the image's VOLUME`;

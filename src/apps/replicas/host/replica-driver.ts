@@ -13,6 +13,7 @@ import { runnableOptions, serviceOfName, settingsOf } from "../../spec/replica-u
 import { settingFeatures } from "../../spec/settings.ts";
 import { podIdOf, runFilesOf } from "../core/unit.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
+import type { DiskGuard } from "./disk-guard.ts";
 import { HostInspector } from "./host-facts.ts";
 import { ImageVolumeCollector } from "./image-volumes.ts";
 import { LocalReplicas } from "./local-replicas.ts";
@@ -41,6 +42,7 @@ export class ReplicaDriver implements UnitDriver {
   #pruneAt = 0;
   readonly #closed = new AbortController();
   #linkWatch: Promise<void> | null = null;
+  #diskGuard: DiskGuard | null = null;
 
   constructor(options: ReplicaHostOptions, modules: ReplicaHostModules & { inner: UnitDriver }) {
     this.#inner = modules.inner;
@@ -54,6 +56,7 @@ export class ReplicaDriver implements UnitDriver {
       inspector: new HostInspector(options, commands),
       inspections: new Map(),
       checkedImages: new Map(),
+      fullDiskStops: new Map(),
       records: new Records(join(options.dataDir, "replicas"), { isDurable: false }),
       jobs: new Records(join(options.dataDir, "replicas", "jobs"), { isDurable: true }),
       podSteps: new SerialQueue(),
@@ -150,7 +153,16 @@ export class ReplicaDriver implements UnitDriver {
     this.#replicas.set(name, replica);
     if (settings.network === "overlay") this.#linkWatch ??= this.#watchLinks();
     if (settings.oneOff) this.#endUnattached(replica);
+    if (settings.confined) await this.#guardDisks();
     return replica;
+  }
+
+  async #guardDisks(): Promise<void> {
+    const { DiskGuard } = await import("./disk-guard.ts");
+    const confined = (): Replica[] =>
+      [...this.#replicas.values()].filter(({ unit }) => unit.settings.confined);
+    this.#diskGuard ??= new DiskGuard(this.#host, confined, this.#closed.signal);
+    this.#diskGuard.wake();
   }
 
   /** Its session may never arrive, or may have ended with an earlier agent. */

@@ -124,6 +124,8 @@ export interface ReplicaHost extends ReplicaHostOptions, ReplicaHostModules {
   readonly pulls: Map<string, Promise<Failure | null>>;
   /** By service: the image and mount points that last passed `checkImageDevices`. */
   readonly checkedImages: Map<string, string>;
+  /** By service: why disk-guard.ts keeps its replicas stopped. Call `local.changed` after deleting an entry. */
+  readonly fullDiskStops: Map<string, string>;
   /** Changes to namespaces, by pod. */
   readonly podSteps: SerialQueue;
   readonly stateChanged: (unit: string, state: SystemdState) => void;

@@ -10,7 +10,7 @@ import type { ImageData } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
-import { configuresNetwork, type ReplicaUnit, serviceOption } from "../core/unit.ts";
+import { configuresNetwork, type ImageVolume, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { checkImageMetadata } from "./image-facts.ts";
@@ -22,7 +22,7 @@ import type { ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
 import { ReplicaResources } from "./resources.ts";
-import { createdContainer, ranOutOfMemory } from "./run-files.ts";
+import { containerPidOf, createdContainer, ranOutOfMemory } from "./run-files.ts";
 
 const problemLengthMax = 500;
 
@@ -75,6 +75,10 @@ export class Replica implements LocalReplica {
     return this.#resources.imageData;
   }
 
+  get imageVolumes(): readonly ImageVolume[] {
+    return this.#resources.record.imageVolumes ?? [];
+  }
+
   get mayRun(): boolean {
     const isLaunching = [...this.#launches].some(({ holdsVolumes }) => holdsVolumes);
     return isLaunching || this.#resources.isStarted || this.#monitor.isUnitActive;
@@ -96,6 +100,18 @@ export class Replica implements LocalReplica {
   end(): void {
     if (this.#monitor.isStopped || this.#monitor.result) return;
     this.#monitor.finish({ health: "succeeded" });
+    this.#advance();
+  }
+
+  /** Ends the container without a grace period, in which it could go on writing. It counts as a failed run. */
+  kill(problem: string): void {
+    if (!this.#monitor.abort({ problem }, this.#host.clock.now())) return;
+    const pid = containerPidOf(this.#unit);
+    try {
+      if (pid) process.kill(pid, "SIGKILL");
+    } catch {
+      // It has just ended.
+    }
     this.#advance();
   }
 

@@ -145,3 +145,9 @@ async function writeSecrets(
   }
   await publish(directory, 0o755);
 }
+
+/** Of the container's first process; null unless one runs. */
+export function containerPidOf({ files }: ReplicaUnit): number | null {
+  const pid = Number(readOrEmpty(files.containerPid));
+  return Number.isSafeInteger(pid) && pid > 1 ? pid : null;
+}

@@ -11,6 +11,8 @@ export interface SecretView {
   readonly version: number;
   readonly createdAt: number;
   readonly updatedAt: number;
+  /** A deployer has written the current value. */
+  readonly byDeployer?: true;
 }
 
 /** The response to PUT /secrets/NAME (`{ value }`), with the rollouts that it started. */

@@ -1,4 +1,6 @@
 /** Versioned, encrypted secrets in the store (docs/internals/format-trust.md). */
+
+import type { Grant } from "../../../api/core/access.ts";
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { RecordKey } from "../../../records/core/record.ts";
@@ -6,6 +8,7 @@ import { readRecord, recordOf, updateRecords, writerTo } from "../../../records/
 import type { Init, KeyValue, KvClient, RequestOp } from "../../../store/kv.ts";
 import { put } from "../../../units/core/registry-writes.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import { hasProject, isWithinShare, projectOfSecret } from "../../spec/grant.ts";
 import { checkedSecretName, checkSecretSize, type SecretView, secretLimits } from "../core/model.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 
@@ -97,10 +100,11 @@ export class Secrets {
     checkSecretSize(value.length);
   }
 
-  async set(name: string, value: Uint8Array): Promise<SecretView> {
+  /** `grant` is that of a deployer that writes the value. */
+  async set(name: string, value: Uint8Array, grant?: Grant): Promise<SecretView> {
     return (await this.currentVersions([name])).has(name)
-      ? this.update(name, value)
-      : this.create(name, value);
+      ? this.update(name, value, grant)
+      : this.create(name, value, grant);
   }
 
   async read(name: string, version: number): Promise<Uint8Array> {
@@ -134,18 +138,24 @@ export class Secrets {
     );
   }
 
-  create(name: string, value: Uint8Array): Promise<SecretView> {
-    return this.#write(name, value, ({ current, count }) => {
+  async create(name: string, value: Uint8Array, grant?: Grant): Promise<SecretView> {
+    const own =
+      grant && (await this.list()).filter((each) => hasProject(grant, projectOfSecret(each.name))).length;
+    return this.#write(name, value, grant, ({ current, count }) => {
       if (current)
         throw conflict(`the secret ${name} already exists; change it with agent secret update ${name}`);
+      if (own !== undefined && !isWithinShare({ own, all: count, limit: secretLimits.secrets }))
+        throw conflict(
+          `these credentials have ${own} secrets, which is their share of the cluster's limit; remove some with agent secret remove NAME`,
+        );
       if (count >= secretLimits.secrets)
         throw conflict(`there are already ${count} secrets; remove some with agent secret remove NAME`);
     });
   }
 
   /** Earlier versions stay until `prune` deletes them. */
-  update(name: string, value: Uint8Array): Promise<SecretView> {
-    return this.#write(name, value, ({ current }) => {
+  update(name: string, value: Uint8Array, grant?: Grant): Promise<SecretView> {
+    return this.#write(name, value, grant, ({ current }) => {
       if (!current) throw notFound(name);
     });
   }
@@ -197,13 +207,19 @@ export class Secrets {
     }
   }
 
-  async #write(name: string, value: Uint8Array, check: (before: Before) => void): Promise<SecretView> {
+  async #write(
+    name: string,
+    value: Uint8Array,
+    grant: Grant | undefined,
+    check: (before: Before) => void,
+  ): Promise<SecretView> {
     return this.#change(checkedSecretName(name), (before) => {
       checkSecretSize(value.length);
       check(before);
       const { current, nextVersion: version } = before;
       const updatedAt = Math.round(this.#clock.wallMs());
-      const view = { name, version, createdAt: current?.createdAt ?? updatedAt, updatedAt };
+      const createdAt = current?.createdAt ?? updatedAt;
+      const view: SecretView = { name, version, createdAt, updatedAt, ...(grant && { byDeployer: true }) };
       const puts = [
         { key: nameKey(name), value: utf8.encode(JSON.stringify(view)) },
         { key: valueKey(name, version), value: encrypt(before.clusterKey, labelOf(name, version), value) },

@@ -45,6 +45,7 @@ const summary: PropertiesOf<ProjectSummary> = {
   source: nullable(
     object({ path, profiles: list(text("debug")), services: list(name, "Also those of inactive profiles") }),
   ),
+  expiresAt: optional(time),
   operation: nullable(operationId),
   services: list(serviceSummary),
   volumes: list(text("db.shop/data")),

@@ -197,10 +197,23 @@ export class Catalog {
     return this.registry.records.get(recordKeys.endpoints(service))?.revision ?? 0;
   }
 
+  /** The services that have remains. */
+  removedNames(): string[] {
+    return this.namesUnder(recordKeys.removed(""));
+  }
+
+  /** The rest of each record's key that has this prefix. */
+  namesUnder(prefix: string): string[] {
+    return [...this.registry.records.keys()].flatMap((key) =>
+      key.startsWith(prefix) ? key.slice(prefix.length) : [],
+    );
+  }
+
   remains(service: string): Remains | undefined {
     return this.#read<Remains>(recordKeys.removed(service), (value) => {
-      const { homes, nextSerial } = (value ?? {}) as Partial<Remains>;
-      return Array.isArray(homes) && Number.isFinite(nextSerial);
+      const { homes, nextSerial, claims, builtTags = [] } = (value ?? {}) as Partial<Remains>;
+      const lists = [homes, builtTags, ...(claims ? [claims.hosts, claims.ports] : [])];
+      return lists.every(Array.isArray) && Number.isFinite(nextSerial);
     });
   }
 

@@ -4,33 +4,31 @@
  * 1. A deployer starts, changes and enters only versions within the baseline (spec/baseline.ts).
  * 2. Any other service is protected. Its volumes, pod, secrets and image are too, because their contents could control it.
  *    So are the secrets and images of the ingress and of backups.
- * 3. Host names, ports and networks belong to the project that has them first. A project keeps those that an operator gave it.
+ * 3. It takes no name that another project owns (claims.ts), and stays within its budget (budget.ts).
  */
 
 import type { Grant } from "../../../api/core/access.ts";
 import type { Application } from "../../spec/application.ts";
 import { type Violation, violationOf } from "../../spec/baseline.ts";
+import { diffOf } from "../../spec/diff.ts";
 import { assertProject, forbidden, projectOfRepository } from "../../spec/grant.ts";
 import { parseImage, pushedRepository } from "../../spec/image.ts";
 import { ingressFlagOfSecret } from "../../spec/ingress.ts";
 import { projectOf } from "../../spec/names.ts";
-import { hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../spec/volumes.ts";
+import { assertWithinBudget } from "./budget.ts";
 import type { Catalog } from "./catalog.ts";
-import { invalid } from "./guards.ts";
-import { prunedVersions } from "./project-record.ts";
+import { assertClaimsFree } from "./claims.ts";
+import type { Cluster } from "./observe.ts";
 import { type ProjectDeploy, selectionOf } from "./projects.ts";
-import type { Version } from "./records.ts";
-import { ingressPortOf, otherVersions } from "./routes.ts";
+import { type Version, withReplicas } from "./records.ts";
+import { otherVersions } from "./routes.ts";
 import { changesStandby } from "./standby.ts";
-import { hostPortsOf, publishedPortsOf } from "./template.ts";
 import type { Edit } from "./writes.ts";
 
 type Running = Pick<Version, "spec" | "network">;
-
-const firstUnprivilegedPort = 1024;
 
 function violationIn({ spec, network }: Running, { registry }: Catalog): Violation | undefined {
   const ofIngress = secretNamesOf(spec).find((name) => ingressFlagOfSecret(name, registry.records));
@@ -82,41 +80,70 @@ export function assertAllowed(version: Running, catalog: Catalog): void {
     });
 }
 
-export function assertUnprotected(name: string, catalog: Catalog, advice = ""): void {
+/** Why only an operator may change the service; undefined if a deployer may. */
+export function protectionOf(name: string, catalog: Catalog): string | undefined {
   for (const number of activeVersions(name, catalog)) {
     const version = catalog.version(name, number);
     const what = version
       ? (violationIn(version, catalog) ?? sharedWithProtected(version.spec, catalog))?.what
       : "unknown settings";
-    if (what)
-      throw forbidden(
-        `version ${number} of ${name} uses ${what}, so only an operator may change or enter it${advice}`,
-      );
+    if (what) return `version ${number} of ${name} uses ${what}, so only an operator may change or enter it`;
   }
+  return undefined;
+}
+
+export function assertUnprotected(name: string, catalog: Catalog): void {
+  const protection = protectionOf(name, catalog);
+  if (protection) throw forbidden(protection);
+}
+
+/** A deployer's file may have a protected service as it is deployed. `spec` has its stored names. */
+export function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
+  const state = catalog.state(spec.name)!;
+  const deployed = state.removing ? undefined : catalog.version(spec.name, state.stable?.version);
+  // The number may be that of the operator's file, or that of a later scale.
+  const replicas = spec.replicas === deployed?.spec.replicas ? spec.replicas : state.stable?.replicas;
+  const diff = deployed && diffOf({ ...deployed.spec, replicas: replicas! }, withoutStartPeriodFlag(spec));
+  if (diff?.length === 0) return;
+  // The values may be passwords, and this text ends up in the logs of CI.
+  const settings = [...new Set(diff?.map((line) => /^. ([^:=]*)/.exec(line)![1]))].slice(0, 5).join(", ");
+  const difference = settings && `, and the file differs in ${settings}`;
+  throw forbidden(
+    `${protectionOf(spec.name, catalog)}${difference}; let an operator deploy it with -p first, or name the other services with --service`,
+  );
 }
 
 /** Comes before the checks for all callers, whose errors and notes name the services of other projects. */
-export function assertDeployAllowed(deploy: ProjectDeploy, application: Application, catalog: Catalog): void {
+export function assertDeployAllowed(
+  deploy: ProjectDeploy,
+  application: Application,
+  grant: Grant,
+  catalog: Catalog,
+): void {
   const selection = selectionOf(deploy, application, catalog);
-  for (const spec of deploy.specs.filter(({ name }) => selection?.has(name) ?? true)) {
-    assertUnprotected(spec.name, catalog, "; name the other services with --service");
-    assertClaimsFree(spec, catalog, application.labelRoutes);
-  }
+  for (const spec of deploy.specs.filter(({ name }) => selection?.has(name) ?? true))
+    assertClaimsFree(spec, grant, catalog, application.labelRoutes);
   // The ports and routes of pruned services count as free.
   for (const name of application.prune ? deploy.orphans : []) assertUnprotected(name, catalog);
 }
 
 /** The last check of every command, on what it is about to write. */
-export function assertEditAllowed({ state, version }: Edit, grant: Grant, catalog: Catalog): void {
-  assertProject(grant, projectOf(state.name), "a service of the same rollout");
-  assertUnprotected(state.name, catalog);
-  const target = version ?? catalog.version(state.name, state.target.version);
-  if (!target || state.removing) return;
-  assertAllowed(target, catalog);
-  const isNewTarget = state.target.version !== catalog.state(state.name)?.target.version;
-  if (isNewTarget && changesStandby(target.spec, catalog))
-    throw forbidden(`that would change the standby of ${state.name}, which needs the operator role`);
-  assertClaimsFree(target.spec, catalog);
+export function assertEditsAllowed(edits: readonly Edit[], grant: Grant, cluster: Cluster): void {
+  const { catalog } = cluster;
+  const goals = edits.flatMap(({ state, version }): Version | [] => {
+    assertProject(grant, projectOf(state.name), "a service of the same rollout");
+    assertUnprotected(state.name, catalog);
+    const target = version ?? catalog.version(state.name, state.target.version);
+    if (!target || state.removing) return [];
+    assertAllowed(target, catalog);
+    const before = catalog.state(state.name)?.target;
+    const isNewTarget = state.target.version !== before?.version;
+    if (isNewTarget && changesStandby(target.spec, catalog))
+      throw forbidden(`that would change the standby of ${state.name}, which needs the operator role`);
+    assertClaimsFree(target.spec, grant, catalog);
+    return state.target === before ? [] : withReplicas(target, state.target.replicas);
+  });
+  assertWithinBudget(goals, grant, cluster);
 }
 
 export function assertSecretUnprotected(secret: string, project: string, catalog: Catalog): void {
@@ -156,100 +183,4 @@ export function pullsFrom(image: string, project: string, catalog: Catalog): boo
       projectOf(spec.name) === project && pin?.source === "registry" && parseImage(spec.container!.image);
     return name && name.registry === wanted?.registry && name.repository === wanted.repository;
   });
-}
-
-export function assertClaimsFree(
-  spec: ServiceSpec,
-  catalog: Catalog,
-  labelRoutes: Application["labelRoutes"] = [],
-): void {
-  const { own = [], foreign = [] } = Object.groupBy(otherVersions([], catalog), (version) =>
-    projectOf(version.spec.name) === projectOf(spec.name) ? "own" : "foreign",
-  );
-  const refusal = (field: string, problem: string): Error =>
-    forbidden(`${spec.name} cannot ${problem}`, { service: spec.name, field });
-
-  const held = new Set(own.flatMap((each) => publishedPortsOf(each.spec)));
-  const taken = new Set(foreign.flatMap((each) => [...publishedPortsOf(each.spec), ...hostPortsOf(each)]));
-  for (const port of publishedPortsOf(spec).filter((each) => !held.has(each))) {
-    if (Number.parseInt(port, 10) < firstUnprivilegedPort)
-      throw refusal(
-        "publish",
-        `publish port ${port}; use a route, or a port from ${firstUnprivilegedPort} up`,
-      );
-    if (taken.has(port)) throw refusal("publish", `publish port ${port}: another project uses it`);
-  }
-
-  const routesOf = (versions: readonly Version[]): Route[] =>
-    versions.flatMap((each) => each.spec.routes ?? []);
-  const claimOf = (route: Route): string => `${routeId(route)} ${route.partial === true}`;
-  const [served, others] = [new Set(routesOf(own).map(claimOf)), routesOf(foreign)];
-  const labelled = labelRoutes.flatMap(({ routes }) => routes);
-  for (const route of [...(spec.routes ?? []), ...labelled])
-    if (!served.has(claimOf(route)) && others.some((other) => hostsOverlap(route, other)))
-      throw refusal("routes", `have the route ${routeId(route)}: another project uses that host name`);
-
-  // Another proxy may act on labels that Argosy does not understand.
-  const hasLabels =
-    labelled.length > 0 || spec.container?.labels?.some((label) => /^(traefik|caddy)/i.test(label));
-  const isObstacle = (each: Version): boolean =>
-    ingressPortOf(each) !== undefined || (hasLabels === true && isProxyImage(each.spec.container?.image));
-  if ((hasLabels || spec.routes) && foreign.some(isObstacle))
-    throw refusal(
-      "routes",
-      "have routes or proxy labels: another project runs a proxy or uses port 80 or 443",
-    );
-
-  // The network x_default of the project shop has the name of the default network of shop_x, which may not exist yet.
-  for (const { name } of spec.networks ?? []) {
-    const isMember = (each: Version): boolean =>
-      each.spec.networks?.some((other) => other.name === name) === true;
-    const isTheirs =
-      name.slice(projectOf(spec.name).length + 1).endsWith("_default") ||
-      foreign.some(isMember) ||
-      claimsOn(name, projectOf(spec.name), catalog).foreign;
-    if (isTheirs && !own.some(isMember))
-      throw refusal("networks", `join the network ${name}: it may belong to another project; rename it`);
-  }
-}
-
-/**
- * The versions that have `network` under their project's prefix: `back` of shop_x has the same name as `x_back` of shop. All kept versions
- * count, because a rollback or a one-off replica can start them.
- */
-function claimsOn(
-  network: string,
-  project: string,
-  catalog: Catalog,
-): { own?: Version[]; foreign?: Version[] } {
-  const hasPrefix = ({ name }: { readonly name: string }): boolean =>
-    network.startsWith(`${projectOf(name)}_`);
-  const kept = catalog
-    .states()
-    .filter(hasPrefix)
-    .flatMap(({ name, versions }) => versions.flatMap((each) => catalog.version(name, each) ?? []));
-  const claims = [...kept, ...prunedVersions(catalog)].filter(
-    ({ spec }) => hasPrefix(spec) && spec.networks?.some(({ name }) => name === network),
-  );
-  return Object.groupBy(claims, ({ spec }) => (projectOf(spec.name) === project ? "own" : "foreign"));
-}
-
-/** For every role: a deployer must not be able to wait on a network that an operator's project will take for its own. */
-export function assertNetworksFree(
-  specs: readonly ServiceSpec[],
-  shared: readonly string[],
-  catalog: Catalog,
-): void {
-  const users = new Map(specs.flatMap((spec) => (spec.networks ?? []).map(({ name }) => [name, spec])));
-  for (const [name, spec] of users) {
-    const project = projectOf(spec.name);
-    if (shared.includes(name) || !name.startsWith(`${project}_`)) continue;
-    const { own, foreign } = claimsOn(name, project, catalog);
-    if (!own && foreign?.some(({ confined }) => confined))
-      throw invalid(
-        spec,
-        "networks",
-        `${spec.name} cannot have the network ${name}: a deployer uses that name in another project; rename it, or declare it external to share it`,
-      );
-  }
 }

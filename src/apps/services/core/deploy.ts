@@ -2,6 +2,7 @@
 
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
+import { restrictionChanges, restrictionsOf } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { withoutStartPeriodFlag } from "../../spec/settings.ts";
@@ -21,7 +22,6 @@ import { awaitedPortsOf } from "./template.ts";
 /** What the shell has looked up for a deploy. */
 export interface DeployFacts extends PlanFacts {
   readonly user?: string | undefined;
-  readonly isDeployer?: boolean;
   /** The current version of each secret that exists. */
   readonly secretVersions: ReadonlyMap<string, number>;
   readonly hasOverlay: boolean;
@@ -120,14 +120,18 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
       `${name} cannot be isolated, because this cluster has no overlay network; set one up with agent net config`,
     );
   const keepsNetwork = !needsOverlay && running && running.spec.network === spec.network;
-  const isConfined =
-    facts.isDeployer || before?.versions.some((each) => catalog.version(name, each)?.confined);
+  const isConfined = facts.grant || before?.versions.some((each) => catalog.version(name, each)?.confined);
+  const restrictions =
+    facts.grant && facts.cause === "deploy"
+      ? restrictionsOf(facts.grant)
+      : catalog.version(name, before?.versions.at(-1))?.restrictions;
   const unpinned: Version = {
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,
     cause: facts.cause,
     ...(facts.user && { deployedBy: facts.user }),
     ...(isConfined && { confined: true }),
+    ...(restrictions && { restrictions }),
     spec,
     network: spec.network ?? (keepsNetwork ? running.network : facts.hasOverlay ? "overlay" : "host"),
     secretVersions: Object.fromEntries(
@@ -151,9 +155,18 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   };
   const diff = diffOf(stored && { ...stored, replicas: goal!.replicas }, spec);
   const isForced = !running || facts.force === true || before!.rollout.phase === "paused";
-  const isChanged = isForced || identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
-  const keepsReplicas = !isForced && haveSameReplicas({ ...running, spec: stored! }, unpinned);
-  const request = { lookup: facts.images?.get(name), pull: facts.pull?.get(name), isChanged: !keepsReplicas };
+  const restricting = restrictionChanges(running?.restrictions, restrictions);
+  const isChanged =
+    isForced ||
+    (facts.grant !== undefined && restricting.length > 0) ||
+    identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
+  const keepsReplicas =
+    !isForced && restricting.length === 0 && haveSameReplicas({ ...running, spec: stored! }, unpinned);
+  const request = {
+    lookup: facts.images?.get(name),
+    pull: facts.pull?.get(name),
+    isChanged: isChanged && !keepsReplicas,
+  };
   const { pin, ...choice } = chooseImage(spec, running, request);
   const local = pin ? null : chooseBuilds(spec, running, request, () => machinesFor(unpinned, cluster));
   const hasMoved = choice.hasMoved || local?.hasMoved;
@@ -172,7 +185,11 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     !facts.application?.keepsCount;
   const change = { before, diff, warnings, replicas, ...(staysOff && { stoppedFrom: 0 }) };
   if (!running) return { ...change, version, action: "create" };
-  diff.push(...secretChanges(running, version), ...imageChanges(running, version));
+  diff.push(
+    ...secretChanges(running, version),
+    ...imageChanges(running, version),
+    ...(isChanged ? restricting : []),
+  );
   if (
     isChanged &&
     keepsReplicas &&

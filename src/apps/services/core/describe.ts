@@ -257,8 +257,13 @@ function warningsOf(endpoints: Endpoints, { table }: Cluster): string[] {
   const ports = portsIn(endpoints).map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
   const warnings = [...table.machines.values()].flatMap(({ report: { machine } }) => {
     const { busyPorts = [], problem } = machine.balancer ?? {};
-    const busy = busyPorts.filter((port) => ports.includes(port));
-    const texts = busy.map((port) => `port ${port} is not published, because another program listens on it`);
+    const texts = ports.flatMap((port) => {
+      if (endpoints.leftTo?.[port]?.includes(machine.id))
+        return `port ${port} is not published, because it belongs to another program; choose another port`;
+      return busyPorts.includes(port)
+        ? `port ${port} is not published, because another program listens on it`
+        : [];
+    });
     return [...texts, ...(problem ? [problem.slice(0, 500)] : [])].map((text) => `${machine.name}: ${text}`);
   });
   return warnings.sort().slice(0, warningsMax);

@@ -1,10 +1,11 @@
 /** Keeps a service's membership record (spec/membership.ts) in step with its replicas. */
 import { isGone } from "../../../units/core/host-state.ts";
+import { violationOf } from "../../spec/baseline.ts";
 import { hasMembership, type Member, type Membership, slotAliasesOf } from "../../spec/membership.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
-import { goalOf } from "./records.ts";
+import { goalOf, type Version } from "./records.ts";
 import { isRoutable, mayStillRun } from "./traffic.ts";
 
 export function updateMembership(plan: Plan): void {
@@ -35,11 +36,17 @@ export function updateMembership(plan: Plan): void {
       })) ?? [],
     aliases: [...(spec.aliases ?? []), ...slotAliasesOf(spec.container)],
     dnsServers: spec.container?.dnsServers ?? [],
+    ...(newestVersion(plan)?.confined && !violationOf(spec) && { confined: true }),
     replicas: replicas
       .filter(({ unit, machine }) => kept.has(unit) || !isGone(machine, { table, now }))
       .sort((a, b) => (a.unit < b.unit ? -1 : 1)),
   };
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.membership = after;
+}
+
+/** It has the grant of the last deployer, which a rollback must not escape. */
+function newestVersion(plan: Plan): Version | undefined {
+  return plan.version(plan.state.versions.at(-1));
 }
 
 function memberOf(
@@ -59,6 +66,7 @@ function memberOf(
     networks: spec.networks?.map((network) => network.name) ?? [],
     isInternal,
     ...(isInternal && spec.storeAccess && { storeAccess: true }),
+    ...(newestVersion(plan)?.restrictions?.blocksLinkLocal && { blocksLinkLocal: true }),
     ports: spec.networks ? openPortsOf(isInternal ? { ...spec, publish: [] } : spec) : [],
   };
 }

@@ -1,4 +1,6 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
+
+import type { HeldReservation } from "../../../units/core/held-reservations.ts";
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
@@ -46,6 +48,7 @@ export class Plan {
   /** Null if they stay as they are. */
   endpoints: Endpoints | null = null;
   membership: Membership | null = null;
+  held: readonly HeldReservation[] | null = null;
   /** Only the next plan can read it with `version`. */
   newVersion: Version | null = null;
   /** Plan again after this time, even if nothing changes. */
@@ -71,7 +74,10 @@ export class Plan {
   get isEmpty(): boolean {
     const changes = this.actions.length + this.volumes.changed.size;
     return (
-      this.state === this.#before && changes === 0 && !this.isFinal && !this.endpoints && !this.membership
+      this.state === this.#before &&
+      changes === 0 &&
+      !this.isFinal &&
+      !(this.endpoints ?? this.membership ?? this.held)
     );
   }
 

@@ -3,11 +3,13 @@
  * them together, compares their directories (slots/compare.ts), and returns the edits. The rollout itself is rollout.ts.
  */
 
+import type { Grant } from "../../../api/core/access.ts";
 import { diffOf } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
-import { assertNetworksFree } from "./confinement.ts";
+import { assertWithinBudget } from "./budget.ts";
+import { assertHostsFree, assertNetworksFree } from "./claims.ts";
 import { outagesOf, prerequisitesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
 import {
@@ -52,6 +54,8 @@ import type { Edit } from "./writes.ts";
 
 export interface PlanFacts extends Files {
   readonly cause: string;
+  /** Of the deployer that gave the command. */
+  readonly grant?: Grant | undefined;
   /** The TCP ports of the agents. */
   readonly agentPorts: readonly number[];
   readonly serverNames: readonly string[];
@@ -103,12 +107,10 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
   assertRoutesFree(versions, cluster.catalog, pruned);
   // A stored version does not say which of its networks were declared external.
-  if (!facts.isRollback)
-    assertNetworksFree(
-      versions.map(({ spec }) => spec),
-      facts.application?.sharedNetworks ?? [],
-      cluster.catalog,
-    );
+  const claiming = facts.isRollback ? [] : versions.map(({ spec }) => spec);
+  assertNetworksFree(claiming, facts.application?.sharedNetworks ?? [], cluster.catalog);
+  if (!facts.grant && !facts.application?.sharesHosts) assertHostsFree(claiming, cluster.catalog);
+  if (facts.grant) assertWithinBudget(changed.map(goalOfDraft), facts.grant, cluster);
   if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
   for (const draft of changed) {
     const { before, version, replicas } = draft;

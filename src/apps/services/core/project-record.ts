@@ -1,4 +1,6 @@
 /** What the store holds of a named project. See docs/internals/format-services.md. */
+
+import type { Grant } from "../../../api/core/access.ts";
 import { type RecordKey, recordIn } from "../../../records/core/record.ts";
 import { remove } from "../../../units/core/registry-writes.ts";
 import type { Catalog } from "./catalog.ts";
@@ -45,6 +47,18 @@ export interface DeployRecord {
   readonly undo: readonly Undo[];
 }
 
+/** When it ends, the leader removes the project with its data. */
+export interface Lifetime {
+  readonly ms: number;
+  /** By the leader's clock. Each deploy moves it. */
+  readonly endsAt: number;
+  /** The raft cluster ID. A restored snapshot may lack a later deploy, so the lifetime starts again there. */
+  readonly storeId: string;
+  /** The removal runs as the user that set the lifetime. */
+  readonly user?: string | undefined;
+  readonly grant?: Grant | undefined;
+}
+
 export interface ProjectRecord {
   readonly format: 1;
   /** Of the last deploy that succeeded. */
@@ -54,6 +68,7 @@ export interface ProjectRecord {
   readonly deploys: readonly DeployRecord[];
   /** The ID of the last rollout that the record accounts for. */
   readonly latest: number;
+  readonly lifetime?: Lifetime | undefined;
 }
 
 /** The versions of a pruned service to which a rollback can return. */
@@ -70,7 +85,7 @@ export const emptyProject: ProjectRecord = {
   latest: 0,
 };
 
-function projectKey(project: string): RecordKey<ProjectRecord> {
+export function projectKey(project: string): RecordKey<ProjectRecord> {
   return `projects/${project}`;
 }
 

@@ -14,6 +14,8 @@ export interface ProjectSummary extends ProjectHealth {
   readonly name: string;
   readonly stopped: boolean;
   readonly source: Source | null;
+  /** The end of its lifetime, if it has one. */
+  readonly expiresAt?: number;
   /** The ID of the newest operation that is changing it. */
   readonly operation: number | null;
   readonly services: readonly ServiceSummary[];

@@ -7,6 +7,7 @@ import { withDependencies } from "../../spec/application.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { earlierClaims } from "./claims.ts";
 import { invalid } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
 import { chooseProject, orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
@@ -113,12 +114,16 @@ function inProject(spec: ServiceSpec, isolates: boolean, { application, project 
 }
 
 /** A port that the file leaves open keeps the number that it got first. */
-function withPorts(specs: readonly ServiceSpec[], { catalog, notes }: Context): readonly ServiceSpec[] {
+function withPorts(
+  specs: readonly ServiceSpec[],
+  { project, catalog, notes }: Context,
+): readonly ServiceSpec[] {
   if (!specs.some(({ publish }) => publish.some(({ assigned }) => assigned))) return specs;
   const deployed = catalog.states().flatMap((state) => catalog.specsInUse(state));
-  const taken = new Set(
-    [...deployed, ...specs].flatMap(({ publish }) => publish.map(({ hostPort }) => hostPort)),
-  );
+  const taken = new Set([
+    ...[...deployed, ...specs].flatMap(({ publish }) => publish.map(({ hostPort }) => hostPort)),
+    ...earlierClaims((owner) => owner !== project, catalog).ports.map((port) => Number.parseInt(port, 10)),
+  ]);
   const assign = (spec: ServiceSpec, { port, protocol }: PublishedPort): number => {
     const earlier = deployed
       .filter(({ name }) => name === spec.name)

@@ -1,6 +1,9 @@
 /** What the store holds of a service. See docs/internals/format-services.md. */
+
+import type { RecordKey } from "../../../records/core/record.ts";
 import { recordsPrefix } from "../../../units/core/registry.ts";
 import type { RequestCounts } from "../../../units/core/report.ts";
+import type { Restrictions } from "../../spec/grant.ts";
 import type { Build, ImagePin } from "../../spec/image.ts";
 import { isSlotDataList, type SlotData } from "../../spec/image-data.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
@@ -22,7 +25,7 @@ export const recordKeys = {
   membership: (service: string): string => membershipPrefix + service,
   /** Holds the name of the service that has this virtual IP. */
   address: (address: string): string => `addresses/${address}`,
-  removed: (service: string): string => `removed/${service}`,
+  removed: (service: string): RecordKey<Remains> => `removed/${service}`,
   volumes: (owner: string): string => volumeKeyPrefix + owner,
   events: (slot: number): string => `events/${slot}`,
 };
@@ -40,6 +43,8 @@ export interface Version extends Writer {
   readonly deployedBy?: string;
   /** A deployer has deployed the service, so hosts do not trust its image. Later versions with new units inherit this, because they may keep the image. */
   readonly confined?: true;
+  /** From the grant of the deployer that deployed the service last. Other commands keep them. */
+  readonly restrictions?: Restrictions;
   readonly spec: ServiceSpec;
   /** `spec.network` with the cluster's default applied. */
   readonly network: "overlay" | "host";
@@ -167,8 +172,21 @@ export interface ServiceState {
   readonly provenance?: Provenance | undefined;
 }
 
-/** What outlives a removed service: a new one of that name reuses no replica's name. */
-export type Remains = Pick<ServiceState, "nextSerial" | "homes" | "provenance">;
+/** Host names, and ports such as `8080/tcp`. */
+export type Claims = Readonly<Record<"hosts" | "ports", readonly string[]>>;
+
+/** How long the remains of a service are kept: after its removal, and after its project's data was deleted. */
+export const keptMs = { removed: 7 * 86_400_000, deleted: 10 * 60_000 } as const;
+
+/** What outlives a removed service: a new one of that name reuses no replica's name. Releases before 0.5.0 write only the first three. */
+export interface Remains extends Pick<ServiceState, "nextSerial" | "homes" | "provenance"> {
+  readonly removedAt?: number;
+  /** When `agent project remove --volumes` deleted its data. */
+  readonly deletedAt?: number;
+  readonly claims?: Claims | undefined;
+  /** The pushed tags that `--build` has named after it. */
+  readonly builtTags?: readonly string[];
+}
 
 export type EventRecord = readonly ServiceEvent[];
 

@@ -14,6 +14,7 @@ import { badReleaseOf } from "./bad-release.ts";
 import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
 import { awaitedOutages, prerequisitesOf } from "./dependencies.ts";
+import { holdReservations } from "./held-reservations.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
 import { mayStopNow, planDrains, primaryLast } from "./member-stops.ts";
 import { updateMembership } from "./members.ts";
@@ -60,6 +61,7 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
     updateMembership(plan);
     batchWrites(plan, state);
   }
+  holdReservations(plan);
   plan.state = redactedState(plan.state);
   return plan;
 }

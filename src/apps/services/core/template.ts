@@ -13,7 +13,7 @@ import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-fil
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { keepsData, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { oneOffFeature, replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
-import { confinedFeature, newerSettingsOf } from "../../spec/settings.ts";
+import { confinedFeature, newerSettingsOf, restrictedFeature } from "../../spec/settings.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 
@@ -32,6 +32,13 @@ export interface Position {
 }
 
 export const stopFirstAdvice = "if the old replicas hold the room, set Order=stop-first";
+
+/** A weight counts only among siblings, and by default each service has a slice of its own. The usual weight is 100. */
+const lowPriorityOptions: readonly UnitOption[] = Object.entries({
+  Slice: "system.slice",
+  CPUWeight: "10",
+  IOWeight: "10",
+}).map(([name, value]) => ({ section: "Service", name, value }));
 
 export function replicaText(version: Version, position: Position): string {
   if (!position.pullOnly) return serializeUnitFile(replicaOptions(version, position));
@@ -70,6 +77,7 @@ function replicaOptions(
   const fleet = (name: string, value: string): UnitOption => ({ section: "X-Fleet", name, value });
   return [
     ...spec.unit.filter(({ section }) => section !== "X-Fleet"),
+    ...(needs.lowPriority ? lowPriorityOptions : []),
     ...(newerSettingsOf(spec).length > 0 ? [upgradeRequirement] : []),
     // The first MachineID= and the last Lost= count.
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
@@ -101,6 +109,7 @@ function replicaOptions(
       ...(spec.primary && !oneOff && { primary: spec.primary }),
       ...(spec.storeAccess && { storeAccess: true }),
       ...(version.confined && { confined: true }),
+      ...(needs.lowPriority && { lowPriority: true }),
       ...(pullOnly && { mode: "job", pullOnly }),
       ...(oneOff && { mode: "job", oneOff: true }),
     }),
@@ -119,6 +128,7 @@ export function needsOf(version: Version): ReplicaNeeds {
     version: unitVersionOf(version),
     cpuMillis: spec.reservedCpuMillis ?? (spec.limitsOnly ? 0 : (spec.cpuMillis ?? 0)),
     memoryBytes: spec.reservedMemoryBytes ?? (spec.limitsOnly ? 0 : (spec.memoryBytes ?? 0)),
+    ...(version.restrictions?.lowPriority && { lowPriority: true }),
     spread: spec.spread,
     ...(spec.replicasPerHost && { perHost: spec.replicasPerHost }),
     features: [
@@ -130,6 +140,7 @@ export function needsOf(version: Version): ReplicaNeeds {
       ...(network === "overlay" ? ["overlay"] : []),
       ...newerSettingsOf(spec).map(settingFeature),
       ...(version.confined ? [confinedFeature] : []),
+      ...(version.restrictions ? [restrictedFeature] : []),
       ...(spec.constraints ?? []),
       // A host of an earlier release would look for the name in a registry.
       ...(image?.source === "pushed" ? [imagesFeature] : []),

@@ -32,6 +32,7 @@ import { drainMsOf } from "./template.ts";
 /** Longer than an agent's restart. A host that is down must not hold up rollouts for the whole agent TTL. */
 const confirmationMsMax = 10_000;
 const confirmationPollMs = 20;
+const firstEphemeralPort = 32_768;
 const requestsPollMs = 100;
 /** The default of DrainFor= for open requests. It can be generous, because the drain ends with the last of them. */
 const requestDrainMs = 30_000;
@@ -159,6 +160,8 @@ export function updateEndpoints(plan: Plan): void {
     ...(primaryOnly && { primaryOnly }),
     ...(rivals.length > 0 && { rivals }),
     ...(bound.length > 0 && { bound }),
+    ...(ports.length > 0 &&
+      versions.some(({ confined }) => confined) && { leftTo: portOwners(ports, before, plan.cluster) }),
     ...(starting.length > 0 && { starting }),
     slots: slotsOf(plan, before, replicas),
     ...(routes.length > 0 && { routes }),
@@ -169,6 +172,26 @@ export function updateEndpoints(plan: Plan): void {
     plan.events.push(`${primary[0].name} on ${hostName(primary[1].machine, plan.cluster)} is the primary`);
   if (JSON.stringify(after) !== JSON.stringify({ ...before, applyWithinMs: undefined }))
     plan.endpoints = after;
+}
+
+/** A port stays with the host's program while that is restarted, or its clients would connect to a deployer's service. */
+function portOwners(
+  ports: Endpoints["published"],
+  before: Endpoints | undefined,
+  { table }: Cluster,
+): NonNullable<Endpoints["leftTo"]> {
+  // A client's UDP socket looks like a listener.
+  const lasting = ports.filter(
+    ({ hostPort, protocol }) => protocol === "tcp" || hostPort < firstEphemeralPort,
+  );
+  const owners = lasting.map(({ hostPort, protocol }): [string, string[]] => {
+    const port = `${hostPort}/${protocol}`;
+    const busy = [...table.machines].filter(([, { report }]) =>
+      report.machine.balancer?.busyPorts.includes(port),
+    );
+    return [port, [...new Set([...(before?.leftTo?.[port] ?? []), ...busy.map(([id]) => id)])].sort()];
+  });
+  return Object.fromEntries(owners.filter(([, machines]) => machines.length > 0));
 }
 
 function receiversOf(

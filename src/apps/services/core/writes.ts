@@ -2,6 +2,7 @@
 
 import { type RecordKey, RecordWrite, recordIn } from "../../../records/core/record.ts";
 import type { Compare, Init, RequestOp, TxnRequest } from "../../../store/kv.ts";
+import { heldPrefix } from "../../../units/core/held-reservations.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
 import {
   claimed,
@@ -18,7 +19,8 @@ import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
 import { redactedEvent } from "./redact.ts";
-import { remainsOf, storedForm } from "./slots/migration.ts";
+import { remainsAt } from "./remains.ts";
+import { storedForm } from "./slots/migration.ts";
 import type { ServiceEvent } from "./views.ts";
 import type { VolumeRecords } from "./volume-records.ts";
 
@@ -57,7 +59,7 @@ export class Write extends RecordWrite {
     const replicas = [...plan.replicas, ...plan.withdrawn, ...plan.pulls, ...plan.oneOffs];
     this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
     if (isFinal) {
-      const remains = remainsOf(state, this.#catalog);
+      const remains = remainsAt(this.#time, state, this.#catalog);
       this.success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
     }
     for (const other of plan.dependencies)
@@ -67,6 +69,9 @@ export class Write extends RecordWrite {
     const membersKey = storeKey(recordKeys.membership(state.name));
     if (plan.membership) this.success.push(put(membersKey, JSON.stringify(plan.membership)));
     else if (isFinal && this.#catalog.membership(state.name)) this.success.push(remove(membersKey));
+    const heldKey = storeKey(heldPrefix + state.name);
+    if (plan.held)
+      this.success.push(plan.held.length > 0 ? put(heldKey, JSON.stringify(plan.held)) : remove(heldKey));
     this.volumes(plan.volumes, plan.cluster);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);

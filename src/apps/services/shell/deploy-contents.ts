@@ -1,5 +1,6 @@
 /** Stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
 
+import type { Grant } from "../../../api/core/access.ts";
 import { type Application, fileLimits } from "../../spec/application.ts";
 import { conflict } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
@@ -13,13 +14,13 @@ import { keptSpecs, type ProjectDeploy } from "../core/projects.ts";
 /** Methods reject with ServiceError or KvError. */
 export interface SecretStore {
   currentVersions(names: readonly string[]): Promise<ReadonlyMap<string, number>>;
-  list(): Promise<readonly { readonly name: string }[]>;
+  list(): Promise<readonly { readonly name: string; readonly byDeployer?: true }[]>;
   remove(name: string): Promise<void>;
   /** False also if that version no longer exists. */
   holds(name: string, version: number, value: Uint8Array): Promise<boolean>;
   /** Throws if `set` would reject the name or the value. */
   check(name: string, value: Uint8Array): void;
-  set(name: string, value: Uint8Array): Promise<{ readonly version: number }>;
+  set(name: string, value: Uint8Array, grant?: Grant): Promise<{ readonly version: number }>;
   writeInternal(name: `.${string}`, value: Uint8Array): Promise<number>;
   /** Every stored version is below it. */
   nextVersion(): Promise<number>;
@@ -41,10 +42,10 @@ const unwritten = Number.MAX_SAFE_INTEGER;
 export class DeployContents {
   readonly #store: SecretStore;
   readonly #catalog: Catalog;
-  readonly #isConfined: boolean;
+  readonly #grant: Grant | undefined;
 
-  constructor(store: SecretStore, catalog: Catalog, isConfined = false) {
-    this.#isConfined = isConfined;
+  constructor(store: SecretStore, catalog: Catalog, grant?: Grant) {
+    this.#grant = grant;
     this.#store = store;
     this.#catalog = catalog;
   }
@@ -60,20 +61,24 @@ export class DeployContents {
       const current = secretVersions.get(name);
       if (current && (await this.#store.holds(name, current, value))) continue;
       this.#store.check(name, value);
-      if (this.#isConfined) assertSecretUnprotected(name, deploy.project, this.#catalog);
+      if (this.#grant) assertSecretUnprotected(name, deploy.project, this.#catalog);
       if (current && !application.replace) this.#assertOwnSecret(name, deploy, application);
-      secretVersions.set(name, dryRun ? unwritten : (await this.#store.set(name, value)).version);
+      secretVersions.set(
+        name,
+        dryRun ? unwritten : (await this.#store.set(name, value, this.#grant)).version,
+      );
       if (current && !dryRun) await this.#store.prune({ name, version: current }, this.#pinnedVersions(name));
     }
     const specs: ServiceSpec[] = [];
+    const contested = await this.#contestedNames([...secretVersions.keys()], deploy.project, application);
     for (const spec of deploy.specs) {
-      const secrets = spec.secrets.map((use) =>
-        secretVersions.has(own(use.name)) ? { ...use, name: own(use.name) } : use,
-      );
+      const bind = (name: string): string => {
+        if (!secretVersions.has(own(name))) return name;
+        return contested.has(name) ? this.#boundName(name, own(name), spec) : own(name);
+      };
+      const secrets = spec.secrets.map((use) => ({ ...use, name: bind(use.name) }));
       const routes = spec.routes?.map((route) =>
-        route.basicAuth && secretVersions.has(own(route.basicAuth))
-          ? { ...route, basicAuth: own(route.basicAuth) }
-          : route,
+        route.basicAuth ? { ...route, basicAuth: bind(route.basicAuth) } : route,
       );
       specs.push({
         ...spec,
@@ -83,6 +88,33 @@ export class DeployContents {
       });
     }
     return { specs, secretVersions };
+  }
+
+  /** The names of an operator's secrets that one of `own`, which a deployer has written, would hide. */
+  async #contestedNames(
+    own: readonly string[],
+    project: string,
+    { secrets }: Application,
+  ): Promise<Set<string>> {
+    const stored = own.length > 0 && project !== defaultProject ? await this.#store.list() : [];
+    const ofDeployers = new Set(stored.filter(({ byDeployer }) => byDeployer).map(({ name }) => name));
+    const names = stored
+      .map(({ name }) => name)
+      .filter((name) => !secrets.some((each) => each.name === name));
+    return new Set(names.filter((name) => ofDeployers.has(fullName(name, project))));
+  }
+
+  /** A service stays bound to the secret that it has. A deployer's other services can only have the project's. */
+  #boundName(outer: string, own: string, spec: ServiceSpec): string {
+    const state = this.#catalog.state(spec.name);
+    const bound = (state ? this.#catalog.specsInUse(state) : []).flatMap(secretNamesOf);
+    if (bound.includes(outer)) return outer;
+    if (bound.includes(own) || this.#grant) return own;
+    throw invalid(
+      spec,
+      "secrets",
+      `${spec.name} names the secret ${outer}, and a deployer has written ${own}; name ${own} in the file to use that, or run agent secret remove ${own} to use ${outer}`,
+    );
   }
 
   /** Runs `change`, then deletes the files of these services that were stored before it and that no kept version uses. */

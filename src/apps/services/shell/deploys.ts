@@ -2,34 +2,46 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Grant } from "../../../api/core/access.ts";
-import type { Clock } from "../../../base/ports.ts";
+import type { Clock, Logger } from "../../../base/ports.ts";
 import type { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { type Application, readApplication, withDependencies } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { deployProject, projectOfImage } from "../../spec/grant.ts";
+import { deployProject, hasProject, projectOfImage } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
-import { assertAllowed, assertDeployAllowed, pullsFrom } from "../core/confinement.ts";
+import type { Volume } from "../../spec/volumes.ts";
+import { assertDiskWithinBudget } from "../core/budget.ts";
+import {
+  assertAllowed,
+  assertDeployAllowed,
+  assertUnchanged,
+  protectionOf,
+  pullsFrom,
+} from "../core/confinement.ts";
 import { boundSpecs, type DeployFacts, decideDeploy } from "../core/deploy.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import { withLabelRoutes } from "../core/label-routes.ts";
+import { lifetimeAfterDeploy, lifetimeNote } from "../core/lifetime.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
-import { planProject, selectionOf } from "../core/projects.ts";
+import { type ProjectDeploy, planProject, selectionOf } from "../core/projects.ts";
 import { settingOf, standbyNotes, withPresentStandby } from "../core/standby.ts";
 import type { DeployRequest, DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
-import { awaitRecords, beginRollout, operationsOn } from "./project-intents.ts";
+import { awaitRecords, beginRollout, operationsOn, type RolloutIntent } from "./project-intents.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface OperationPorts extends PathSearchPorts {
   readonly clock: Clock;
+  readonly logger?: Logger;
+  /** The raft cluster ID. */
+  readonly storeId?: string | undefined;
   readonly agentPorts: readonly number[];
   readonly serverNames: () => readonly string[];
   /** Absent names do not exist. Rejects in a cluster without secrets. */
@@ -39,6 +51,10 @@ export interface OperationPorts extends PathSearchPorts {
   readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
+  /** Updates the recorded sizes of as many of these volumes as a command can wait for. */
+  readonly measureVolumes?: (volumes: readonly Volume[]) => Promise<void>;
+  /** The names of the images that the agents themselves run. */
+  readonly toolImages?: () => readonly string[];
   /** Deletes a volume as a step of the operation. */
   readonly removeVolume: (operation: RunningOperation, id: string, forget: boolean) => Promise<void>;
   /** Resolves when the host has turned the data that removed services left in an image's VOLUME into volumes. */
@@ -66,6 +82,16 @@ export function userName(given: unknown): string | undefined {
 /** Whether a missing host would change what the deploy decides, rather than only delay a replica. */
 function dependsOnHosts(spec: ServiceSpec): boolean {
   return keepsData(spec) || spec.replicas === "all";
+}
+
+/** The error of a binding may name the services of other projects. */
+function boundIfPossible(...request: Parameters<typeof boundSpecs>): readonly ServiceSpec[] {
+  try {
+    return boundSpecs(...request);
+  } catch (error) {
+    if (error instanceof ServiceError) return request[0];
+    throw error;
+  }
 }
 
 export class Deploys {
@@ -129,11 +155,12 @@ export class Deploys {
       dryRun,
       this.#grant && application.project,
     );
+    if (!application.keepsCount) await this.#assertDiskWithinBudget();
     await awaitRecords(this.#controller);
     return this.#queue.run(async () => {
       const { cluster } = this.#controller;
       const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
-      if (this.#grant) assertDeployAllowed(unrouted, application, cluster.catalog);
+      if (this.#grant) assertDeployAllowed(unrouted, application, this.#grant, cluster.catalog);
       const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
       const standby = this.#withStandby(routed.specs, unrouted.orphans, application);
       const plan = {
@@ -142,9 +169,16 @@ export class Deploys {
         notes: [...unrouted.notes, ...routed.notes, ...standby.notes],
       };
       const { project, provenance, orphans, notes } = plan;
+      const lifetime = lifetimeAfterDeploy(
+        project,
+        application,
+        { ...this.#ports, grant: this.#grant, user: userName(user) },
+        cluster,
+      );
+      if (lifetime) notes.push(lifetimeNote(project, lifetime));
       const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
         new Map([...map].map(([name, value]) => [fullName(name, project), value]));
-      const selection = selectionOf(plan, application, cluster.catalog);
+      const selection = await this.#withoutProtected(plan, application, notes);
       const selected = plan.specs.filter(({ name }) => selection?.has(name) ?? true);
       const how = {
         selection,
@@ -156,6 +190,7 @@ export class Deploys {
         provenance,
         application,
         orphans,
+        lifetime,
       };
       const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
         const { specs, secretVersions } = await this.contents.store(
@@ -182,6 +217,41 @@ export class Deploys {
     });
   }
 
+  /** `selectionOf`, without the services that a deployer's file has as an operator deployed them. Rejects if it would change one. */
+  async #withoutProtected(
+    plan: ProjectDeploy,
+    application: Application,
+    notes: string[],
+  ): Promise<DeployFacts["selection"]> {
+    const { cluster } = this.#controller;
+    const selection = selectionOf(plan, application, cluster.catalog);
+    const counts = new Map(selection ?? plan.specs.map(({ name, replicas }) => [name, replicas]));
+    const kept = plan.specs.filter(
+      ({ name }) => this.#grant && counts.has(name) && protectionOf(name, cluster.catalog),
+    );
+    if (kept.length === 0) return selection;
+    const { specs } = await this.contents.store({ ...plan, specs: kept }, application, true);
+    const all = checkedSpecs(plan.specs.map((spec) => specs[kept.indexOf(spec)] ?? spec));
+    const facts = { cause: "deploy", application, orphans: plan.orphans };
+    for (const spec of boundIfPossible(all, facts, cluster).filter(({ name }) =>
+      kept.some((each) => each.name === name),
+    )) {
+      assertUnchanged(spec, cluster.catalog);
+      counts.delete(spec.name);
+      notes.push(`${spec.name} is unchanged, and stays as an operator deployed it`);
+    }
+    return counts;
+  }
+
+  async #assertDiskWithinBudget(): Promise<void> {
+    const [grant, { catalog }] = [this.#grant, this.#controller.cluster];
+    if (!grant?.budget?.diskBytes) return;
+    await this.#ports.measureVolumes?.(
+      catalog.allVolumes().filter(({ owner }) => hasProject(grant, projectOf(owner))),
+    );
+    assertDiskWithinBudget(grant, catalog);
+  }
+
   /** A standby reserves disk space on two hosts, so a deployer cannot change it. An earlier client does not read the setting. */
   #withStandby(
     given: readonly ServiceSpec[],
@@ -198,11 +268,7 @@ export class Deploys {
   }
 
   get contents(): DeployContents {
-    return new DeployContents(
-      this.#ports.secrets,
-      this.#controller.cluster.catalog,
-      this.#grant !== undefined,
-    );
+    return new DeployContents(this.#ports.secrets, this.#controller.cluster.catalog, this.#grant);
   }
 
   /** A deployer's project is always isolated, as with -p. */
@@ -245,7 +311,8 @@ export class Deploys {
       | "provenance"
       | "application"
       | "orphans"
-    >,
+    > &
+      Pick<RolloutIntent, "lifetime">,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
     const { cluster } = this.#controller;
@@ -261,7 +328,7 @@ export class Deploys {
       await this.#ports.prepareStandby?.(bound(), how.dryRun === true);
     const facts = {
       ...how,
-      isDeployer: this.#grant !== undefined,
+      grant: this.#grant,
       secretVersions,
       hasOverlay,
       lacksClusterKey: this.#ports.lacksClusterKey,

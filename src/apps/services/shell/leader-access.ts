@@ -1,6 +1,6 @@
 /** Starts the service controller and the table of tasks on the leader, and runs service commands there. */
 
-import type { Grant } from "../../../api/core/access.ts";
+import { type Grant, hasNewerLimits } from "../../../api/core/access.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
 import type { OperationKind } from "../../operations/core/records.ts";
@@ -45,7 +45,8 @@ export class LeaderAccess extends LeaderCommands<Operations> {
   /** Runs commands within a deployer's grant. An earlier leader would ignore a further argument, but rejects an unknown command. */
   within(grant: Grant | undefined): Pick<LeaderAccess, "call"> {
     if (!grant) return this;
-    return { call: (operation, ...args) => this.call("confined", grant, operation, args) as Promise<never> };
+    const wrapper = hasNewerLimits(grant) ? "restricted" : "confined";
+    return { call: (operation, ...args) => this.call(wrapper, grant, operation, args) as Promise<never> };
   }
 
   /** Called whenever this agent becomes the leader. */

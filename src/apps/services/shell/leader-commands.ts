@@ -45,9 +45,10 @@ export interface ForwardingModules {
   readonly http: PeerHttp;
 }
 
-/** The command that a call runs, also if it is wrapped in `confined`. */
+/** The command that a call runs, also if it is wrapped in `confined` or `restricted`. */
 export function commandOf(call: Partial<ForwardedCall> | null): string {
-  const command = call?.operation === "confined" ? call.args?.[1] : call?.operation;
+  const isWrapped = call?.operation === "confined" || call?.operation === "restricted";
+  const command = isWrapped ? call.args?.[1] : call?.operation;
   return typeof command === "string" ? command : "";
 }
 

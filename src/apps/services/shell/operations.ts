@@ -12,6 +12,8 @@ import type { ImagePin } from "../../spec/image.ts";
 import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
+import { assertOneOffWithinBudget } from "../core/budget.ts";
+import { assertClaimsFree } from "../core/claims.ts";
 import {
   decideCancel,
   decidePin,
@@ -22,7 +24,7 @@ import {
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
-import { assertClaimsFree, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
+import { assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { wasJustPruned } from "../core/earlier-releases.ts";
 import { assertPortsFree } from "../core/guards.ts";
@@ -51,6 +53,7 @@ import type {
 import type { Write } from "../core/writes.ts";
 import { type Controller, freesSpace, NotWrittenError, type WriteOptions } from "./controller.ts";
 import { Deploys, type OperationPorts, userName } from "./deploys.ts";
+import { Expiry } from "./expiry.ts";
 import { awaitRecords, operationsOn } from "./project-intents.ts";
 import { ProjectProcedures } from "./project-procedures.ts";
 import { assertSecretsKept, Projects, type RemovalOptions } from "./projects.ts";
@@ -108,7 +111,9 @@ export class Operations {
     this.#grant = grant;
     this.#deploys = new Deploys(controller, ports, queue, grant);
     this.#projects = new Projects(controller, ports, grant);
-    if (!grant) new ProjectProcedures(controller, ports, queue).register();
+    if (grant) return;
+    new ProjectProcedures(controller, ports, queue).register();
+    new Expiry(controller, ports).start();
   }
 
   /** Runs a command of a deployer. */
@@ -117,6 +122,11 @@ export class Operations {
     if (!command) throw forbidden("this command needs the operator role");
     const operations = new Operations(this.#controller, this.#ports, this.#queue, grant);
     return Reflect.apply(operations[command], operations, args);
+  }
+
+  /** `confined` under a name that a leader of release 0.4.0 rejects, because it would ignore some limits of the grant. */
+  restricted(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
+    return this.confined(grant, operation, args);
   }
 
   /** Rejects unless a deployer may write the secret. */
@@ -222,7 +232,7 @@ export class Operations {
     const { changes } = await this.#change((cluster): Outcome => {
       assertNoneOf(operationsOn(projectOf(name), this.#controller, "remove"));
       const version = rollbackVersion(name, wanted, cluster.catalog);
-      if (this.#grant) assertClaimsFree(version.spec, cluster.catalog);
+      if (this.#grant) assertClaimsFree(version.spec, this.#grant, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
       return decideRollback(version, this.#ports.serverNames(), cluster, force === true);
     }, freesSpace);
@@ -295,9 +305,11 @@ export class Operations {
   startOneOff(name: string, request: OneOffRequest): Promise<{ unit: string }> {
     return this.#plan(
       this.#resolve(name),
-      (plan) => ({
-        unit: startOneOff(plan, request, this.#ports.serverNames()),
-      }),
+      (plan) => {
+        const unit = startOneOff(plan, request, this.#ports.serverNames());
+        if (this.#grant) assertOneOffWithinBudget(plan.state, this.#grant, plan.cluster);
+        return { unit };
+      },
       freesSpace,
     );
   }

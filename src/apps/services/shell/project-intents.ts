@@ -15,7 +15,7 @@ import {
   withoutPruning,
 } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
-import { countOf, putProject, type Source, undoOf } from "../core/project-record.ts";
+import { countOf, type Lifetime, putProject, type Source, undoOf } from "../core/project-record.ts";
 import { isInProgress } from "../core/records.ts";
 import type { Write } from "../core/writes.ts";
 import type { Controller } from "./controller.ts";
@@ -28,6 +28,8 @@ export interface RolloutIntent {
   readonly grant: Grant | undefined;
   readonly application?: Application | undefined;
   readonly pruned: readonly string[];
+  /** The project's from now on. Only a deploy with an `application` sets or ends it. */
+  readonly lifetime?: Lifetime | undefined;
   /** For a rollback. */
   readonly undoes?: { readonly project: string; readonly deploy: number };
 }
@@ -101,13 +103,15 @@ export function beginRollout(
     Boolean(other.grant) === Boolean(grant) &&
     hasTargets(other.request.targets, targets);
   const repeated = first ?? running.find(isSame);
-  if (repeated && outcome.edits.length + pruning.length === 0 && !undoes) return repeated.id;
+  const isRepeated = repeated && outcome.edits.length + pruning.length === 0 && !undoes;
   const isIdle = targets.length + pruning.length === 0 && !undoes;
   const source = sourceOf(application);
   if (isNamed) {
-    const record = projectRecord(project, cluster);
-    putProject(write, project, isIdle && source ? { ...record, source } : record, cluster.catalog);
+    const record = { ...projectRecord(project, cluster), ...(application && { lifetime: intent.lifetime }) };
+    const isRecorded = isIdle && source && !isRepeated;
+    putProject(write, project, isRecorded ? { ...record, source } : record, cluster.catalog);
   }
+  if (isRepeated) return repeated.id;
   if (isIdle) return undefined;
   const adds =
     isNamed && !undoes

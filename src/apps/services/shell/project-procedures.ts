@@ -28,7 +28,7 @@ import {
   stillRolling,
 } from "../core/project-operations.ts";
 import { prunedForm, prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
-import { isInProgress } from "../core/records.ts";
+import { isInProgress, recordKeys } from "../core/records.ts";
 import { savesImageData } from "../core/slots/migration.ts";
 import { healthText, isSettled } from "../core/verdict.ts";
 import type { ServiceStatus } from "../core/views.ts";
@@ -45,6 +45,7 @@ type Removal = RunningOperation<RemovalRequest, RemovalResult>;
 
 /** Stopping many containers at once can keep a small host from responding. */
 const removalsMax = 10;
+const remainsPerWrite = 50;
 /** How long a removal waits for processes to exit before it goes on. */
 const exitMsMax = 60_000;
 const saving = { attempts: 60, retryMs: 2000 } as const;
@@ -221,6 +222,22 @@ export class ProjectProcedures {
     await this.#ports.findVolumes?.();
     await this.#deleteVolumes(operation);
     await this.#deleteSecrets(operation);
+    await this.#shortenRemains(operation);
+  }
+
+  /** The project's names are free at once, and its records and images expire soon (core/remains.ts). */
+  async #shortenRemains(operation: Removal): Promise<void> {
+    const catalog = this.#catalog;
+    const names = catalog.removedNames().filter((name) => projectOf(name) === operation.record.subject);
+    for (let from = 0; from < names.length; from += remainsPerWrite)
+      await this.#write(operation, ({ wallMs }, write) => {
+        for (const name of names.slice(from, from + remainsPerWrite)) {
+          const remains = catalog.remains(name);
+          if (remains)
+            write.record(recordKeys.removed(name), { ...remains, claims: undefined, deletedAt: wallMs });
+        }
+        return [];
+      });
   }
 
   async #removeSome(operation: Removal): Promise<void> {

@@ -5,12 +5,8 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
-import {
-  assertClaimsFree,
-  assertEditAllowed,
-  assertSecretUnprotected,
-  assertUnprotected,
-} from "../core/confinement.ts";
+import { assertClaimsFree } from "../core/claims.ts";
+import { assertEditsAllowed, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { summaryOf } from "../core/describe.ts";
 import { decideStep, projectRecord } from "../core/earlier-releases.ts";
 import { hostLossOf } from "../core/host-loss.ts";
@@ -40,8 +36,10 @@ import { type Outcome, planRollout } from "../core/project-plan.ts";
 import {
   type DeployRecord,
   emptyProject,
+  type Lifetime,
   type ProjectRecord,
   putProject,
+  storedProject,
   type Undo,
 } from "../core/project-record.ts";
 import {
@@ -165,7 +163,7 @@ export class Projects {
         ),
       );
       const { undoes, drafts, orphans, notes } = earlierProject(project, this.#recordOf(project), cluster);
-      for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, cluster.catalog);
+      for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, cluster.catalog);
       for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
       const { agentPorts, serverNames } = this.#ports;
       const facts = {
@@ -190,7 +188,24 @@ export class Projects {
     return { changes: changes.filter(({ name }) => !orphans.includes(name)), orphans, notes, operation };
   }
 
-  async remove(project: string, options: RemovalOptions, user: string | undefined): Promise<DeployResponse> {
+  /** The removal takes the place of the lifetime, so that a cancelled or failed one is not repeated. */
+  async expire(project: string, { user, endsAt }: Lifetime): Promise<void> {
+    await this.remove(project, { volumes: true, confirm: project }, user, ({ catalog }, write) => {
+      const record = storedProject(project, catalog);
+      if (record.lifetime?.endsAt !== endsAt) throw conflict("it has been deployed again");
+      putProject(write, project, { ...record, lifetime: undefined }, catalog);
+      for (const name of catalog.inProject(project).slice(0, 1))
+        write.event(name, `the lifetime of ${project} has ended; removing it with its data`);
+    });
+  }
+
+  /** `before` adds to the transaction that starts the removal. */
+  async remove(
+    project: string,
+    options: RemovalOptions,
+    user: string | undefined,
+    before?: (cluster: Cluster, write: Write) => void,
+  ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
     const { volumes: deletesData = false, forget = false } = options;
     await this.#prepare(project);
@@ -203,6 +218,7 @@ export class Projects {
     const stored = deletesData && !this.#ports.lacksClusterKey ? await this.#ports.secrets.list() : [];
     const secrets = stored.map(({ name }) => name).filter((name) => projectOfSecret(name) === project);
     return controller.change((cluster, write) => {
+      before?.(cluster, write);
       const { services, volumes, imageData } = this.status(project);
       if (deletesData && volumes.length + secrets.length + imageData.length > 0) assertDeletesData(grant);
       for (const { name } of grant ? services : []) assertUnprotected(name, cluster.catalog);
@@ -253,7 +269,7 @@ export class Projects {
   #wantSwitch(project: string, stops: boolean, cluster: Cluster, write: Write): Outcome {
     assertNoneOf(operationsOn(project, this.#controller, "remove"));
     const whole = decideWholeSwitch(project, stops, cluster);
-    for (const edit of whole.edits) if (this.#grant) assertEditAllowed(edit, this.#grant, cluster.catalog);
+    if (this.#grant) assertEditsAllowed(whole.edits, this.#grant, cluster);
     for (const other of operationsOn(project, this.#controller, stops ? "start" : "stop"))
       this.#controller.operations.end(write, other, "cancelled", `a ${stops ? "stop" : "start"} replaced it`);
     putProject(write, project, { ...this.#recordOf(project), stopped: stops }, cluster.catalog);
@@ -274,7 +290,7 @@ export class Projects {
   #summaryOf(name: string, services: readonly ServiceSummary[], volumes: readonly string[]): ProjectSummary {
     const { cluster } = this.#controller;
     const states = statesIn(name, cluster.catalog);
-    const { stopped, source } = this.#recordOf(name);
+    const { stopped, source, lifetime } = this.#recordOf(name);
     const operation = operationsOn(name, this.#controller, ...projectKinds).at(-1);
     return {
       name,
@@ -285,6 +301,7 @@ export class Projects {
       ),
       stopped,
       source,
+      ...(lifetime && { expiresAt: lifetime.endsAt }),
       operation: operation?.id ?? null,
       services,
       volumes,

@@ -1,5 +1,5 @@
 import type { Grant } from "../../../api/core/access.ts";
-import { assertEditAllowed } from "../core/confinement.ts";
+import { assertEditsAllowed } from "../core/confinement.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
@@ -15,7 +15,7 @@ export function writeOutcome<Result extends Pick<Outcome, "edits" | "volumes">>(
 ): Promise<Result> {
   return controller.change((cluster, write) => {
     const result = decide(cluster, write);
-    if (grant) for (const edit of result.edits) assertEditAllowed(edit, grant, cluster.catalog);
+    if (grant) assertEditsAllowed(result.edits, grant, cluster);
     const retargeted = result.edits.filter(
       ({ state }) => state.target !== cluster.catalog.state(state.name)?.target,
     );

@@ -86,6 +86,21 @@ export class VolumeOperations {
     );
   };
 
+  /** Measures the newest volumes first, one at a time, and stops waiting after a few seconds. */
+  readonly measure = async (volumes: readonly Volume[]): Promise<void> => {
+    const { cluster, modules } = this.leader;
+    const end = modules.clock.now() + measureMs;
+    const live = volumes.filter((volume) => !isHostPath(volume) && isLive(volume.machine, cluster));
+    const byOwner = Map.groupBy(
+      live.sort((a, b) => b.createdAt - a.createdAt),
+      ({ machine, owner }) => `${machine} ${owner}`,
+    );
+    const surveyAll = async (): Promise<void> => {
+      for (const [volume] of byOwner.values()) if (modules.clock.now() < end) await this.#survey(volume!);
+    };
+    await Promise.race([surveyAll(), sleep(modules.clock, measureMs)]);
+  };
+
   async list(): Promise<{ volumes: VolumeView[] }> {
     const volumes = this.leader.cluster.catalog.allVolumes().map((volume) => this.#view(volume));
     return { volumes: volumes.sort((a, b) => (a.id < b.id ? -1 : 1)) };

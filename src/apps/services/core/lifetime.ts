@@ -1,0 +1,55 @@
+/** The lifetime of a project: `agent deploy --lifetime`. */
+import { shortDurationText } from "../../../base/duration.ts";
+import type { Application } from "../../spec/application.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { assertDeletesData } from "../../spec/grant.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { restrictedFeature } from "../../spec/settings.ts";
+import { assertUnprotected } from "./confinement.ts";
+import type { Cluster } from "./observe.ts";
+import { type Lifetime, storedProject } from "./project-record.ts";
+
+interface Caller extends Pick<Lifetime, "user" | "grant"> {
+  readonly storeId?: string | undefined;
+  readonly serverNames: () => readonly string[];
+}
+
+const lifetimeMsMin = 60_000;
+
+/** A deploy that names no lifetime starts the present one again. Throws ServiceError. */
+export function lifetimeAfterDeploy(
+  project: string,
+  { lifetimeMs: ms, explicit, confirm }: Application,
+  { user, grant, storeId = "", serverNames }: Caller,
+  { catalog, table, wallMs }: Cluster,
+): Lifetime | undefined {
+  const present =
+    catalog.inProject(project).length > 0 ? storedProject(project, catalog).lifetime : undefined;
+  if (ms === undefined) return present && { ...present, endsAt: wallMs + present.ms, storeId };
+  if (ms > 0 || present) assertDeletesData(grant);
+  if (ms === 0) return undefined;
+  if (ms < lifetimeMsMin) throw new ServiceError("services.invalid", "a lifetime must be at least 1m");
+  if (!explicit || project === defaultProject)
+    throw new ServiceError(
+      "services.invalid",
+      "a lifetime deletes the project's data, so name the project with -p",
+    );
+  // As the leader, an earlier release would deploy without starting the lifetime again.
+  for (const { machine } of [...table.machines.values()].map(({ report }) => report))
+    if (serverNames().includes(machine.name) && machine.offer?.features.includes(restrictedFeature) === false)
+      throw conflict(`the server ${machine.name} runs a release without lifetimes; upgrade all servers`);
+  for (const name of grant ? catalog.inProject(project) : []) assertUnprotected(name, catalog);
+  const exists =
+    catalog.inProject(project).length > 0 ||
+    catalog.allVolumes().some(({ owner }) => projectOf(owner) === project);
+  if (exists && !present && confirm !== project)
+    throw conflict(
+      `${project} exists without a lifetime, which would delete it with its volumes and secrets; to give it one, add --confirm ${project}`,
+    );
+  return { ms, endsAt: wallMs + ms, storeId, user, grant };
+}
+
+export function lifetimeNote(project: string, { ms, endsAt }: Lifetime): string {
+  const time = `${new Date(endsAt).toISOString().slice(0, 19)}Z`;
+  return `${project} has a lifetime of ${shortDurationText(ms)}: unless it is deployed again, it is deleted with its data at ${time}; --lifetime 0 keeps it`;
+}

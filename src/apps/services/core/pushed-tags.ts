@@ -1,0 +1,32 @@
+/** The records of pushed tags. See docs/internals/format-images.md. */
+import { type RecordKey, recordIn } from "../../../records/core/record.ts";
+import type { Registry } from "../../../units/core/registry.ts";
+import { type ImagePin, isDigest } from "../../spec/image.ts";
+
+export interface PushedTag extends Pick<ImagePin, "digest" | "size" | "architectures"> {
+  readonly format: 1;
+  readonly pushedAt: number;
+  /** Of a tag below a project's name. After this time, it lasts only as long as the project does. */
+  readonly keptUntil?: number;
+}
+
+/** `name` is REPOSITORY:TAG. */
+export function tagKey(name: string): RecordKey<PushedTag> {
+  return `images/tags/${name}`;
+}
+
+export function pushedTag(registry: Registry, name: string): PushedTag | undefined {
+  const tag = recordIn(registry.records, tagKey(name)).value;
+  return tag?.format === 1 && isDigest(tag.digest) && Array.isArray(tag.architectures) ? tag : undefined;
+}
+
+export function pushedTags(registry: Registry): Map<string, PushedTag> {
+  const prefix = tagKey("");
+  const names = [...registry.records.keys()].filter((key) => key.startsWith(prefix));
+  return new Map(
+    names.flatMap((key) => {
+      const tag = pushedTag(registry, key.slice(prefix.length));
+      return tag ? [[key.slice(prefix.length), tag] as const] : [];
+    }),
+  );
+}

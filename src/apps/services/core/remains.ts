@@ -1,0 +1,128 @@
+/**
+ * What a removed service leaves in the store, and when that expires. Nothing expires while a volume needs it, or while the project is
+ * in use again.
+ */
+import type { RecordKey } from "../../../records/core/record.ts";
+import { heldPrefix } from "../../../units/core/held-reservations.ts";
+import { projectOfRepository } from "../../spec/grant.ts";
+import { parseImage, pushedName, pushedRepository } from "../../spec/image.ts";
+import { localName, projectOf } from "../../spec/names.ts";
+import { projectOfStandbyOwner } from "../../spec/standby.ts";
+import type { Catalog } from "./catalog.ts";
+import { prunedVersions } from "./project-record.ts";
+import { pushedTags, tagKey } from "./pushed-tags.ts";
+import { type Claims, keptMs, type Remains, recordKeys, type ServiceState, type Version } from "./records.ts";
+import { remainsOf } from "./slots/migration.ts";
+import { publishedPortsOf } from "./template.ts";
+
+/** A record to delete at that time. */
+export interface Expiry {
+  readonly key: RecordKey<unknown>;
+  readonly at: number;
+}
+
+export function keptVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
+  return states.flatMap(({ name, versions }) =>
+    versions.flatMap((each) => catalog.version(name, each) ?? []),
+  );
+}
+
+/** A version that failed has no claim, so a mistake in a deploy holds no name. */
+export function claimingVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
+  return keptVersionsOf(states, catalog).filter(
+    ({ spec, version }) => !catalog.state(spec.name)?.failed.includes(version),
+  );
+}
+
+export function claimsOf(versions: readonly Version[]): Claims {
+  return {
+    hosts: [...new Set(versions.flatMap(({ spec }) => spec.routes?.map(({ host }) => host) ?? []))],
+    ports: [...new Set(versions.flatMap(({ spec }) => publishedPortsOf(spec)))],
+  };
+}
+
+export function remainsAt(removedAt: number, state: ServiceState, catalog: Catalog): Remains {
+  const builtName = `${projectOf(state.name)}-${localName(state.name)}`.replace(/[_-]+/g, "-");
+  const builtTags = keptVersionsOf([state], catalog).flatMap(({ spec, image }) => {
+    const name = image?.source === "pushed" && parseImage(spec.container!.image);
+    return name && pushedRepository(name) === builtName ? pushedName(name) : [];
+  });
+  return {
+    ...remainsOf(state, catalog),
+    removedAt,
+    claims: claimsOf(claimingVersionsOf([state], catalog)),
+    builtTags: [...new Set(builtTags)],
+  };
+}
+
+function expiryOf({ removedAt = Number.POSITIVE_INFINITY, deletedAt }: Remains): number {
+  return deletedAt === undefined ? removedAt + keptMs.removed : deletedAt + keptMs.deleted;
+}
+
+/** Tags come before the remains that name them. `toolImages` are those that the agents themselves run. */
+export function expiriesIn(catalog: Catalog, toolImages: readonly string[]): Expiry[] {
+  const removed = catalog.removedNames().flatMap((name) => {
+    const remains = catalog.remains(name);
+    return remains ? { name, remains } : [];
+  });
+  const needed = new Set([
+    ...catalog.names,
+    ...catalog.allVolumes().flatMap(({ owner, services }) => [owner, ...services]),
+    ...[...catalog.names].flatMap((name) =>
+      catalog.membership(name)?.networks.map(({ internalBy }) => internalBy),
+    ),
+  ]);
+  // `homes` stands for the volumes of a release that had no records of them.
+  const unneeded = removed.filter(({ name, remains }) => !needed.has(name) && remains.homes.length === 0);
+  return [
+    ...tagExpiries(removed, catalog, toolImages),
+    ...unneeded.flatMap(({ name, remains }) => {
+      const keys = [
+        recordKeys.removed(name),
+        ...(isEmptyOwner(name, catalog) ? [recordKeys.volumes(name)] : []),
+      ];
+      return keys.map((key) => ({ key, at: expiryOf(remains) }));
+    }),
+    ...standbyExpiries(removed, catalog),
+    // A leader of an earlier release removes a service without them.
+    ...catalog
+      .namesUnder(heldPrefix)
+      .flatMap((name) => (catalog.names.has(name) ? [] : { key: heldPrefix + name, at: 0 })),
+  ];
+}
+
+type Removed = readonly { readonly name: string; readonly remains: Remains }[];
+
+function isEmptyOwner(owner: string, catalog: Catalog): boolean {
+  const record = catalog.volumes(owner);
+  return record?.volumes.length === 0 && !record.standby;
+}
+
+/** The record of a project's standby outlasts its pools, and goes after the project's last remains. */
+function standbyExpiries(removed: Removed, catalog: Catalog): Expiry[] {
+  return catalog.namesUnder(recordKeys.volumes("")).flatMap((owner) => {
+    const project = projectOfStandbyOwner(owner);
+    if (!project || !isEmptyOwner(owner, catalog) || catalog.inProject(project).length > 0) return [];
+    if (removed.some(({ name }) => projectOf(name) === project)) return [];
+    return { key: recordKeys.volumes(owner), at: catalog.volumes(owner)!.lastGeneration + keptMs.deleted };
+  });
+}
+
+function tagExpiries(removed: Removed, catalog: Catalog, toolImages: readonly string[]): Expiry[] {
+  const inUse = new Set([...catalog.names, ...catalog.allVolumes().map(({ owner }) => owner)].map(projectOf));
+  const byProject = Map.groupBy(removed, ({ name }) => projectOf(name));
+  const expiries = [...pushedTags(catalog.registry)].flatMap(([tag, { pushedAt, keptUntil }]) => {
+    const builder = removed.find(({ remains }) => remains.builtTags?.includes(tag));
+    const project = builder ? projectOf(builder.name) : projectOfRepository(tag);
+    if (inUse.has(project)) return [];
+    const own = (byProject.get(project) ?? []).map(({ remains }) => remains);
+    const deleted = own.find(({ deletedAt }) => deletedAt !== undefined && deletedAt >= pushedAt);
+    const at = deleted ? expiryOf(deleted) : own.length === 0 ? keptUntil : undefined;
+    return at === undefined ? [] : { tag, at };
+  });
+  if (expiries.length === 0) return [];
+  const versions = [...keptVersionsOf(catalog.states(), catalog), ...prunedVersions(catalog)];
+  const images = new Set([...toolImages, ...versions.flatMap(({ spec }) => spec.container?.image ?? [])]);
+  const used = new Set([...images].flatMap((image) => parseImage(image) ?? []).map(pushedName));
+  return expiries.filter(({ tag }) => !used.has(tag)).map(({ tag, at }) => ({ key: tagKey(tag), at }));
+}

@@ -1,0 +1,19 @@
+/** The record in which a service keeps the reservations of replicas that are being replaced. The service controller writes it. */
+import { jsonOrNull } from "../../base/json.ts";
+import type { Registry } from "./registry.ts";
+import type { ReplicaNeeds } from "./replica.ts";
+
+/** It counts on its machine until a replica of that slot has been placed. */
+export interface HeldReservation extends Pick<ReplicaNeeds, "cpuMillis" | "memoryBytes" | "lowPriority"> {
+  readonly slot: number;
+  readonly machine: string;
+}
+
+export const heldPrefix = "reservations/";
+
+export function heldBy(service: string, { records }: Pick<Registry, "records">): readonly HeldReservation[] {
+  const list: unknown = jsonOrNull(records.get(heldPrefix + service)?.value);
+  const isHeld = (each: HeldReservation | null): boolean =>
+    typeof each?.machine === "string" && [each.slot, each.cpuMillis, each.memoryBytes].every(Number.isFinite);
+  return Array.isArray(list) ? list.filter(isHeld) : [];
+}
