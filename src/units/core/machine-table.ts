@@ -346,6 +346,7 @@ function sameDescription(old: MachineDescription, description: MachineDescriptio
     old.name === description.name &&
     old.primaryIp === description.primaryIp &&
     old.draining === description.draining &&
+    `${old.balancer?.busyPorts ?? []}` === `${description.balancer?.busyPorts ?? []}` &&
     (old.offer === description.offer || JSON.stringify(old.offer) === JSON.stringify(description.offer)) &&
     keys.length === Object.keys(old.metadata).length &&
     keys.every((key) => Object.hasOwn(old.metadata, key) && old.metadata[key] === metadata[key])
