@@ -6,6 +6,7 @@ const slots = "test/unit/apps/volumes/slots.test.ts";
 const replicaSet = "test/unit/apps/services/replica-set.test.ts";
 const badRelease = "test/unit/apps/services/shell/bad-release.test.ts";
 const deployers = "test/unit/apps/services/shell/deployers.test.ts";
+const mixedCommands = detectedBy("test/fuzz/grants.test.ts", "nothing outside a grant changes");
 const randomEdits = { judge: "edits", seedsMax: 400 } as const;
 
 export const deployMutants: readonly Mutant[] = [
@@ -149,7 +150,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "confinement-compares-whole-routes",
     what: "a deployer can add a path to another project's host name",
-    file: `${core}/confinement.ts`,
+    file: `${core}/claims.ts`,
     find: "hostsOverlap(route, other)",
     replace: "routeId(route) === routeId(other)",
     ...detectedBy(deployers, "a deployer reaches neither the host nor another project"),
@@ -161,5 +162,21 @@ export const deployMutants: readonly Mutant[] = [
     find: "...catalog.unitsOf(name).map(({ requirements }) => requirements.replica?.version),",
     replace: "",
     ...detectedBy(deployers, "a one-off replica of an earlier version keeps its secrets protected"),
+  },
+  {
+    name: "claims-skip-operators",
+    what: "an operator's route lands above one that a deployer has taken",
+    file: `${core}/claims.ts`,
+    find: "confined && spec.routes?.some(takesPart)",
+    replace: "false",
+    ...mixedCommands,
+  },
+  {
+    name: "budget-counts-only-the-command",
+    what: "each service may use the whole budget",
+    file: `${core}/budget.ts`,
+    find: "used + added <= grant",
+    replace: "added <= grant",
+    ...mixedCommands,
   },
 ];

@@ -5,13 +5,15 @@ import { Agenda } from "./agenda.ts";
 
 export class VirtualClock implements Clock {
   readonly agenda: Agenda = new Agenda();
+  /** Added to the wall clock, so that days can pass without their timers. */
+  wallOffsetMs = 0;
 
   now(): Instant {
     return Instant(this.agenda.now);
   }
 
   wallMs(): number {
-    return this.agenda.now;
+    return this.agenda.now + this.wallOffsetMs;
   }
 
   at(at: Instant, fire: () => void): Timer {

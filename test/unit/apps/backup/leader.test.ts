@@ -14,17 +14,20 @@ import { silent } from "../../../../src/base/ports.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { newClusterKey } from "../../../../src/trust/host/ca.ts";
+import { lookUpImage, service } from "../../../support/deployer-world.ts";
 import { useCheapKeys } from "../../../support/restic-key.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 import { until } from "../../../support/until.ts";
 import { initializedRestic, password, realRestic, skip } from "./real-restic.ts";
 
 const options = { skip, timeout: 240_000 };
-const offer = { features: ["overlay", "systemd", "volumes", "operations", ...settingFeatures] };
+const offer = {
+  features: ["overlay", "systemd", "podman", "containers", "volumes", "operations", ...settingFeatures],
+};
 const mount = (source, more = {}) => ({ source, target: `/mnt/${source}`, readOnly: false, ...more });
 
 async function clusterOf(t, real = realRestic(t)) {
-  const world = await servicesWorld(t, { h1: { offer }, h2: { offer } });
+  const world = await servicesWorld(t, { h1: { offer }, h2: { offer } }, { lookUpImage });
   const clusterKey = newClusterKey();
   const secrets = new Secrets(
     { clusterKeys: async () => [clusterKey] },
@@ -57,14 +60,14 @@ async function clusterOf(t, real = realRestic(t)) {
       snapshots.push(
         await real.restic.saveStream([Buffer.from(name)], "rows", { tags, time, host: machine, progress }),
       );
-    await hooks.beforeResult(signal);
+    await hooks.beforeResult(signal, call);
     return { time, snapshots, method: "freeze", pauseMs: 5 };
   };
   const admin = { snapshot: () => [{ blob: Buffer.from("store") }] };
   let current: BackupOperations;
-  const lead = (storeId = "first") => {
+  const lead = (storeId = "first", clock = systemClock) => {
     current = new BackupOperations(world.volumes().leader, {
-      ...{ clock: systemClock, logger: silent },
+      ...{ clock, logger: silent },
       ...{ secrets, callHost, admin, storeId, host: real.host },
     });
     return current;
@@ -593,3 +596,51 @@ test(
     t.match(await world.call("project", "shop"), { status: "healthy" });
   },
 );
+
+test("a deployer's backups", options, async (t) => {
+  const { world, lead, done, setup, hooks, reach, started } = await clusterOf(t, await initializedRestic(t));
+  const grant = { projects: ["pr-*"], deleteData: true };
+  const specs = [service("db", { volumes: [mount("a")] })];
+  await world.call("confined", grant, "deploy", [specs, false, {}, { project: "pr-1" }]);
+  await world.call("deploy", specs, false, {}, { project: "shop" });
+  await world.pass();
+  let skippedMs = 0;
+  const backups = lead("first", {
+    now: () => systemClock.now() + skippedMs,
+    wallMs: () => systemClock.wallMs(),
+    at: (time, work) => systemClock.at(time - skippedMs, work),
+  });
+  const ci = (operation, ...args) => backups.confined(grant, operation, args);
+  const volumesOf = async (job) => [...new Set((await done(job)).backups.map(({ volume }) => volume))].sort();
+  await done(backups.setUp(setup));
+
+  let isHanging = false;
+  hooks.beforeResult = async (signal, { volumes }) => {
+    if (volumes[0].owner !== "db.pr-1") return;
+    isHanging = true;
+    await once(signal, "abort");
+    throw signal.reason;
+  };
+  const own = await started(ci("backUpProject", "pr-1"));
+  await reach("its backup hangs", () => isHanging);
+  skippedMs += 31_000;
+  hooks.beforeResult = async () => {};
+  t.same(await volumesOf(backups.backUp("db.shop/a")), ["db.shop/a"], "it gives way after its turn");
+  t.same(await volumesOf(own), ["db.pr-1/a"], "and then starts again");
+
+  t.same(await volumesOf(ci("list", null)), ["db.pr-1/a"]);
+  for (const command of [
+    ["backUp", "db.shop/a"],
+    ["backUpProject", "shop"],
+    ["list", "db.shop/a"],
+    ["remove", "pr-*"],
+  ])
+    await t.rejects(ci(...command), { code: "services.forbidden" }, command.join(" "));
+
+  const snapshots = (await done(backups.list(null))).backups.map(({ snapshot }) => snapshot);
+  t.same(await volumesOf(backups.remove("pr-*", snapshots)), [], "a present volume keeps its backups");
+  await world.call("removeProject", "pr-1", { volumes: true, confirm: "pr-1" });
+  await world.pass(10_000);
+  t.same(await volumesOf(backups.remove("pr-*", snapshots)), ["db.pr-1/a"]);
+  t.same(await volumesOf(backups.list(null)), ["db.shop/a"]);
+});

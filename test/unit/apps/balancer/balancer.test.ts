@@ -13,7 +13,7 @@ import type { PublishedPort } from "../../../../src/apps/spec/spec.ts";
 import type { Explanation } from "../../../../src/network/core/explain.ts";
 import { service } from "./records.ts";
 
-const host = { network: "10.5.0.0/16", subnet: "10.5.1.0/24", gateway: "10.5.1.1" };
+const host = { network: "10.5.0.0/16", subnet: "10.5.1.0/24", gateway: "10.5.1.1", machineId: "m1" };
 const [vip, local, remote] = ["241.0.0.1", "10.5.1.2", "10.5.2.2"];
 const port: PublishedPort = { hostPort: 80, port: 8080, protocol: "udp" };
 const web = (replicas: string[], ports = [port]): Endpoints => service("web", vip, replicas, ports);
@@ -27,6 +27,8 @@ test("the targets of a service's frontends", async (t) => {
       { ...web([remote]), silent: web([local]).replicas },
       [[remote], [`${local}:8080`]],
     ],
+    ["a port that a program of this host owns", { ...web([local]), leftTo: { "80/udp": ["m1"] } }, [[local]]],
+    ["or of another host", { ...web([local]), leftTo: { "80/udp": ["m2"] } }, [[local], [`${local}:8080`]]],
     ["no replica", web([]), [[], []]],
     ["local-only without a local replica", web([remote], [{ ...port, localOnly: true }]), [[remote]]],
     ["addresses that are not IPv4", web(["fd00::1", "1.2.3", "abc"], []), [[]]],

@@ -20,6 +20,7 @@ const members = {
   "mq-2.f": { networks: [], aliases: ["bus-1"] },
   "db-1.g": { networks: [] },
   "web-1.b": { networks: ["b_other"] },
+  "site.pr": { networks: ["pr_default"], confined: true },
 };
 const names = Object.keys(members);
 const addressOf = (name) => (names.includes(name) ? `10.1.1.${names.indexOf(name) + 2}` : name);
@@ -32,12 +33,13 @@ const zones = zonesOf(
 const { scopes } = zones.cluster;
 scopes.subnet = "10.1.1.0/24";
 
-function record(name, { networks, aliases = [], isInternal = false }, address = addressOf(name)) {
+function record(name, { networks, aliases = [], isInternal = false, confined }, address = addressOf(name)) {
   const replicas = [{ unit: name, machine: "m", addresses: [address], networks, isInternal, ports: [] }];
   scopes.set(name, {
     name,
     aliases,
     dnsServers: [],
+    confined,
     networks: networks.map((each) => ({ name: each })),
     replicas,
   });
@@ -73,6 +75,11 @@ test("a client resolves what it may reach, and its own project first", async (t)
     ["edge.c", "web.a.", "web.a"],
     ["web.b", "edge", "edge.c"],
     ["legacy", "mail", "mail.d"],
+    ["web.a", "mail", "mail.d"],
+    ["site.pr", "mail.", rcodes.nameError],
+    ["site.pr", "bus.", rcodes.nameError],
+    ["site.pr", "mail.d.", "mail.d"],
+    ["site.pr", "legacy", "legacy"],
     ["legacy", "api.", rcodes.nameError],
     ["legacy", "db.a.", rcodes.nameError],
     ["api.d", "example.com", "mail.d"],

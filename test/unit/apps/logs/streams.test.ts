@@ -145,6 +145,16 @@ test("a client that does not read stops the reading, and streams are limited", a
   t.ok(await until("a stream is free", () => open().catch(() => null)));
 });
 
+test("deployers leave log streams to others", async (t) => {
+  const a = await startAgent(t, "a", [], []);
+  const opened = async (holder?: string) => {
+    const open = () => a.streams.ofHost("web", { follow: "true", holder });
+    const results = await Promise.allSettled(Array.from({ length: logLimits.streams }, open));
+    return results.filter(({ status }) => status === "fulfilled").length;
+  };
+  t.same([await opened("pr-*"), await opened("qa"), await opened()], [8, 4, 4]);
+});
+
 test("the tail is bounded in lines and in size", async (t) => {
   const tail = new Tail(2);
   for (const time of [5, 1, 7, 3, 2, 6, 4]) tail.add(line(time));

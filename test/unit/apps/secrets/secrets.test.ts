@@ -146,3 +146,14 @@ test("a secret that the ingress settings name cannot be removed", async (t) => {
   t.match(await send("DELETE", "/secrets/eab"), /^409 .*--eab-secret/);
   t.match(await send("DELETE", "/secrets/other"), /^200/);
 });
+
+test("a deployer leaves half of the secrets to others", async (t) => {
+  const { secrets } = setUp(t);
+  const grant = { projects: ["pr-*"] };
+  for (let number = 0; number < 499; number++) await secrets.create(`key.pr-${number}`, bytes("a"));
+  await secrets.create("last.pr-1", bytes("a"), grant);
+  await t.rejects(secrets.create("more.pr-1", bytes("a"), grant), /have 500 secrets, which is their share/);
+  t.match(await secrets.update("key.pr-1", bytes("b"), grant), { byDeployer: true });
+  t.notOk((await secrets.update("key.pr-1", bytes("c"))).byDeployer);
+  await t.resolves(secrets.create("key.shop", bytes("a"), { projects: ["shop"] }));
+});

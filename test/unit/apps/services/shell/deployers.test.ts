@@ -1,6 +1,5 @@
 /** What the leader lets a deployer do. */
 import { test } from "tap";
-import { targetOf } from "../../../../../src/apps/exec/core/target.ts";
 import { Catalog } from "../../../../../src/apps/services/core/catalog.ts";
 import { assertRepositoryUnprotected } from "../../../../../src/apps/services/core/confinement.ts";
 import { allowedSettings } from "../../../../../src/apps/spec/baseline.ts";
@@ -8,9 +7,10 @@ import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant
 import { parseImage, pushedRepository } from "../../../../../src/apps/spec/image.ts";
 import { ingressAddressKey, ingressSettingsKey } from "../../../../../src/apps/spec/ingress.ts";
 import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
-import { confinedFeature, settingFeatures } from "../../../../../src/apps/spec/settings.ts";
+import { confinedFeature } from "../../../../../src/apps/spec/settings.ts";
 import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
-import { servicesWorld, spec } from "../../../../support/services-world.ts";
+import { deployerWorld, features, route, service } from "../../../../support/deployer-world.ts";
+import { spec } from "../../../../support/services-world.ts";
 
 const deniedSettings = `network=host health.probe.type=notify sharedPaths storeAccess
   container.autoUpdate=registry container.autoUpdateIntervalMs container.privileged container.devices container.deviceRules
@@ -22,47 +22,8 @@ const deniedSettings = `network=host health.probe.type=notify sharedPaths storeA
 
 const grant = { projects: ["shop", "pr-*"] };
 const forbidden = { code: "services.forbidden" };
-const features = [
-  "overlay",
-  "systemd",
-  "podman",
-  "containers",
-  "images",
-  "volumes",
-  "one-off",
-  ...settingFeatures,
-];
-const pin = { digest: `sha256:${"0".repeat(64)}`, source: "registry", size: 1, architectures: [] };
-const route = (host: string, more = {}) => ({ host, port: 8080, ...more });
 const data = { source: "data", target: "/data" };
-const service = (name: string, { container = {}, ...more } = {}) => ({
-  ...spec(name),
-  unit: [],
-  container: { image: "public", ...container },
-  ...more,
-});
-
-async function lookUpImage(image: string, _pull, _isDryRun, access) {
-  if (image.startsWith("localhost/")) return { type: "hosts", problem: null };
-  return image.startsWith("private") && access === "anonymous"
-    ? { type: "failed", problem: "it is private" }
-    : { type: "found", pin };
-}
-
-async function setUp(t, hosts = {}) {
-  const world = await servicesWorld(t, { h1: { offer: { features } }, ...hosts }, { lookUpImage });
-  const ci = (operation: string, ...args) => world.call("confined", grant, operation, args);
-  const deploy = async (call, project: string, specs, more = {}) => {
-    await call("deploy", specs, false, {}, { project, explicit: call !== ci, ...more });
-    await world.pass();
-  };
-  return {
-    world,
-    ci,
-    deploy,
-    enter: (name: string) => targetOf(name, new Catalog(world.view.registry), grant),
-  };
-}
+const setUp = (t, hosts = {}) => deployerWorld(t, grant, hosts);
 
 test("every setting is either allowed or denied", async (t) => {
   t.same([...allowedSettings.keys(), ...deniedSettings].sort(), [...new Set(declaredSettings)].sort());
@@ -303,7 +264,8 @@ test("a stop that would be denied halfway stops nothing", async (t) => {
   await deploy(world.call, "shop", specs);
   await t.rejects(ci("stopProject", "shop", true), forbidden);
   t.match(await world.status("web"), { status: "healthy" });
-  await t.rejects(deploy(ci, "shop", specs), /--service/);
+  const changed = [service("db", { container: { privileged: true, image: "other" } }), specs[1]];
+  await t.rejects(deploy(ci, "shop", changed), /differs in .*image.*--service/);
 });
 
 test("an empty list of networks does not end the isolation", async (t) => {
