@@ -2,6 +2,8 @@ services:
   site:
     build: .
     init: true
+    mem_limit: 64m
+    cpus: 0.25
     volumes: ["data:/www/uploads"]
     secrets: [api-key]
     x-argosy:

@@ -46,6 +46,7 @@ jobs:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
           API_KEY: ${{ secrets.API_KEY }}
         run: |
+          agent backup run -p shop
           DOMAIN=shop.internal agent deploy --build -p shop
 
   preview:
@@ -61,7 +62,7 @@ jobs:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
           API_KEY: ${{ secrets.API_KEY }}
         run: |
-          DOMAIN="$PROJECT.internal" agent deploy --build -p "$PROJECT"
+          DOMAIN="$PROJECT.internal" agent deploy --build -p "$PROJECT" --lifetime 14d
 
   cleanup:
     if: github.event.pull_request.head.repo.full_name == github.repository && github.event.action == 'closed'
@@ -74,5 +75,5 @@ jobs:
       - env:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
         run: |
-          agent project remove "$PROJECT" --volumes --confirm "$PROJECT"
-          agent image remove "$PROJECT.project/$PROJECT-site"
+          projects=$(agent project list)
+          if grep -q "^$PROJECT " <<<"$projects"; then agent project remove "$PROJECT" --volumes --confirm "$PROJECT"; fi

@@ -104,7 +104,8 @@ test("examples", { skip }, async (t) => {
 
   steps.add("the CI workflow deploys, previews and cleans up as a deployer", async (t) => {
     await importImage(h1);
-    await shell(`podman tag localhost/box docker.io/library/busybox:1.35\n${ciSetup}`);
+    await shell(`podman tag localhost/box docker.io/library/busybox:1.35\n${ciSetup}
+      mkdir /root/backups; RESTIC_PASSWORD=any agent backup setup /root/backups`);
     const { jobs } = parse(h1.read("/root/ci/workflow.yml"));
     const as = (user: string, script: string) =>
       shell(
@@ -142,6 +143,16 @@ test("examples", { skip }, async (t) => {
     await runJob("production", "ci");
     await runJob("preview", "previews");
     t.equal(await curl("--resolve pr-7.internal:443:127.0.0.1 https://pr-7.internal"), "Hello");
+    t.match(await as("ci", "agent backup run"), "site.shop/data");
+    t.match(await as("previews", "agent project status pr-7 -o json"), "expiresAt");
+    await t.rejects(
+      as("previews", "agent service scale site 17"),
+      /the budget of these credentials is 4 CPUs/,
+    );
+    const filter = await h1.must("nft list table inet argosy-isolation");
+    t.match(filter, /ip saddr @ip_no_link_local ip daddr 169\.254\.0\.0\/16 .*reject/);
+    const { replicas } = JSON.parse(await as("previews", "agent service status site -o json"));
+    t.match(/set ip_no_link_local {[^}]*}/.exec(filter)![0], replicas[0].address);
     t.equal(await as("previews", "agent exec -n site -- cat /run/secrets/api-key"), "k");
     t.equal(
       await as("previews", "agent service run --no-volumes site -- sh -c 'echo ran' </dev/null"),
@@ -156,7 +167,7 @@ test("examples", { skip }, async (t) => {
     // No driver has the major number 60. The link makes the volume a copy of the image's /dev.
     h1.write(
       "/root/ci/devices.yaml",
-      "services: {disk: {build: devices, command: sleep 600, stop_signal: SIGKILL, x-argosy: {HealthyFor: 200ms, DrainFor: 0}, volumes: [d:/d]}}\nvolumes: {d: {}}\n",
+      "services: {disk: {build: devices, command: sleep 600, stop_signal: SIGKILL, mem_limit: 64m, cpus: 0.25, x-argosy: {HealthyFor: 200ms, DrainFor: 0}, volumes: [d:/d]}}\nvolumes: {d: {}}\n",
     );
     await shell("mkdir ci/devices");
     h1.write("/root/ci/devices/Dockerfile", "FROM localhost/box\nADD root.tar /\n");
@@ -179,7 +190,8 @@ test("examples", { skip }, async (t) => {
     await t.rejects(as("ci", "agent project remove shop --volumes --confirm shop"), /--delete-data/);
     t.match(await as("ci", "agent service list"), "site.shop");
     await runJob("cleanup", "previews");
-    await as("previews", "agent image remove pr-7.project/pr-7-disk:latest");
+    await runJob("cleanup", "previews");
+    for (const name of ["site", "disk"]) await as("previews", `agent image remove pr-7.project/pr-7-${name}`);
     await shell("agent image remove pr-7-disk:latest");
     t.notMatch(await shell(lists.join("\n")), "pr-7");
   });
