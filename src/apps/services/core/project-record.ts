@@ -1,7 +1,7 @@
 /** What the store holds of a named project. See docs/internals/format-services.md. */
 
 import type { Grant } from "../../../api/core/access.ts";
-import { type RecordKey, recordIn } from "../../../records/core/record.ts";
+import { type RecordKey, type RecordWrite, recordIn } from "../../../records/core/record.ts";
 import { remove } from "../../../units/core/registry-writes.ts";
 import type { Catalog } from "./catalog.ts";
 import {
@@ -12,7 +12,6 @@ import {
   type Target,
   type Version,
 } from "./records.ts";
-import type { Edit, Write } from "./writes.ts";
 
 export const deploysMax = 10;
 const prunedPrefix = "pruned/";
@@ -143,7 +142,7 @@ export function prunedForm(
 
 /** Null deletes the record. The pruned services that no deploy lists any more go with it. */
 export function putProject(
-  write: Write,
+  write: RecordWrite,
   project: string,
   next: ProjectRecord | null,
   catalog: Catalog,
@@ -152,7 +151,9 @@ export function putProject(
   if (JSON.stringify(stored) === JSON.stringify(next ?? emptyProject)) return;
   const needed = prunedIn(next ?? emptyProject, catalog);
   const expired = prunedIn(stored, catalog).filter((name) => !needed.includes(name));
-  write.record(projectKey(project), next).add(expired.map((name) => remove(storeKey(prunedKey(name)))));
+  write
+    .set(recordIn(catalog.registry.records, projectKey(project)), next)
+    .add(expired.map((name) => remove(storeKey(prunedKey(name)))));
 }
 
 /** The number of replicas that the service has while its project runs. */
@@ -161,7 +162,11 @@ export function countOf({ stable, stoppedFrom }: ServiceState): Target["replicas
 }
 
 /** `rollouts` are the edits that start or join the deploy's rollout. */
-export function undoOf(rollouts: readonly Edit[], pruned: readonly string[], catalog: Catalog): Undo[] {
+export function undoOf(
+  rollouts: readonly { readonly state: ServiceState }[],
+  pruned: readonly string[],
+  catalog: Catalog,
+): Undo[] {
   const targets = new Map(rollouts.map(({ state }) => [state.name, state.target]));
   return [...new Set([...targets.keys(), ...pruned])].flatMap((name): Undo | [] => {
     const [before, target] = [catalog.state(name), targets.get(name)];
