@@ -37,3 +37,9 @@ export function ago(time: number, now: number): string {
 export function sentence(text: string): string {
   return text.replace(/^[a-z](?=[a-z]*[ :])/, (letter) => letter.toUpperCase());
 }
+
+/** A time in the future or the past. */
+export function when(time: number): string {
+  const now = Date.now();
+  return time > now ? `in ${duration(time - now).split(" ")[0]}` : ago(time, now);
+}

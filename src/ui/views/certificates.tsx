@@ -5,7 +5,7 @@ import { Badge, Card, Empty, Loaded, Name } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
 import { type State, type Tone, worstFirst } from "../model/states.ts";
-import { ago, duration, sentence, visible } from "../model/text.ts";
+import { sentence, visible, when } from "../model/text.ts";
 
 const sources = { acme: "ACME", private: "private CA", uploaded: "uploaded" } as const;
 const tones: Readonly<Record<CertificateView["state"], Tone>> = {
@@ -18,11 +18,6 @@ const tones: Readonly<Record<CertificateView["state"], Tone>> = {
 
 function certificateState({ state, error }: CertificateView): State {
   return { label: state, tone: state === "valid" && error ? "warn" : tones[state] };
-}
-
-function when(time: number): string {
-  const now = Date.now();
-  return time > now ? `in ${duration(time - now).split(" ")[0]}` : ago(time, now);
 }
 
 export function certificateText(certificate: CertificateView | null): string {

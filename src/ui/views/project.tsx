@@ -6,11 +6,11 @@ import { localName, projectOf } from "../../apps/spec/names.ts";
 import type { ServiceUsage, Usage } from "../../apps/usage/core/views.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Loaded, Name, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
 import { type Project as ProjectView, projectsOf, total } from "../model/projects.ts";
 import { routeState, serviceState } from "../model/states.ts";
-import { count, plural } from "../model/text.ts";
+import { count, plural, when } from "../model/text.ts";
 import { HostLossCard } from "./host-loss.tsx";
 import { RouteLink, RouteTable, useRoutes } from "./routes.tsx";
 import { ServiceTable } from "./services.tsx";
@@ -99,7 +99,7 @@ export function Project({ name, services }: Cluster & { name: string }): JSX.Ele
   const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
   const usage = useUsage();
   const summaries = useProjects();
-  const { operation } = summaries?.find((each) => each.name === name) ?? {};
+  const { operation, expiresAt } = summaries?.find((each) => each.name === name) ?? {};
   const project = projectsOf(services.data ?? [], summaries).find((each) => each.name === name);
   return (
     <Page
@@ -110,6 +110,11 @@ export function Project({ name, services }: Cluster & { name: string }): JSX.Ele
         operation && <a href={linkTo("operations", String(operation))}>Operation {operation} is running</a>
       }
     >
+      {expiresAt && (
+        <Notice tone="warn" title="This project has a lifetime">
+          It is deleted with its data {when(expiresAt)}, unless it is deployed again.
+        </Notice>
+      )}
       <Loaded live={services}>
         {() =>
           project ? (
