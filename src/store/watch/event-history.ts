@@ -41,7 +41,7 @@ export class EventHistory {
     return revision;
   }
 
-  /** The keyspace was replaced. */
+  /** The keyspace was replaced, or no watcher needs the kept revisions. */
   clear(): void {
     for (const main of this.#order) this.#kept.delete(main);
     this.#order = [];

@@ -39,6 +39,8 @@ export class WatchHub implements StreamHost {
   readonly #wake: () => void;
   readonly #streams = new Set<Stream>();
   readonly #synced = new WatcherGroups();
+  /** The lagging watchers of all streams. */
+  readonly #lagging = new Set<Watcher>();
   readonly #history: EventHistory;
   /** Streams with answers to send, progress to report or watchers to catch up, in the order of their turns. */
   #busy = new Set<Stream>();
@@ -76,9 +78,7 @@ export class WatchHub implements StreamHost {
 
   /** Watchers that are behind the cursor. */
   get laggingCount(): number {
-    let count = 0;
-    for (const { lagging } of this.#streams) count += lagging.size;
-    return count;
+    return this.#lagging.size;
   }
 
   open(sink: WatchSink, permit?: WatchPermit): Stream {
@@ -161,6 +161,7 @@ export class WatchHub implements StreamHost {
   }
 
   release(stream: Stream, watcher: Watcher): void {
+    this.#lagging.delete(watcher);
     if (watcher.lagging) stream.lagging.delete(watcher);
     else this.#synced.remove(watcher);
   }
@@ -196,6 +197,8 @@ export class WatchHub implements StreamHost {
   }
 
   #offerNext(): Offer {
+    // Only lagging watchers read a revision twice. In a quiet store, each kept revision would pin its own 64 KiB slab of Node's buffer pool.
+    if (this.#lagging.size === 0) this.#history.clear();
     return new Offer(this.#history.begin(this.#cursor + 1), { watchers: this.#synced });
   }
 
@@ -317,11 +320,13 @@ export class WatchHub implements StreamHost {
     watcher.next = Math.max(next, watcher.next);
     watcher.lagging = true;
     stream.lagging.add(watcher);
+    this.#lagging.add(watcher);
     this.#busy.add(stream);
   }
 
   #catchUpDone(stream: Stream, watcher: Watcher): void {
     stream.lagging.delete(watcher);
+    this.#lagging.delete(watcher);
     this.#sync(stream, watcher);
   }
 }

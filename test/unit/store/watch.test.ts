@@ -496,3 +496,21 @@ test("what is created while a snapshot is loaded starts after it", async (t: Tes
   t.ok(got[0]!.created && first === created + 1, "the first event follows the revision of its creation");
   t.equal(got.at(-1)!.events.at(-1)!.kv!.mod_revision, 4);
 });
+
+test("delivered events are kept only while a watcher lags", async (t: Test) => {
+  for (const lags of [true, false]) {
+    const { world, stream, got } = listening();
+    const slow = world.store.openWatch({ deliver: () => !lags, closed: () => {} });
+    for (const each of [stream, slow]) each.create(everything);
+    world.pumpAll();
+    for (const key of ["a", "b", "c"]) put(world, key);
+    world.pumpAll();
+    const delivered = got.flatMap(({ events }) => events);
+    got.length = 0;
+    stream.create({ ...everything, start_revision: 2 });
+    world.pumpAll();
+    const replayed = got.flatMap(({ events }) => events);
+    t.same(replayed, delivered);
+    t.equal(replayed[0] === delivered[0], lags, "the same object only if it was kept");
+  }
+});
