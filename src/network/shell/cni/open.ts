@@ -19,7 +19,8 @@ import { CniPlugin } from "./plugin.ts";
 
 /** Containers come in bursts, when a host starts: at 20 ms each this is what a runtime's patience allows. */
 const jobsPendingMax = 1_000;
-const idleMs = 60_000;
+/** The thread takes about 12 MiB. This keeps it from one replica of a rollout to the next. */
+const idleMs = 15_000;
 
 export interface CniOptions {
   /** Path of the unix socket; null: there is to be none. */
