@@ -119,8 +119,7 @@ export async function runAgent(
   running = agent;
   if (latest !== config) agent.reconfigure(latest);
   paceCollector(memoryLimit(config.memoryLimitBytes).bytes);
-  // A worker of a secured cluster serves no store requests, and would compile its periodic work for nothing.
-  if (!config.adminSocket || config.store.type !== "servers") paceCompilers();
+  paceCompilers(config.adminSocket ? "orchestrator" : "store");
   unblockSigusr1(logger);
   const memory = new MemoryKeeper({ clock: systemClock, host: processMemory });
   void agent.ready.then(() => notifyReady(logger));

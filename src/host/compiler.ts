@@ -1,12 +1,19 @@
 /**
  * Settings of V8's optimizing compilers. Their threads compete with the event loop for a small host's CPUs just when a load begins.
- * So Maglev, the quick compiler, starts early and does little work, and Turbofan, the slow one, waits until the load has lasted.
+ * So in a store Maglev, the quick compiler, starts early and does little work, and Turbofan, the slow one, waits until the load has lasted.
  */
 import { setFlagsFromString } from "node:v8";
 
+/** A store serves many requests with little code. An orchestrator runs much code a few times for each deploy. */
+export type Workload = "store" | "orchestrator";
+
+const workloadFlags: Record<Workload, readonly string[]> = {
+  store: ["--invocation-count-for-maglev=40", "--minimum-invocations-after-ic-update=30"],
+  // Maglev keeps its default of 400 calls. Sparkplug, the baseline compiler, would compile nearly everything, and V8 never discards its code.
+  orchestrator: ["--no-sparkplug"],
+};
+
 const flags = [
-  "--invocation-count-for-maglev=40",
-  "--minimum-invocations-after-ic-update=30",
   // Both would compile the same code several times. Turbofan still applies them.
   "--no-maglev-inlining",
   "--no-maglev-loop-peeling",
@@ -15,6 +22,6 @@ const flags = [
 ];
 
 /** For a process that has started, for the reason given at `paceCollector`. */
-export function paceCompilers(): void {
-  for (const flag of flags) setFlagsFromString(flag);
+export function paceCompilers(workload: Workload): void {
+  for (const flag of [...workloadFlags[workload], ...flags]) setFlagsFromString(flag);
 }
