@@ -27,7 +27,8 @@ const lookEveryMs = 3_000;
 const spareLooksMin = 3;
 /**
  * V8 compiles an idle agent's periodic work bit by bit, less and less often, and each time loads the pages of its compilers. They are
- * released after this many idle checks, and again whenever that number has doubled.
+ * released after this many idle checks, and again whenever that number has doubled. The count restarts when a burst ends, because that
+ * loads pages too, and its threads exit later.
  */
 const warmUpLooks = 4;
 /** Event-loop utilization from which a collection would delay clients. A Kubernetes control plane never stops, but stays below it. */
@@ -45,6 +46,7 @@ export class MemoryKeeper {
   #spareLooks = 0;
   #idleLooks = 0;
   #releaseAtLook = warmUpLooks;
+  #wasIdle = true;
   #hasDroppedCode = false;
   #next: "collect" | "release" | null = null;
   #timer: Timer;
@@ -73,11 +75,17 @@ export class MemoryKeeper {
 
   #look(): void {
     const busyShare = this.#host.busyShare();
+    const isIdle = busyShare < idleShareMax;
+    if (isIdle && !this.#wasIdle) {
+      this.#idleLooks = 0;
+      this.#releaseAtLook = warmUpLooks;
+    }
+    this.#wasIdle = isIdle;
     if (this.#next === "collect") this.#host.dropsCode(false);
     if (busyShare >= busyShareMin) this.#spareLooks = 0;
     else if (this.#next === "collect") this.#collect();
     else if (this.#next === "release") void this.#release();
-    else if (!this.#hasDroppedCode && busyShare < idleShareMax) this.#dropCode();
+    else if (!this.#hasDroppedCode && isIdle) this.#dropCode();
     else this.#measure();
   }
 

@@ -138,3 +138,12 @@ test("memory shrinks under a light, steady load", async (t) => {
   await clock.advance(15_000);
   t.equal(host.mb, 70);
 });
+
+test("pages are released soon after a burst, however long the agent has been idle before", async (t) => {
+  const { clock, host } = await started();
+  host.busy = 0.3;
+  await clock.advance(6_000);
+  host.busy = 0.02;
+  await clock.advance(30_000);
+  t.same(host.acts, ["release", "release"]);
+});
