@@ -11,8 +11,10 @@ npm run bench -- [start memory put] [calls watch lease] [keys] [failover] [recov
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  Phases of the loop benchmark to run (default: all)
 npm run bench -- etcd [small medium large txn single three three-single get watch] [keys] [catch-up] [--runs 3]
     Compare dist/agent with etcd 3.7 under etcd's Go client. Builds both, so it requires Go 1.26. Default: all but keys and catch-up.
-npm run bench -- rivals [argosy swarm nomad]
+npm run bench -- rivals [argosy swarm nomad] [--deploys 50] [--memory-only]
     Compare dist/agent (or $AGENT) with Docker Swarm and Nomad on lab hosts. Requires root and micromamba, and downloads the rivals.
+    --deploys N    Number of deploys before memory is measured
+    --memory-only  Measure only the memory after those deploys
 npm run bench -- hosts [10 40 100]
     Run clusters of this many real agents: a deploy and the idle cost, and for the largest a lost leader and an outage. Requires root and 10 GB.
 npm run bench -- scale [services]
