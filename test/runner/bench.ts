@@ -31,6 +31,8 @@ npm run bench -- balancer [--runs 5]
     Benchmark the service balancer: throughput, the delay of a health change, and 10 against 5,000 services. Requires root.
 npm run bench -- projects
     Benchmark isolated networks against open ones, and 10 against 5,000 services. Requires root.
+npm run bench -- previews [--count 200] [--concurrency 4] [--servers 1]
+    Deploy and remove preview projects as a deployer, and print the keys, units, files, images and memory that remain. Requires root.
 npm run bench -- ingress
     Compare routes with Caddy and a hand-written HAProxy configuration. Requires root, haproxy, h2load, and caddy or $CADDY.
 npm run bench -- exec
@@ -59,7 +61,7 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec ssh secured hosts balancer projects ingress volumes standby images availability".split(
+  ..."dashboard exec ssh secured hosts balancer projects previews ingress volumes standby images availability".split(
     " ",
   ),
 ];
