@@ -141,7 +141,9 @@ export class Snapshots {
     const result = this.#endReceive(project).then(() =>
       this.#receive(project, snapshot, { ...call, signal }),
     );
-    this.#receivers.set(project, { abort, ended: result.catch(() => {}) });
+    const forget = (): boolean =>
+      this.#receivers.get(project)?.abort === abort && this.#receivers.delete(project);
+    this.#receivers.set(project, { abort, ended: result.then(forget, forget) });
     return result;
   }
 
