@@ -1,7 +1,9 @@
 /**
  * `npm run bench -- previews`: a deployer creates and removes many projects, as CI does for pull requests. No preview exists when a row is
- * printed, so a column that keeps growing is a leak. Needs root.
+ * printed, so a column that keeps growing is a leak. The last row follows --rest seconds later, when their records have expired.
+ * Needs root.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { executable } from "../lab/cluster.ts";
 import { diskPath } from "../lab/host-script.ts";
@@ -14,12 +16,15 @@ const { values: flags } = parseArgs({
     count: { type: "string", default: "200" },
     concurrency: { type: "string", default: "4" },
     servers: { type: "string", default: "1" },
+    rest: { type: "string", default: "660" },
   },
 });
-const [count, concurrency, servers] = (["count", "concurrency", "servers"] as const).map((name) => {
-  if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} must be a positive integer`);
-  return Number(flags[name]);
-});
+const [count, concurrency, servers, rest] = (["count", "concurrency", "servers", "rest"] as const).map(
+  (name) => {
+    if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} must be a positive integer`);
+    return Number(flags[name]);
+  },
+);
 
 const listKeys = "agent get --prefix --keys-only /";
 const listUnits = "systemctl list-units --all --plain --no-legend | cut -d' ' -f1";
@@ -85,6 +90,8 @@ for (let tenth = 1; tenth <= 10; tenth++) {
   await Promise.all(Array.from({ length: concurrency }, runPreviews));
   await printRows();
 }
+await sleep(rest * 1000);
+await printRows();
 await printGroups("Keys", listKeys);
 await printGroups("Units", `${listUnits} | grep -E 'argosy|pr(-|.x2d)[0-9]' || true`);
 await printGroups("Files", `${listFiles} || true`);
