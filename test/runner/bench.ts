@@ -31,7 +31,7 @@ npm run bench -- balancer [--runs 5]
     Benchmark the service balancer: throughput, the delay of a health change, and 10 against 5,000 services. Requires root.
 npm run bench -- projects
     Benchmark isolated networks against open ones, and 10 against 5,000 services. Requires root.
-npm run bench -- previews [--count 200] [--concurrency 4] [--servers 1]
+npm run bench -- previews [--count 200] [--concurrency 4] [--servers 1] [--rest 660]
     Deploy and remove preview projects as a deployer, and print the keys, units, files, images and memory that remain. Requires root.
 npm run bench -- ingress
     Compare routes with Caddy and a hand-written HAProxy configuration. Requires root, haproxy, h2load, and caddy or $CADDY.

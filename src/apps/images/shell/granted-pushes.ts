@@ -68,6 +68,6 @@ function assertTagWithinShare(name: string, grant: Grant, { registry }: ImageRec
     return;
   throw new ImageError(
     "images.invalid",
-    `these credentials have ${own} pushed tags, which is their share of the cluster's limit; remove some with agent image remove`,
+    `these credentials have ${own} pushed tags, which is their share of the cluster's limit; remove some with agent image remove NAME`,
   );
 }
