@@ -111,11 +111,14 @@ export const handleRemove: Handler = async (given, terminal) => {
   const subject = given.text("volume-or-project");
   const client = await connect(given, terminal);
   const context = { client, given, terminal };
+  if (await ownGrant(client)) throw failure("permission denied: removing backups needs the operator role");
   const existing = (await client.call("GET /argosy/v1/volumes")).volumes.map(({ id }) => id);
   const found = removableBackups(subject, await listBackups(context), existing);
   const snapshots = [...new Set(found.map(({ snapshot }) => snapshot))];
   if (snapshots.length === 0)
-    throw failure(`${subject} has no backups of a volume that was removed; see agent backup list`);
+    throw failure(
+      `found no backups to remove for ${subject}; those of existing volumes are never removed. See agent backup list`,
+    );
   const volumes = [...new Set(found.map(({ volume }) => volume))].join(", ");
   const effect = `permanently deletes all backups of ${volumes}`;
   await confirm(

@@ -18,7 +18,9 @@ export interface BackupIntent {
   readonly isScheduled?: true;
   /** Limits a null `volume` to the volumes of this project. */
   readonly project?: string;
-  /** It gives way to other backups (turns.ts). */
+  /** Limits a null `volume` to these, which a run has left over. */
+  readonly only?: readonly string[];
+  /** Other backups can preempt it (time-slices.ts). */
   readonly yields?: true;
 }
 

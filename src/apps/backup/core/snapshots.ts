@@ -42,6 +42,8 @@ type Timed = Pick<Backup, "volume" | "time">;
 
 export const pendingTag = "argosy-pending";
 export const extraTag = "extra";
+/** Retention counts the backups that deployers start separately, so that they cannot displace the others. */
+export const deployerTag = "deployer";
 const backupTag = "argosy";
 /** No volume has this ID, since each contains a slash. */
 export const storeId = "store";
@@ -160,13 +162,16 @@ export function snapshotsToForget(snapshots: readonly Snapshot[], keep: Retentio
   const backups = backupsOf(snapshots);
   const newestOfEach = (list: readonly Backup[], keyOf: (backup: Backup) => unknown): number[] =>
     [...Map.groupBy(list, keyOf).values()].map(([newest]) => newest!.time);
+  const ofDeployers = new Set(
+    snapshots.filter(({ tags }) => tags?.includes(deployerTag)).map(({ id }) => id),
+  );
   const rules = Object.keys(periods) as (keyof Retention)[];
   // By time, so that volumes that were backed up together stay together.
   const kept = new Set(
     [
       ...Map.groupBy(
         backups.filter(({ kind }) => kind !== "images"),
-        ({ volume, isExtra }) => `${volume} ${isExtra}`,
+        ({ volume, isExtra, snapshot }) => `${volume} ${isExtra} ${ofDeployers.has(snapshot)}`,
       ).values(),
     ].flatMap((own) => [
       ...newestOfEach(own, ({ generation }) => generation),

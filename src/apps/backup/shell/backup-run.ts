@@ -13,6 +13,7 @@ import {
   backupsOf,
   bytesTag,
   commitTags,
+  deployerTag,
   extraTag,
   fileNames,
   imagesId,
@@ -25,7 +26,7 @@ import {
   writerTag,
 } from "../core/snapshots.ts";
 import { type DumpPolicy, lossesOf, policyOf, primarySource, type Source, statusOf } from "../core/status.ts";
-import { rankOf, turnMsOf } from "../core/turns.ts";
+import { rankOf, sliceMsOf } from "../core/time-slices.ts";
 import { isVerificationDue } from "../core/verification.ts";
 import type { HostRequest } from "../host/host-backups.ts";
 import type { Job } from "./jobs.ts";
@@ -42,18 +43,21 @@ interface Opened {
 }
 
 /** The time that the backup of a volume may take, as of now. */
-export type TimeLimit = (turnMs: number, isDeployers: boolean) => number;
+export type TimeLimit = (sliceMs: number, isDeployers: boolean) => number;
 
-/** The turn of a backup is over. */
-class TurnOver extends ServiceError {
+class Preempted extends ServiceError {
   constructor() {
-    super("services.conflict", "it gave way to other backups");
+    super("services.conflict", "its time slice has ended, and it starts again later");
   }
 }
 
 export class BackupRun {
-  /** The IDs of the volumes whose turn was over before they were saved, one for each replica. */
+  /** The IDs of the volume that was preempted, and of the wanted ones after it. */
   readonly unfinished: string[] = [];
+  /** The IDs of the volumes that were saved, or have failed. */
+  readonly finished = new Set<string>();
+  /** For the snapshots of volumes. */
+  #tags: readonly string[] = [];
   readonly #limit: TimeLimit;
   readonly #leader: BackupLeader;
   readonly #job: Job;
@@ -130,19 +134,18 @@ export class BackupRun {
     const ranked = catalog
       .allVolumes()
       .map((volume) => ({ id: volumeId(volume), rank: rankOf(volume, catalog) }));
-    const seen = new Set<string>();
     for (const { id } of ranked.sort((a, b) => a.rank - b.rank || (a.id < b.id ? -1 : 1))) {
       const volume = catalog.allVolumes().find((each) => volumeId(each) === id);
-      if (!volume || seen.has(id) || !isWanted(volume)) continue;
+      if (!volume || this.finished.has(id) || !isWanted(volume)) continue;
       try {
-        for (const each of await this.#group(volume)) seen.add(volumeId(each));
+        if (this.unfinished.length > 0) throw new Preempted();
+        for (const each of await this.#group(volume)) this.finished.add(volumeId(each));
       } catch (error) {
-        if (!(error instanceof TurnOver)) throw error;
+        if (!(error instanceof Preempted)) throw error;
         this.unfinished.push(id);
-        for (const each of this.#sameBackup(volume)) seen.add(volumeId(each));
       }
     }
-    return seen.size > 0;
+    return this.finished.size + this.unfinished.length > 0;
   }
 
   /** The members of a database with a primary have one dump. */
@@ -172,6 +175,7 @@ export class BackupRun {
 
   /** The wanted volumes, and the others of their replicas. The losses of other projects are not for a deployer to see. */
   async some(isWanted: (volume: Volume) => boolean, isForDeployer: boolean): Promise<void> {
+    if (isForDeployer) this.#tags = [deployerTag];
     await this.#volumes(isWanted);
     if (stateIn(this.#leader.registry).damage !== null) {
       if (isForDeployer) this.#job.problems.push("the backup repository is damaged; ask an operator");
@@ -267,12 +271,12 @@ export class BackupRun {
       if (problem) changed.abort(problem);
     };
     const { catalog } = leader.cluster;
-    const [turnMs, isDeployers] = [turnMsOf(first, catalog), rankOf(first, catalog) > 0];
+    const [sliceMs, isDeployers] = [sliceMsOf(first, catalog), rankOf(first, catalog) > 0];
     const begunAt = modules.clock.now();
     const stopWatching = repeat(modules.clock, watchMs, () => {
       watch();
-      if (!changed.signal.aborted && modules.clock.now() - begunAt > this.#limit(turnMs, isDeployers))
-        changed.abort(new TurnOver());
+      if (!changed.signal.aborted && modules.clock.now() - begunAt > this.#limit(sliceMs, isDeployers))
+        changed.abort(new Preempted());
     });
     const signal = AbortSignal.any([this.#signal, changed.signal]);
     const progress = (bytes: number): void => {
@@ -294,7 +298,7 @@ export class BackupRun {
       signal.throwIfAborted();
       stopWatching();
       this.#longestMs = Math.max(this.#longestMs, Math.round(modules.clock.now() - begunAt));
-      await this.#commit(captured);
+      await this.#commit(captured, this.#tags);
       if (dump?.isExtra) return;
       await this.#record(covered, { lastBackupAt: captured.time, backupProblem: null });
       await this.#recordPause(covered, captured);
@@ -342,11 +346,14 @@ export class BackupRun {
     return null;
   }
 
-  /** For a volume that has used up its attempts. */
-  async giveUp(id: string, backupProblem: string): Promise<void> {
+  /** Records a failure. Returns the IDs of the volumes that it concerns. */
+  async giveUp(id: string, backupProblem: string): Promise<string[]> {
     const volume = this.#leader.volumes.cluster.catalog.allVolumes().find((each) => volumeId(each) === id);
     this.#job.problems.push(`the backup of ${id} failed: ${backupProblem}`);
-    if (volume) await this.#record(this.#sameBackup(volume), { backupProblem });
+    if (!volume) return [id];
+    const volumes = this.#sameBackup(volume);
+    await this.#record(volumes, { backupProblem });
+    return volumes.map(volumeId);
   }
 
   #record(
@@ -517,7 +524,7 @@ export class BackupRun {
     const result = work();
     const problem = await jobs.attempt(() => result);
     this.#signal.throwIfAborted();
-    await result.catch((error: unknown) => error instanceof TurnOver && Promise.reject(error));
+    await result.catch((error: unknown) => error instanceof Preempted && Promise.reject(error));
     if (problem === null) return null;
     this.#job.problems.push(`${failure}: ${problem}`);
     modules.logger.warn({ problem: `${failure}: ${problem}` }, "backup failed");

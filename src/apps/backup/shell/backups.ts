@@ -12,7 +12,7 @@ import { findVolume } from "../../volumes/core/groups.ts";
 import { type BackupIntent, type BackupResult, backupLimits, problemsOf } from "../core/operations.ts";
 import { backupKeys, type State, settingsIn, stateIn } from "../core/records.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
-import { limitMsOf, turnLimits } from "../core/turns.ts";
+import { limitMsOf, rankOf, sliceLimits } from "../core/time-slices.ts";
 import { BackupRun, type TimeLimit } from "./backup-run.ts";
 import { Job } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
@@ -44,8 +44,9 @@ export class Backups {
 
   /** Returns the operation's ID. */
   begin(request: BackupIntent, user?: string, grant?: Grant): Promise<number> {
-    const { volume, project, isScheduled } = request;
-    const subject = volume ?? project ?? (isScheduled ? "all volumes (scheduled)" : "all volumes");
+    const { volume, project, only, isScheduled } = request;
+    const all = isScheduled ? "all volumes (scheduled)" : "all volumes";
+    const subject = volume ?? project ?? (only ? "the remaining volumes of deployers" : all);
     const result: BackupResult = { backups: [], problems: [], runs: 0 };
     return this.#leader.begin(() => ({ kind: "backup", subject, project, user, grant, request, result }));
   }
@@ -56,7 +57,7 @@ export class Backups {
     const job = new Job();
     const stopShowing = repeat(leader.modules.clock, progressMs, () => operation.show(job.step, job.bytes));
     const problem = await leader.jobs.attempt(() =>
-      record.request.yields ? this.#backUpInTurns(operation, job) : this.#backUp(operation, job),
+      record.request.yields ? this.#backUpInSlices(operation, job) : this.#backUp(operation, job),
     );
     stopShowing();
     leader.volumes.signal.throwIfAborted();
@@ -73,8 +74,8 @@ export class Backups {
     const { signal, record } = operation;
     const { request } = record;
     // An operator that asks for one volume has chosen to wait for it.
-    const limit: TimeLimit = (turnMs, isDeployers) =>
-      isDeployers && request.volume === null && !request.project ? turnMs : Number.POSITIVE_INFINITY;
+    const limit: TimeLimit = (sliceMs, isDeployers) =>
+      isDeployers && request.volume === null && !request.project ? sliceMs : Number.POSITIVE_INFINITY;
     const run = new BackupRun(this.#leader, job, signal, limit);
     const work = async (): Promise<void> => {
       await this.#countRun(operation);
@@ -85,46 +86,46 @@ export class Backups {
       if (due) await run.all(due.startedAt);
     };
     await this.#leader.exclusively(job, work, signal);
-    const ids: number[] = [];
-    for (const volume of run.unfinished) {
-      const problem = await this.#leader.jobs.attempt(async () =>
-        ids.push(await this.#leaveToOperation(volume, job)),
-      );
-      if (problem !== null) await run.giveUp(volume, problem);
-    }
+    const ids = await this.#leaveToOperation(run, job);
     // The next scheduled run must not wait for them.
     if (!request.isScheduled) await this.#follow(ids, operation, job);
   }
 
-  async #backUpInTurns(operation: Backup, job: Job): Promise<void> {
+  /** One volume at a time, so that other backups can run in between. */
+  async #backUpInSlices(operation: Backup, job: Job): Promise<void> {
     const leader = this.#leader;
-    const { signal, record } = operation;
+    const [{ signal, record }, { clock }] = [operation, leader.modules];
     await this.#countRun(operation);
-    let isWanted = this.#wantedBy(record.request);
-    for (let attempt = 0; ; attempt++) {
-      let isAlone = false;
-      const run = new BackupRun(leader, job, signal, (turnMs) => {
-        isAlone = leader.waiting === "none";
-        return limitMsOf(turnMs, attempt, leader.waiting);
-      });
-      await leader.exclusively(job, () => run.some(isWanted, record.grant !== undefined), signal, true);
-      if (run.unfinished.length === 0) return;
-      if (attempt + 1 === turnLimits.attempts || isAlone) {
-        for (const id of run.unfinished)
-          await run.giveUp(
-            id,
-            `it takes too long; check its backup command, or let an operator run agent volume backup ${id}`,
-          );
-        return;
-      }
-      isWanted = (volume) => run.unfinished.includes(volumeId(volume));
+    const { catalog } = leader.volumes.cluster;
+    let queue = catalog
+      .allVolumes()
+      .filter(this.#wantedBy(record.request))
+      .map((volume) => ({ id: volumeId(volume), rank: rankOf(volume, catalog), spentMs: 0 }));
+    if (queue.length === 0) job.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
+    while (queue.length > 0) {
+      const next = queue.sort((a, b) => a.rank - b.rank || a.spentMs - b.spentMs)[0]!;
+      const hasPeer = queue[1]?.rank === next.rank;
+      const run = new BackupRun(leader, job, signal, (sliceMs) =>
+        limitMsOf(sliceMs, next.spentMs, hasPeer && leader.waiting === "none" ? "yielding" : leader.waiting),
+      );
+      const work = async (): Promise<void> => {
+        const begunAt = clock.now();
+        await run.some((volume) => volumeId(volume) === next.id, record.grant !== undefined);
+        next.spentMs += clock.now() - begunAt;
+      };
+      await leader.exclusively(job, work, signal, true);
+      if (run.unfinished.length > 0 && next.spentMs < sliceLimits.totalMs) continue;
+      const advice = `check its backup command, or let an operator run agent volume backup ${next.id}`;
+      const failed =
+        run.unfinished.length > 0 ? await run.giveUp(next.id, `it takes too long; ${advice}`) : [];
+      queue = queue.filter(({ id }) => id !== next.id && !run.finished.has(id) && !failed.includes(id));
     }
   }
 
   /** Throws ServiceError if the volume no longer exists. */
-  #wantedBy({ volume, project }: BackupIntent): (volume: Volume) => boolean {
-    const id = volume && volumeId(findVolume(volume, this.#leader.volumes.cluster.catalog));
-    return (each) => (id ? volumeId(each) === id : projectOf(each.owner) === project);
+  #wantedBy({ volume, project, only }: BackupIntent): (volume: Volume) => boolean {
+    const ids = volume ? [volumeId(findVolume(volume, this.#leader.volumes.cluster.catalog))] : only;
+    return (each) => (ids ? ids.includes(volumeId(each)) : projectOf(each.owner) === project);
   }
 
   async #countRun(operation: Backup): Promise<void> {
@@ -136,13 +137,23 @@ export class Backups {
     await operation.update({ runs: runs + 1 }, ...(runs > 0 ? ["the leader changed; starting again"] : []));
   }
 
-  async #leaveToOperation(volume: string, job: Job): Promise<number> {
-    const running = this.#leader.volumes.controller.operations
+  /** Returns the operations that back up what the run has left over. */
+  async #leaveToOperation(run: BackupRun, job: Job): Promise<number[]> {
+    const { jobs, volumes } = this.#leader;
+    const earlier = volumes.controller.operations
       .active<BackupIntent, BackupResult>("backup")
-      .find(({ request }) => request.volume === volume);
-    const id = running?.id ?? (await this.begin({ volume, yields: true }));
-    job.notes.push(`${volume}: takes longer than its turn, and continues as operation ${id}`);
-    return id;
+      .filter(({ request }) => request.only?.some((id) => run.unfinished.includes(id)));
+    const ids = earlier.map(({ id }) => id);
+    const only = run.unfinished.filter((id) => !earlier.some(({ request }) => request.only!.includes(id)));
+    const begin = async (): Promise<number> =>
+      ids.push(await this.begin({ volume: null, only, yields: true }));
+    const problem = only.length > 0 ? await jobs.attempt(begin) : null;
+    if (problem !== null) for (const id of only) await run.giveUp(id, problem);
+    if (ids.length > 0)
+      job.notes.push(
+        `${run.unfinished[0]} needs more than its time slice; the volumes of deployers continue in operation ${ids.join(", ")}`,
+      );
+    return ids;
   }
 
   async #follow(ids: readonly number[], operation: Backup, job: Job): Promise<void> {

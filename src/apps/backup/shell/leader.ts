@@ -18,7 +18,7 @@ import type { Standbys } from "../../volumes/standby/shell/standbys.ts";
 import type { BackupIntent } from "../core/operations.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
-import type { Waiting } from "../core/turns.ts";
+import type { Waiting } from "../core/time-slices.ts";
 import type { BackupView } from "../core/views.ts";
 import { type Job, Jobs, jobLimits } from "./jobs.ts";
 import { openRepository, type Repository, type RepositoryModules, requireSettings } from "./repository.ts";

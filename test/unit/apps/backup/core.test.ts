@@ -36,6 +36,12 @@ function kept(snapshots, keep) {
   return snapshots.flatMap(({ id }) => (forgotten.includes(id) ? [] : id)).join(" ");
 }
 
+test("a deployer's backups displace no others", async (t) => {
+  const own = [2, 3].map((days) => snapshot("db/a", days));
+  for (const { tags } of own) tags.push("deployer");
+  t.equal(kept([snapshot("db/a", 1), ...own], { last: 1 }), "db/a1 db/a3");
+});
+
 test("an image stays for as long as a backup of the store needs it", async (t) => {
   const of = (kind, days, images) => ({
     id: `${kind}${days}`,

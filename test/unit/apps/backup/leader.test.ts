@@ -625,8 +625,23 @@ test("a deployer's backups", options, async (t) => {
   await reach("its backup hangs", () => isHanging);
   skippedMs += 31_000;
   hooks.beforeResult = async () => {};
-  t.same(await volumesOf(backups.backUp("db.shop/a")), ["db.shop/a"], "it gives way after its turn");
+  t.same(await volumesOf(backups.backUp("db.shop/a")), ["db.shop/a"], "it is preempted after its time slice");
   t.same(await volumesOf(own), ["db.pr-1/a"], "and then starts again");
+
+  isHanging = false;
+  hooks.beforeResult = async (signal, { volumes }) => {
+    if (volumes[0].owner !== "db.pr-1" || isHanging) return;
+    isHanging = true;
+    skippedMs += 31_000;
+    await once(signal, "abort");
+    throw signal.reason;
+  };
+  const run = await done(backups.run());
+  t.same(
+    run.backups.map(({ volume }) => volume),
+    ["db.shop/a", "store", "db.pr-1/a"],
+    "a run goes on without it",
+  );
 
   t.same(await volumesOf(ci("list", null)), ["db.pr-1/a"]);
   for (const command of [
@@ -642,5 +657,5 @@ test("a deployer's backups", options, async (t) => {
   await world.call("removeProject", "pr-1", { volumes: true, confirm: "pr-1" });
   await world.pass(10_000);
   t.same(await volumesOf(backups.remove("pr-*", snapshots)), ["db.pr-1/a"]);
-  t.same(await volumesOf(backups.list(null)), ["db.shop/a"]);
+  t.same(await volumesOf(backups.list(null)), ["db.shop/a", "store"]);
 });
