@@ -3,7 +3,9 @@
  *
  * 1. The directories are measured whenever the distance to the floor has halved, so a steady disk causes no measurement.
  * 2. At the floor, the directory that has grown most since the last measurement is to blame, if deployers used most of what was lost.
- * 3. The floor then drops to half of what is free. A slow writer is therefore not the next to be stopped for what another has filled.
+ * 3. It is spared while another directory has used more of the space below twice the floor, so that production outlives a preview that
+ *    has filled the disk. That does not apply to a low priority, or in the last quarter of the floor.
+ * 4. The floor then drops to half of what is free.
  */
 
 export interface Level {
@@ -19,6 +21,8 @@ export class DiskPressure {
   #level: Level = { free: 0, total: 0 };
   #floor = 0;
   #baseline: { readonly free: number; readonly sizes: Sizes } | null = null;
+  /** Since the last measurement at twice the floor or more. */
+  #growth: Sizes = new Map();
 
   constructor(floorMax: number) {
     this.#floorMax = floorMax;
@@ -55,17 +59,24 @@ export class DiskPressure {
     return hasGained || this.spare < 0;
   }
 
-  /** Returns the directory to blame, if there is one. A directory that is new has grown by its whole size. */
-  measured(sizes: Sizes): string | null {
+  /** Returns the directory to blame, if there is one. */
+  measured(sizes: Sizes, hasLowPriority: (path: string) => boolean): string | null {
     const [{ free }, before] = [this.#level, this.#baseline];
     this.#baseline = { free, sizes };
+    const recent = [...sizes]
+      .map(([path, size]) => ({ path, amount: size - (before?.sizes.get(path) ?? size) }))
+      .sort((a, b) => b.amount - a.amount);
+    const counted = free < 2 * this.#usualFloor ? recent : [];
+    this.#growth = new Map(counted.map(({ path, amount }) => [path, amount + (this.#growth.get(path) ?? 0)]));
     if (!before || free >= this.#floor) return null;
     this.#floor = free / 2;
-    const growth = [...sizes]
-      .map(([path, size]) => ({ path, amount: size - (before.sizes.get(path) ?? 0) }))
-      .filter(({ amount }) => amount > 0)
-      .sort((a, b) => b.amount - a.amount);
-    const total = growth.reduce((sum, { amount }) => sum + amount, 0);
-    return growth[0] && 2 * total >= before.free - free ? growth[0].path : null;
+    const [writer] = recent;
+    const total = recent.reduce((sum, { amount }) => sum + Math.max(amount, 0), 0);
+    if (!writer || total === 0 || 2 * total < before.free - free) return null;
+    const isSpared =
+      this.#growth.get(writer.path)! < Math.max(...this.#growth.values()) &&
+      !hasLowPriority(writer.path) &&
+      free >= this.#usualFloor / 4;
+    return isSpared ? null : writer.path;
   }
 }

@@ -118,8 +118,11 @@ export class DiskGuard {
     }
     if (!isDue) return;
     const writers = await this.#writersOn(watch.device);
-    const directory = pressure.measured(await this.#measure([...writers.keys()], kind));
-    const problem = `stopped, because it was filling the disk of ${path}; it starts again when ${resources[kind].text(pressure.resumesAt)} are free`;
+    const directory = pressure.measured(
+      await this.#measure([...writers.keys()], kind),
+      (path) => writers.get(path)?.every(({ unit }) => unit.settings.lowPriority) === true,
+    );
+    const problem = `stopped, because it was filling the disk of ${path}; it starts again when ${resources[kind].text(pressure.resumesAt)} are free. Delete files of this or another service, or remove a project`;
     for (const replica of writers.get(directory ?? "") ?? []) {
       const { name: unit, settings } = replica.unit;
       logger.warn({ unit, directory, [kind]: level.free }, "stopping a replica that is filling the disk");

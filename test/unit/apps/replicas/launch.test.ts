@@ -52,6 +52,7 @@ async function launchUntil(t: Test, phase: LaunchPhase) {
     },
     inspections: new Map(),
     checkedImages: new Map(),
+    fullDiskStops: new Map(),
     inspector: { passesOutput: async () => true },
     fetchSecrets: fake("secrets", new Map([["key", Buffer.from("x")]])),
     overlay: Promise.resolve(overlay),
