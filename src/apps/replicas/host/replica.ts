@@ -190,8 +190,9 @@ export class Replica implements LocalReplica {
   }
 
   async unload(): Promise<void> {
-    // After a power loss, the unit that would have removed the container is gone.
-    const mayHaveContainer = this.#reported.load === "not-found" && this.#unit.settings.container !== null;
+    // After a power loss, the unit that would have removed the container is gone. A stop during a restart can miss a half-created one.
+    const wasInterrupted = this.#reported.load === "not-found" || Boolean(this.found.state.restarts);
+    const mayHaveContainer = wasInterrupted && this.#unit.settings.container !== null;
     this.#monitor.stop();
     this.#advance();
     await this.#resources.step(() => this.#resources.unload(mayHaveContainer));
