@@ -9,6 +9,8 @@ import { runFilesOf } from "../apps/replicas/core/unit.ts";
 import { replicaOptions } from "../apps/replicas/host/open-driver.ts";
 import { Records } from "../apps/replicas/host/records.ts";
 import { type Endpoints, isEndpoints, serviceDomain } from "../apps/spec/endpoints.ts";
+import { projectOf } from "../apps/spec/names.ts";
+import { serviceOfName } from "../apps/spec/replica-unit.ts";
 import { errnoOf, messageOf, unlessMissing } from "../base/errors.ts";
 import { errnoName } from "../host/errno.ts";
 import { primaryAddress } from "../host/primary-address.ts";
@@ -50,13 +52,16 @@ export async function replicaFacts(
     const files = runFilesOf(runDirectory, unit);
     const [server] = nameserversOf(readOrEmpty(files.resolver));
     if (server === undefined) return { unknown: `${unit} has no name server` };
-    const targets = serviceTargets(services, units, primaryAddress());
+    // The services of other projects may be isolated from it.
+    const own = services.filter(({ name }) => projectOf(name) === projectOf(serviceOfName(unit) ?? ""));
+    if (own.length === 0) return { unknown: `this host's DNS server has not listed the service of ${unit}` };
+    const targets = serviceTargets(own, units, primaryAddress());
     const direct = await Promise.all(
       targets.map(({ backend }) => tcpConnect(backend.address, backend.port, timeoutMs)),
     );
     const [dns, outcomes] = await inNamespace(files.namespace, () =>
       Promise.all([
-        probeDns(server, `${services[0]!.name}.${serviceDomain}`),
+        probeDns(server, `${own[0]!.name}.${serviceDomain}`),
         Promise.all(targets.map(({ address, port }) => tcpConnect(address, port, timeoutMs))),
       ]),
     );
