@@ -167,7 +167,7 @@ export const deployMutants: readonly Mutant[] = [
     name: "claims-skip-operators",
     what: "an operator's route lands above one that a deployer has taken",
     file: `${core}/claims.ts`,
-    find: "confined && spec.routes?.some(takesPart)",
+    find: "confined && spec.routes?.some(isMoreSpecific)",
     replace: "false",
     ...mixedCommands,
   },

@@ -14,7 +14,7 @@ export const fileLimits = {
   deployBytes: 8 * 2 ** 20,
 } as const;
 
-const lifetimeMsMax = 365 * 86_400_000;
+export const lifetimeMsMax: number = 365 * 86_400_000;
 const listMax = 1000;
 const base64 = text(/^[A-Za-z0-9+/=]*$/, "base64", "czNjcmV0");
 const line = text(/^[^\p{Cc}]{0,1024}$/u, "one line", "shop");

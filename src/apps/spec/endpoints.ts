@@ -39,6 +39,8 @@ export interface Endpoints {
   readonly resolvesToReplicas?: true;
   /** Present if a deployer has deployed the service. By port, such as `5432/tcp`: the machines on which a program of the host owns it. */
   readonly leftTo?: Readonly<Record<string, readonly string[]>>;
+  /** The version that `leftTo` applies to. */
+  readonly leftSince?: number;
   /** `replicas` has at most the primary, and hosts close the service's connections to any other replica. */
   readonly primaryOnly?: true;
   /** The units that passed the Primary= check while the primary did. */

@@ -95,7 +95,9 @@ export function assertDeletesData(grant: Grant | undefined): void {
 export function deployProject({ projects }: Pick<Grant, "projects">, named: string | undefined): string {
   const project = named ?? (projects.length === 1 && isProjectName(projects[0]!) ? projects[0] : undefined);
   if (project !== undefined && hasProject({ projects }, project)) return project;
-  throw forbidden(`these credentials deploy only to ${projects.join(", ")}; name the project with -p`);
+  const advice =
+    named === undefined ? "; name the project with -p" : `, and not to ${named}; name one of those with -p`;
+  throw forbidden(`these credentials deploy only to ${projects.join(", ")}${advice}`);
 }
 
 export function visibleServices(

@@ -57,7 +57,7 @@ export function isProxyImage(image = ""): boolean {
 /** The host of a rule that names none, or one that cannot be read. */
 export const anyHost = "";
 
-export function hostsOverlap({ host: a }: Route, { host: b }: Route): boolean {
+export function hostsOverlap({ host: a }: Pick<Route, "host">, { host: b }: Pick<Route, "host">): boolean {
   const matches = (pattern: string, host: string): boolean =>
     pattern === anyHost || (pattern.startsWith("*") && host.endsWith(pattern.slice(1)));
   return a === b || matches(a, b) || matches(b, a);

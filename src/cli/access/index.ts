@@ -117,7 +117,7 @@ export const credentials: Group = {
           "low-priority": {
             noVariable: true,
             type: "boolean",
-            describe: "Make a deployer's replicas give way to all others when memory or CPU is short",
+            describe: "Let other replicas preempt a deployer's when memory or CPU is short",
           },
           "allow-link-local": {
             noVariable: true,

@@ -5,7 +5,7 @@ import { delimiter } from "node:path";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
-import { type Application, withDependencies } from "../../apps/spec/application.ts";
+import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
@@ -116,8 +116,8 @@ function lifetimeOf(given: Arguments): Pick<Application, "lifetimeMs" | "confirm
   if (text === undefined) return {};
   // A number alone could be meant as seconds, hours or days.
   const lifetimeMs = text === "0" ? 0 : /[a-z]$/.test(text) ? parseFiniteSpan(text) : undefined;
-  if (typeof lifetimeMs !== "number")
-    throw usageError(`--lifetime: "${text}" is not a duration such as 72h or 7d`);
+  if (typeof lifetimeMs !== "number" || lifetimeMs > lifetimeMsMax)
+    throw usageError(`--lifetime: "${text}" is not a duration of up to 365d, such as 72h or 7d`);
   return { lifetimeMs: Math.round(lifetimeMs), ...(confirm !== undefined && { confirm }) };
 }
 

@@ -3,6 +3,8 @@
  * to only the content that it has uploaded itself.
  */
 import type { Grant } from "../../../api/core/access.ts";
+import { assertUnusedImagesWithinBudget } from "../../services/core/budget.ts";
+import { Catalog } from "../../services/core/catalog.ts";
 import { assertRepositoryUnprotected } from "../../services/core/confinement.ts";
 import { pushedTags } from "../../services/core/pushed-tags.ts";
 import { forbidden, grantKey, hasProject, isWithinShare, projectOfRepository } from "../../spec/grant.ts";
@@ -63,6 +65,7 @@ export function grantedPushes(
 
 function assertTagWithinShare(name: string, grant: Grant, { registry }: ImageRecords): void {
   const names = [...pushedTags(registry).keys()];
+  if (!names.includes(name)) assertUnusedImagesWithinBudget(grant, new Catalog(registry));
   const own = names.filter((each) => hasProject(grant, projectOfRepository(each))).length;
   if (names.includes(name) || isWithinShare({ own, all: names.length, limit: imageLimits.pushedTags }))
     return;

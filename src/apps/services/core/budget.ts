@@ -1,6 +1,7 @@
 /** Keeps the projects of a grant within its budget. A command that adds nothing is allowed, so a grant that is past it can get back. */
 import type { Budget, Grant } from "../../../api/core/access.ts";
 import { binarySizeText } from "../../../base/size-text.ts";
+import type { Registry } from "../../../units/core/registry.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { amountTexts, hasProject, projectOfRepository } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -10,11 +11,13 @@ import { invalid } from "./guards.ts";
 import { type Cluster, eligibleHosts } from "./observe.ts";
 import { pushedTags } from "./pushed-tags.ts";
 import type { ServiceState, Version } from "./records.ts";
+import { projectsIn } from "./remains.ts";
 
 const resources = ["replicas", "memoryBytes", "cpuMillis"] as const;
 type Resource = (typeof resources)[number];
 
-const limitKeys = { memoryBytes: "mem_limit or Memory=", cpuMillis: "cpus or CPU=" } as const;
+const limitKeys = { memoryBytes: "mem_limit (Memory=)", cpuMillis: "cpus (CPU=)" } as const;
+const limited = ["memoryBytes", "cpuMillis"] as const;
 
 /** A replica may use its limit, and keeps its reservation from others. */
 function amountOf(resource: Resource, spec: ServiceSpec): number {
@@ -69,12 +72,13 @@ function assertFits(resource: Resource, used: number, added: number, grant: Gran
   throw overBudget(resource, grant, figures, "remove or scale down some services");
 }
 
-function assertLimited(resource: Resource, spec: ServiceSpec): void {
-  if (resource === "replicas" || spec[resource]) return;
+function assertLimited(spec: ServiceSpec, { budget }: Grant): void {
+  const missing = limited.filter((each) => budget?.[each] && !spec[each]);
+  if (missing.length === 0) return;
   throw invalid(
     spec,
-    resource,
-    `${spec.name} needs a limit, because these credentials have a budget; set ${limitKeys[resource]}`,
+    missing[0]!,
+    `${spec.name} needs a limit, because these credentials have a budget; set ${missing.map((each) => limitKeys[each]).join(" and ")}`,
   );
 }
 
@@ -87,8 +91,9 @@ export function assertWithinBudget(goals: readonly Version[], grant: Grant, clus
     for (const goal of goals) {
       const { name, replicas } = goal.spec;
       const stable = catalog.state(name)?.stable;
-      const isScalingDown = stable?.version === goal.version && replicas <= stable.replicas;
-      if (replicas !== 0 && !isScalingDown) assertLimited(resource, goal.spec);
+      const keepsSpec = stable?.version === goal.version || goal.cause === "restart";
+      const addsNothing = stable && keepsSpec && replicas <= stable.replicas;
+      if (replicas !== 0 && !addsNothing) assertLimited(goal.spec, grant);
       added += Math.max(0, totalOf(resource, goal, cluster) - (usage.get(name) ?? 0));
     }
     assertFits(resource, sum(usage.values()) + oneOffUsageOf(resource, usage.keys(), catalog), added, grant);
@@ -100,24 +105,38 @@ export function assertOneOffWithinBudget(state: ServiceState, grant: Grant, clus
   const { catalog } = cluster;
   const { spec } = catalog.goalVersion(state) ?? catalog.version(state.name, state.target.version)!;
   for (const resource of resources.filter((each) => grant.budget?.[each])) {
-    assertLimited(resource, spec);
+    assertLimited(spec, grant);
     const usage = usageOf(resource, grant, cluster);
     const used = sum(usage.values()) + oneOffUsageOf(resource, usage.keys(), catalog);
     assertFits(resource, used, amountOf(resource, spec), grant);
   }
 }
 
-/** The sizes are those of the last measurement. */
-export function assertDiskWithinBudget(grant: Grant, catalog: Catalog): void {
+function imageBytesOf(isCounted: (project: string) => boolean, registry: Registry): number {
+  const tags = [...pushedTags(registry)].filter(([name]) => isCounted(projectOfRepository(name)));
+  return sum(new Map(tags.map(([, { digest, size }]) => [digest, size])).values());
+}
+
+/** For a deploy of `project`. The sizes are those of the last measurement. The images of projects that do not exist expire by themselves. */
+export function assertDiskWithinBudget(project: string, grant: Grant, catalog: Catalog): void {
+  if (!grant.budget?.diskBytes) return;
   const volumes = catalog.allVolumes().filter(({ owner }) => hasProject(grant, projectOf(owner)));
   const volumeBytes = sum(
     volumes.flatMap((each) => [each, ...each.copies]).map((each) => each.sizeBytes ?? 0),
   );
-  const tags = [...pushedTags(catalog.registry)].filter(([name]) =>
-    hasProject(grant, projectOfRepository(name)),
-  );
-  const imageBytes = sum(new Map(tags.map(([, { digest, size }]) => [digest, size])).values());
-  if (volumeBytes + imageBytes <= (grant.budget?.diskBytes ?? Number.POSITIVE_INFINITY)) return;
+  const counted = projectsIn(catalog).add(project);
+  const imageBytes = imageBytesOf((each) => hasProject(grant, each) && counted.has(each), catalog.registry);
+  if (volumeBytes + imageBytes <= grant.budget.diskBytes) return;
   const figures = `their volumes use ${binarySizeText(volumeBytes)} and their images ${binarySizeText(imageBytes)}`;
   throw overBudget("diskBytes", grant, figures, "delete files, images or projects");
+}
+
+/** Before a new tag: the images that `assertDiskWithinBudget` leaves out have a budget of the same size. */
+export function assertUnusedImagesWithinBudget(grant: Grant, catalog: Catalog): void {
+  if (!grant.budget?.diskBytes) return;
+  const existing = projectsIn(catalog);
+  const bytes = imageBytesOf((each) => hasProject(grant, each) && !existing.has(each), catalog.registry);
+  if (bytes <= grant.budget.diskBytes) return;
+  const figures = `the images of projects that do not exist use ${binarySizeText(bytes)}`;
+  throw overBudget("diskBytes", grant, figures, "remove some with agent image remove NAME");
 }

@@ -1,9 +1,9 @@
 /**
  * Host names, ports and networks belong to the project that has them first, or that an operator gave them to.
  *
- * 1. A deployer takes none that another project has.
- * 2. Nor one that a project outside its grant may want back: that of a kept version, or of a service that was removed recently.
- * 3. An operator takes none behind which a deployer could wait, unless the command says so.
+ * 1. A deployer cannot take a name that another project uses.
+ * 2. It also cannot take one from a kept version or a recently removed service of a project outside its grant.
+ * 3. An operator cannot take a name whose traffic would also reach a deployer's service, unless the command allows it.
  */
 import type { Grant } from "../../../api/core/access.ts";
 import type { Application } from "../../spec/application.ts";
@@ -54,9 +54,9 @@ export function assertClaimsFree(
 ): void {
   const { own = [], foreign = [] } = byProject(projectOf(spec.name), catalog);
   let earlier: Claims | undefined;
-  const wasTheirs = (kind: keyof Claims, name: string): boolean => {
+  const reserved = (): Claims => {
     earlier ??= earlierClaims((project) => !hasProject(grant, project), catalog);
-    return earlier[kind].includes(name);
+    return earlier;
   };
   const refusal = (field: string, problem: string): Error =>
     forbidden(`${spec.name} cannot ${problem}`, { service: spec.name, field });
@@ -70,7 +70,7 @@ export function assertClaimsFree(
         `publish port ${port}; use a route, or a port from ${firstUnprivilegedPort} up`,
       );
     if (taken.has(port)) throw refusal("publish", `publish port ${port}: another project uses it`);
-    if (wasTheirs("ports", port))
+    if (reserved().ports.includes(port))
       throw refusal(
         "publish",
         `publish port ${port}: it is kept for another project, which had it; choose another`,
@@ -85,8 +85,8 @@ export function assertClaimsFree(
     if (!isOwnHost && !hasDomain(grant, route.host))
       throw refuse(`these credentials may use only ${grant.domains!.join(", ")}`);
     if (others.some((other) => hostsOverlap(route, other)))
-      throw refuse("another project uses that host name");
-    if (!isOwnHost && wasTheirs("hosts", route.host))
+      throw refuse("another project uses that host name; choose another");
+    if (!isOwnHost && reserved().hosts.some((host) => hostsOverlap(route, { host })))
       throw refuse("that host name is kept for another project, which had it; choose another");
   }
 
@@ -159,16 +159,16 @@ export function assertHostsFree(specs: readonly ServiceSpec[], catalog: Catalog)
     const served = new Set(routesOf(own).map(claimOf));
     for (const [index, route] of spec.routes!.entries()) {
       if (served.has(claimOf(route))) continue;
-      const takesPart = (other: Route): boolean =>
+      const isMoreSpecific = (other: Route): boolean =>
         other.host === route.host
           ? !route.exact && other.path.startsWith(route.path)
           : other.host.replace(/^[^.]+/, "*") === route.host;
-      const owner = foreign.find(({ confined, spec }) => confined && spec.routes?.some(takesPart))?.spec;
+      const owner = foreign.find(({ confined, spec }) => confined && spec.routes?.some(isMoreSpecific))?.spec;
       if (owner)
         throw invalid(
           spec,
           `routes.${index}`,
-          `${spec.name} cannot have the route ${routeId(route)}: a deployer's service, ${owner.name}, would keep receiving the requests for ${routeId(owner.routes!.find(takesPart)!)}; remove that route, or pass --share-hosts`,
+          `${spec.name} cannot have the route ${routeId(route)}: a deployer's service, ${owner.name}, would keep receiving the requests for ${routeId(owner.routes!.find(isMoreSpecific)!)}; remove that route, or pass --share-hosts`,
         );
     }
   }

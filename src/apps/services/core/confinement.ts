@@ -107,7 +107,7 @@ export function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
   if (diff?.length === 0) return;
   // The values may be passwords, and this text ends up in the logs of CI.
   const settings = [...new Set(diff?.map((line) => /^. ([^:=]*)/.exec(line)![1]))].slice(0, 5).join(", ");
-  const difference = settings && `, and the file differs in ${settings}`;
+  const difference = settings && `. The file differs in ${settings}`;
   throw forbidden(
     `${protectionOf(spec.name, catalog)}${difference}; let an operator deploy it with -p first, or name the other services with --service`,
   );

@@ -259,7 +259,7 @@ function warningsOf(endpoints: Endpoints, { table }: Cluster): string[] {
     const { busyPorts = [], problem } = machine.balancer ?? {};
     const texts = ports.flatMap((port) => {
       if (endpoints.leftTo?.[port]?.includes(machine.id))
-        return `port ${port} is not published, because it belongs to another program; choose another port`;
+        return `port ${port} is not published, because it belongs to another program; choose another port, or stop that program and restart the service`;
       return busyPorts.includes(port)
         ? `port ${port} is not published, because another program listens on it`
         : [];

@@ -145,7 +145,12 @@ function followRun(plan: Plan, run: JobRun, limitMs: number | null): void {
   else if (replica.health === "failed" || isCrashing(replica))
     finish("failed", problemOf(replica, plan.cluster) ?? "failed");
   else if (replica.condition === "gone" || (replica.machine === null && run.host !== null))
-    finish("lost", "its host is down or has left");
+    finish(
+      "lost",
+      replica.machine === null && version.restrictions?.lowPriority
+        ? "it was preempted, or its host has left"
+        : "its host is down or has left",
+    );
   else if (run.host !== null) {
     if (replica.unit.desired !== "launched") finish("cancelled", "its unit was stopped");
     else if (limitMs !== null && plan.hasLasted("run", run.unit, limitMs))

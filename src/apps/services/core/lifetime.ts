@@ -2,12 +2,13 @@
 import { shortDurationText } from "../../../base/duration.ts";
 import type { Application } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { assertDeletesData } from "../../spec/grant.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { forbidden } from "../../spec/grant.ts";
+import { defaultProject } from "../../spec/names.ts";
 import { restrictedFeature } from "../../spec/settings.ts";
 import { assertUnprotected } from "./confinement.ts";
 import type { Cluster } from "./observe.ts";
 import { type Lifetime, storedProject } from "./project-record.ts";
+import { projectsIn } from "./remains.ts";
 
 interface Caller extends Pick<Lifetime, "user" | "grant"> {
   readonly storeId?: string | undefined;
@@ -15,6 +16,20 @@ interface Caller extends Pick<Lifetime, "user" | "grant"> {
 }
 
 const lifetimeMsMin = 60_000;
+const clockErrorMsMax = 3_600_000;
+
+/**
+ * False if the lifetime has to start again, because the store was restored, or its end is far from where a working clock and a running
+ * cluster would have it.
+ */
+export function isReliable(
+  { storeId, ms, endsAt }: Lifetime,
+  presentStoreId: string,
+  wallMs: number,
+): boolean {
+  const leftMs = endsAt - wallMs;
+  return storeId === presentStoreId && leftMs > -clockErrorMsMax && leftMs < ms + clockErrorMsMax;
+}
 
 /** A deploy that names no lifetime starts the present one again. Throws ServiceError. */
 export function lifetimeAfterDeploy(
@@ -23,10 +38,11 @@ export function lifetimeAfterDeploy(
   { user, grant, storeId = "", serverNames }: Caller,
   { catalog, table, wallMs }: Cluster,
 ): Lifetime | undefined {
-  const present =
-    catalog.inProject(project).length > 0 ? storedProject(project, catalog).lifetime : undefined;
+  const exists = projectsIn(catalog).has(project);
+  const present = exists ? storedProject(project, catalog).lifetime : undefined;
   if (ms === undefined) return present && { ...present, endsAt: wallMs + present.ms, storeId };
-  if (ms > 0 || present) assertDeletesData(grant);
+  if ((ms > 0 || present) && grant && !grant.deleteData)
+    throw forbidden("--lifetime needs credentials that were created with --delete-data");
   if (ms === 0) return undefined;
   if (ms < lifetimeMsMin) throw new ServiceError("services.invalid", "a lifetime must be at least 1m");
   if (!explicit || project === defaultProject)
@@ -39,17 +55,15 @@ export function lifetimeAfterDeploy(
     if (serverNames().includes(machine.name) && machine.offer?.features.includes(restrictedFeature) === false)
       throw conflict(`the server ${machine.name} runs a release without lifetimes; upgrade all servers`);
   for (const name of grant ? catalog.inProject(project) : []) assertUnprotected(name, catalog);
-  const exists =
-    catalog.inProject(project).length > 0 ||
-    catalog.allVolumes().some(({ owner }) => projectOf(owner) === project);
   if (exists && !present && confirm !== project)
     throw conflict(
-      `${project} exists without a lifetime, which would delete it with its volumes and secrets; to give it one, add --confirm ${project}`,
+      `${project} already exists, and a lifetime would delete it with its volumes and secrets; to give it one, add --confirm ${project}`,
     );
   return { ms, endsAt: wallMs + ms, storeId, user, grant };
 }
 
 export function lifetimeNote(project: string, { ms, endsAt }: Lifetime): string {
   const time = `${new Date(endsAt).toISOString().slice(0, 19)}Z`;
-  return `${project} has a lifetime of ${shortDurationText(ms)}: unless it is deployed again, it is deleted with its data at ${time}; --lifetime 0 keeps it`;
+  const length = ms % 86_400_000 === 0 ? `${ms / 86_400_000}d` : shortDurationText(ms);
+  return `${project} gets a lifetime of ${length}: unless it is deployed again, it is deleted with its data at ${time}; --lifetime 0 keeps it`;
 }

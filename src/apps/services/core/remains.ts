@@ -6,7 +6,7 @@ import type { RecordKey } from "../../../records/core/record.ts";
 import { heldPrefix } from "../../../units/core/held-reservations.ts";
 import { projectOfRepository } from "../../spec/grant.ts";
 import { parseImage, pushedName, pushedRepository } from "../../spec/image.ts";
-import { localName, projectOf } from "../../spec/names.ts";
+import { defaultProject, localName, projectOf } from "../../spec/names.ts";
 import { projectOfStandbyOwner } from "../../spec/standby.ts";
 import type { Catalog } from "./catalog.ts";
 import { prunedVersions } from "./project-record.ts";
@@ -19,6 +19,13 @@ import { publishedPortsOf } from "./template.ts";
 export interface Expiry {
   readonly key: RecordKey<unknown>;
   readonly at: number;
+  /** Replaces the record instead. */
+  readonly rest?: Remains;
+}
+
+/** The projects that have a service or a volume. */
+export function projectsIn(catalog: Catalog): Set<string> {
+  return new Set([...catalog.names, ...catalog.allVolumes().map(({ owner }) => owner)].map(projectOf));
 }
 
 export function keptVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
@@ -76,7 +83,12 @@ export function expiriesIn(catalog: Catalog, toolImages: readonly string[]): Exp
   const unneeded = removed.filter(({ name, remains }) => !needed.has(name) && remains.homes.length === 0);
   return [
     ...tagExpiries(removed, catalog, toolImages),
-    ...unneeded.flatMap(({ name, remains }) => {
+    ...unneeded.flatMap(({ name, remains }): Expiry[] => {
+      // In the default project, they keep a repeated removal from going on to another project's service of that name.
+      if (projectOf(name) === defaultProject) {
+        const { claims, ...rest } = remains;
+        return claims ? [{ key: recordKeys.removed(name), at: expiryOf(remains), rest }] : [];
+      }
       const keys = [
         recordKeys.removed(name),
         ...(isEmptyOwner(name, catalog) ? [recordKeys.volumes(name)] : []),
@@ -109,7 +121,7 @@ function standbyExpiries(removed: Removed, catalog: Catalog): Expiry[] {
 }
 
 function tagExpiries(removed: Removed, catalog: Catalog, toolImages: readonly string[]): Expiry[] {
-  const inUse = new Set([...catalog.names, ...catalog.allVolumes().map(({ owner }) => owner)].map(projectOf));
+  const inUse = projectsIn(catalog);
   const byProject = Map.groupBy(removed, ({ name }) => projectOf(name));
   const expiries = [...pushedTags(catalog.registry)].flatMap(([tag, { pushedAt, keptUntil }]) => {
     const builder = removed.find(({ remains }) => remains.builtTags?.includes(tag));

@@ -161,7 +161,10 @@ export function updateEndpoints(plan: Plan): void {
     ...(rivals.length > 0 && { rivals }),
     ...(bound.length > 0 && { bound }),
     ...(ports.length > 0 &&
-      versions.some(({ confined }) => confined) && { leftTo: portOwners(ports, before, plan.cluster) }),
+      versions.some(({ confined }) => confined) && {
+        leftTo: portOwners(ports, before, plan),
+        leftSince: plan.state.target.version,
+      }),
     ...(starting.length > 0 && { starting }),
     slots: slotsOf(plan, before, replicas),
     ...(routes.length > 0 && { routes }),
@@ -174,12 +177,13 @@ export function updateEndpoints(plan: Plan): void {
     plan.endpoints = after;
 }
 
-/** A port stays with the host's program while that is restarted, or its clients would connect to a deployer's service. */
+/** A port stays with the host's program while that is restarted, or its clients would connect to a deployer's service. A new version tries again. */
 function portOwners(
   ports: Endpoints["published"],
   before: Endpoints | undefined,
-  { table }: Cluster,
+  { state, cluster: { table } }: Plan,
 ): NonNullable<Endpoints["leftTo"]> {
+  const earlier = before?.leftSince === state.target.version ? before.leftTo : undefined;
   // A client's UDP socket looks like a listener.
   const lasting = ports.filter(
     ({ hostPort, protocol }) => protocol === "tcp" || hostPort < firstEphemeralPort,
@@ -189,7 +193,7 @@ function portOwners(
     const busy = [...table.machines].filter(([, { report }]) =>
       report.machine.balancer?.busyPorts.includes(port),
     );
-    return [port, [...new Set([...(before?.leftTo?.[port] ?? []), ...busy.map(([id]) => id)])].sort()];
+    return [port, [...new Set([...(earlier?.[port] ?? []), ...busy.map(([id]) => id)])].sort()];
   });
   return Object.fromEntries(owners.filter(([, machines]) => machines.length > 0));
 }

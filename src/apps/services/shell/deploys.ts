@@ -155,7 +155,7 @@ export class Deploys {
       dryRun,
       this.#grant && application.project,
     );
-    if (!application.keepsCount) await this.#assertDiskWithinBudget();
+    await this.#measureForBudget();
     await awaitRecords(this.#controller);
     return this.#queue.run(async () => {
       const { cluster } = this.#controller;
@@ -169,6 +169,7 @@ export class Deploys {
         notes: [...unrouted.notes, ...routed.notes, ...standby.notes],
       };
       const { project, provenance, orphans, notes } = plan;
+      assertNoneOf(operationsOn(project, this.#controller, "remove"));
       const lifetime = lifetimeAfterDeploy(
         project,
         application,
@@ -191,6 +192,7 @@ export class Deploys {
         application,
         orphans,
         lifetime,
+        ...(selection?.size === 0 && { project }),
       };
       const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
         const { specs, secretVersions } = await this.contents.store(
@@ -243,13 +245,12 @@ export class Deploys {
     return counts;
   }
 
-  async #assertDiskWithinBudget(): Promise<void> {
+  async #measureForBudget(): Promise<void> {
     const [grant, { catalog }] = [this.#grant, this.#controller.cluster];
     if (!grant?.budget?.diskBytes) return;
     await this.#ports.measureVolumes?.(
       catalog.allVolumes().filter(({ owner }) => hasProject(grant, projectOf(owner))),
     );
-    assertDiskWithinBudget(grant, catalog);
   }
 
   /** A standby reserves disk space on two hosts, so a deployer cannot change it. An earlier client does not read the setting. */
@@ -312,7 +313,7 @@ export class Deploys {
       | "application"
       | "orphans"
     > &
-      Pick<RolloutIntent, "lifetime">,
+      Pick<RolloutIntent, "lifetime" | "project">,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<DeployResponse> {
     const { cluster } = this.#controller;
@@ -341,6 +342,8 @@ export class Deploys {
       for (const project of new Set(specsOf(now).map(({ name }) => projectOf(name))))
         assertNoneOf(operationsOn(project, this.#controller, "remove"));
       const outcome = decideDeploy(specsOf(now), facts, now);
+      const [edit] = how.application && !how.application.keepsCount ? outcome.edits : [];
+      if (edit && this.#grant) assertDiskWithinBudget(projectOf(edit.state.name), this.#grant, now.catalog);
       return {
         ...outcome,
         operation: isDeploy && !how.dryRun && beginRollout(outcome, intent, write, this.#controller),

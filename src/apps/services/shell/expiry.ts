@@ -2,10 +2,11 @@
 import { silent } from "../../../base/ports.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { isReliable } from "../core/lifetime.ts";
 import { type Lifetime, projectKey, putProject, storedProject } from "../core/project-record.ts";
 import { tagKey } from "../core/pushed-tags.ts";
 import { recordKeys } from "../core/records.ts";
-import { expiriesIn } from "../core/remains.ts";
+import { expiriesIn, projectsIn } from "../core/remains.ts";
 import { type Controller, freesSpace } from "./controller.ts";
 import type { OperationPorts } from "./deploys.ts";
 import { Projects } from "./projects.ts";
@@ -53,7 +54,9 @@ export class Expiry {
       if (!projects.includes(project)) this.#problems.delete(project);
     for (const project of projects) {
       const lifetime = lifetimeOf(project);
-      if (lifetime?.storeId !== (this.#ports.storeId ?? "")) await this.#restart(project);
+      if (!lifetime) continue;
+      if (!isReliable(lifetime, this.#ports.storeId ?? "", this.#ports.clock.wallMs()))
+        await this.#restart(project);
       else if (lifetime.endsAt <= this.#ports.clock.wallMs()) await this.#remove(project, lifetime);
     }
     const ends = projects.flatMap((project) => lifetimeOf(project)?.endsAt ?? []);
@@ -70,6 +73,11 @@ export class Expiry {
         endsAt: wallMs + record.lifetime.ms,
       };
       putProject(write, project, { ...record, lifetime }, catalog);
+      for (const name of catalog.inProject(project).slice(0, 1))
+        write.event(
+          name,
+          `the lifetime of ${project} starts again, after a restore, a change of the clock or a long delay`,
+        );
     });
   }
 
@@ -78,6 +86,10 @@ export class Expiry {
       await new Projects(this.#controller, this.#ports, lifetime.grant).expire(project, lifetime);
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
+      if (error.code === "services.not-found")
+        return this.#controller.change(({ catalog }, write) => {
+          if (!projectsIn(catalog).has(project)) putProject(write, project, null, catalog);
+        });
       const [service] = this.#controller.cluster.catalog.inProject(project);
       if (!service || this.#problems.get(project) === error.message) return;
       const event = `the lifetime of ${project} has ended, but it is not removed: ${error.message}`;
@@ -91,7 +103,7 @@ export class Expiry {
     return this.#controller.change(({ catalog, wallMs }, write) => {
       const expiries = expiriesIn(catalog, this.#ports.toolImages?.() ?? []);
       const due = expiries.filter(({ at }) => at <= wallMs).slice(0, recordsPerWrite);
-      for (const { key } of due) write.record(key, null);
+      for (const { key, rest } of due) write.record(key, rest ?? null);
       // An earlier release has not recorded the time.
       const undated = catalog.removedNames().filter((name) => {
         const remains = catalog.remains(name);

@@ -36,7 +36,7 @@ import { Plan } from "../core/plan.ts";
 import { statesIn } from "../core/project-commands.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
-import { prunedIn, putProject, storedProject } from "../core/project-record.ts";
+import { emptyProject, prunedIn, putProject, storedProject } from "../core/project-record.ts";
 import type { ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import { decideRebalance } from "../core/rebalance.ts";
 import { versionsInUse } from "../core/records.ts";
@@ -290,7 +290,8 @@ export class Operations {
     const decide = ({ catalog }: Cluster, write: Write): Pick<Outcome, "edits"> => {
       if (wasJustPruned(name, operations.all(), cluster)) return { edits: [] };
       const isLast = statesIn(project, catalog).every((each) => each.name === name || each.removing);
-      if (isLast) putProject(write, project, null, catalog);
+      const { lifetime } = storedProject(project, catalog);
+      if (isLast) putProject(write, project, lifetime ? { ...emptyProject, lifetime } : null, catalog);
       return { edits: [decideRemove(name, catalog)] };
     };
     const withFiles = [name, ...prunedIn(storedProject(project, cluster.catalog), cluster.catalog)];

@@ -30,6 +30,8 @@ export interface RolloutIntent {
   readonly pruned: readonly string[];
   /** The project's from now on. Only a deploy with an `application` sets or ends it. */
   readonly lifetime?: Lifetime | undefined;
+  /** That of a deploy with an `application`, which may select no service. */
+  readonly project?: string | undefined;
   /** For a rollback. */
   readonly undoes?: { readonly project: string; readonly deploy: number };
 }
@@ -74,7 +76,8 @@ export function beginRollout(
   const { cluster, operations } = controller;
   const { application, undoes, user, grant } = intent;
   const names = outcome.changes.map(({ name }) => name);
-  const projects = undoes ? [undoes.project] : [...new Set(names.map(projectOf))];
+  const named = undoes?.project ?? intent.project;
+  const projects = named ? [named] : [...new Set(names.map(projectOf))];
   const project = projects.length === 1 ? projects[0]! : null;
   const isNamed = project !== null && project !== defaultProject;
   const starts = intent.cause === "deploy" && !application?.only;

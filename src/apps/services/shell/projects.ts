@@ -290,7 +290,8 @@ export class Projects {
   #summaryOf(name: string, services: readonly ServiceSummary[], volumes: readonly string[]): ProjectSummary {
     const { cluster } = this.#controller;
     const states = statesIn(name, cluster.catalog);
-    const { stopped, source, lifetime } = this.#recordOf(name);
+    const { stopped, source } = this.#recordOf(name);
+    const { lifetime } = storedProject(name, cluster.catalog);
     const operation = operationsOn(name, this.#controller, ...projectKinds).at(-1);
     return {
       name,

@@ -1,4 +1,6 @@
 /** What compare.ts is given, and what it finds. */
+
+import type { Grant } from "../../../../api/core/access.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import type { DataChange } from "../views.ts";
 import type { Files } from "./binding.ts";
@@ -10,6 +12,8 @@ export interface Command extends Files {
   /** All services of the command, as it leaves them. */
   readonly specs: readonly ServiceSpec[];
   readonly paths?: PathSearch;
+  /** Of a deployer, whose warnings name no other project. */
+  readonly grant?: Grant | undefined;
   /** It deploys a stored version, with the volumes that were bound back then. */
   readonly isRollback?: boolean;
   /** The user's --force. */

@@ -2,7 +2,7 @@
 import { isGone, isReporting } from "../../../../units/core/host-state.ts";
 import { savedPathOf } from "../../../spec/image-data.ts";
 import { dataMountsOf, failsOver, isData, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
-import { localName } from "../../../spec/names.ts";
+import { localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
 import {
   asPrefix,
@@ -110,7 +110,11 @@ function relatedVolume({ name }: Entry, after: ServiceSpec, command: Command): V
     const users = services.filter((each) => stays(each) && mountsIt(latestSpec(each, catalog)));
     return !specs.some(mountsIt) && (users.length === 0 || users.some(isFromFile));
   };
-  const related = catalog.allVolumes().filter((volume) => volume.hasData && isRelated(volume));
+  const isVisible = ({ owner }: Volume): boolean =>
+    !command.grant || projectOf(owner) === projectOf(after.name);
+  const related = catalog
+    .allVolumes()
+    .filter((volume) => volume.hasData && isVisible(volume) && isRelated(volume));
   return (
     related.find((volume) => volume.name === name && localName(volume.owner) === localName(after.name)) ??
     related[0]

@@ -1,5 +1,6 @@
 /** What keeps a preview from harming other projects, and what its removal leaves. */
 import { test } from "tap";
+import { assertUnusedImagesWithinBudget } from "../../../../../src/apps/services/core/budget.ts";
 import { tagKey } from "../../../../../src/apps/services/core/pushed-tags.ts";
 import { defaultRollout } from "../../../../../src/apps/spec/spec.ts";
 import { deployerWorld, features, route, service } from "../../../../support/deployer-world.ts";
@@ -69,7 +70,12 @@ test("a deploy is refused while the images and volumes exceed the budget", async
   await deploy(ci, "pr-1", [service("web")]);
   await push(world, "pr-1.project/web:latest");
   await t.rejects(deploy(ci, "pr-2", [service("web")]), /2 MiB of disk space.* their images 3 MiB/);
-  await t.resolves(ci("removeProject", "pr-1", {}));
+  await t.resolves(deploy(ci, "pr-1", [service("web")]), "a deploy that changes nothing is allowed");
+  await remove(world, "pr-1", true);
+  await t.resolves(deploy(ci, "pr-2", [service("web")]), "the images of a removed project do not count");
+  const pushAnother = () =>
+    assertUnusedImagesWithinBudget({ ...grant, budget: { diskBytes: 2 * MiB } }, world.cluster().catalog);
+  t.throws(pushAnother, /projects that do not exist use 3 MiB/);
 });
 
 test("a grant's domains", async (t) => {
@@ -84,15 +90,16 @@ test("a grant's domains", async (t) => {
   );
 });
 
-test("a project keeps the names that it may want back", async (t) => {
+test("the host names and ports of kept versions and removed services are reserved", async (t) => {
   const { world, ci, deploy } = await deployerWorld(t, grant);
-  const names = [{ routes: [route("a.test")] }, publish(9000)];
+  const names = [{ routes: [route("www.a.test")] }, publish(9000)];
   const assertKept = async () => {
     for (const more of names) await t.rejects(deploy(ci, "pr-1", [service("web", more)]), /kept for another/);
   };
   await deploy(world.call, "shop", [service("web", Object.assign({}, ...names))]);
   await deploy(world.call, "shop", [service("web")]);
   await assertKept();
+  await t.rejects(deploy(ci, "pr-1", [service("web", { routes: [route("*.a.test")] })]), /kept for another/);
   await remove(world, "shop");
   await later(world, 6 * day);
   await assertKept();
@@ -122,6 +129,9 @@ test("a port stays with the host's program while that restarts", async (t) => {
     t.same(world.endpoints("web.pr-1").leftTo, { "9000/tcp": ["h1"] });
   }
   t.match((await ci("status", "web")).warnings, [/h1: port 9000\/tcp .* belongs to another program/]);
+  await ci("restart", "web");
+  await world.pass();
+  t.same(world.endpoints("web.pr-1").leftTo, {});
 });
 
 test("a deployer's secret never hides an operator's", async (t) => {
@@ -170,7 +180,7 @@ test("a replica keeps its reservation while it is replaced", async (t) => {
 });
 
 for (const more of [{}, data])
-  test(`a low priority gives way when nothing else fits, with ${Object.keys(more).length} volumes`, async (t) => {
+  test(`a low priority is preempted when nothing else fits, with ${Object.keys(more).length} volumes`, async (t) => {
     const hosts = { h2: { offer: { features } } };
     const { world, ci, deploy } = await deployerWorld(t, { ...grant, lowPriority: true }, hosts);
     const large = { memoryBytes: 700 * MiB };
@@ -186,7 +196,7 @@ for (const more of [{}, data])
     t.match(world.hostsOf("web.pr-1"), more === data ? home : /^h\d$/);
   });
 
-test("only as many replicas give way as needed", async (t) => {
+test("only as many replicas are preempted as needed", async (t) => {
   const { world, ci, deploy } = await deployerWorld(t, { ...grant, lowPriority: true });
   await deploy(ci, "pr-1", [service("web", { memoryBytes: 200 * MiB, replicas: 5 })]);
   const before = [...world.running.values()];
@@ -235,7 +245,7 @@ test("a lifetime", async (t) => {
   ];
   await t.rejects(deploy(as({ projects: ["pr-*"] }), "pr-1", specs, lifetime), /--delete-data/);
   await deploy(world.call, "shop", specs, secret("a"));
-  await t.rejects(deploy(world.call, "shop", specs, lifetime), /exists without a lifetime.*--confirm shop/);
+  await t.rejects(deploy(world.call, "shop", specs, lifetime), /shop already exists.*--confirm shop/);
   for (const project of ["pr-1", "pr-2"]) await deploy(ci, project, specs, { ...lifetime, ...secret("a") });
   await deploy(ci, "pr-2", specs, { lifetimeMs: 0 });
   await later(world, 0.9 * day);
@@ -257,4 +267,43 @@ test("a lifetime", async (t) => {
     ["key.pr-2", "key.shop"],
   );
   t.match(world.events("web.pr-1").join("\n"), "the lifetime of pr-1 has ended");
+});
+
+test("a lifetime outlasts the last service, but not a wrong clock", async (t) => {
+  const { world, ci, deploy } = await deployerWorld(t, grant);
+  const volumes = () => world.cluster().catalog.allVolumes().length;
+  await deploy(ci, "pr-1", [service("web", data)], { lifetimeMs: day, explicit: true });
+  await ci("remove", "web");
+  for (const ms of [3650 * day, -3650 * day]) {
+    await later(world, ms);
+    t.equal(volumes(), 1);
+  }
+  t.ok((await ci("project", "pr-1")).expiresAt);
+  await later(world, day);
+  t.equal(volumes(), 0);
+});
+
+test("a deploy that selects no service still changes the lifetime", async (t) => {
+  const { world, ci, deploy } = await deployerWorld(t, grant);
+  const specs = [service("db", { container: { privileged: true } })];
+  await deploy(world.call, "pr-1", specs, { lifetimeMs: day });
+  await deploy(ci, "pr-1", specs, { lifetimeMs: 0 });
+  t.equal((await ci("project", "pr-1")).expiresAt, undefined);
+});
+
+test("a repeated removal never reaches another project's service", async (t) => {
+  const { world, deploy } = await deployerWorld(t, grant);
+  for (const project of ["default", "shop"]) await deploy(world.call, project, [service("db")]);
+  await world.call("remove", "db");
+  await later(world, 0);
+  await later(world, 8 * day);
+  await t.rejects(world.call("remove", "db"), /not found/);
+});
+
+test("a deployer's warnings name no other project", async (t) => {
+  const { world, ci, deploy } = await deployerWorld(t, grant);
+  const file = [[service("web", data)], { compose: true, source: "a", services: ["web"] }];
+  await deploy(world.call, "shop", ...file);
+  t.notMatch(JSON.stringify(await deploy(ci, "pr-1", ...file)), "shop");
+  t.match(JSON.stringify(await deploy(world.call, "staging", ...file)), "starts empty");
 });
