@@ -96,6 +96,8 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   await run(server, `agent operation follow ${operation}`);
   t.strictSame(await call(`GET /backup/load-errors/${operation}`), { errors: "PONG\n" });
   await job("POST /backup/list", {});
+  await job("POST /projects/default/backup");
+  await job("POST /backup/remove", { subject: "pr-*", snapshots: [] });
   await job("POST /backup/verify", {});
   await job("POST /backup/restore", {});
   await job(`POST ${volume}/backup`);

@@ -295,7 +295,8 @@ function created(response: ServerResponse, path: string, digest: string): void {
 function rejectionOf(error: unknown): Rejection {
   if (error instanceof Rejection) return error;
   if (!(error instanceof AgentError)) throw error;
-  if (error.code === "services.forbidden") return new Rejection(403, "DENIED", error.message);
+  if (error.code === "services.forbidden" || error.code === "services.conflict")
+    return new Rejection(403, "DENIED", error.message);
   if (hasCode(error, "images.corrupt")) return new Rejection(400, "DIGEST_INVALID", error.message);
   if (hasCode(error, "images.invalid")) return new Rejection(400, "MANIFEST_INVALID", error.message);
   return new Rejection(

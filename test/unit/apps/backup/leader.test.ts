@@ -60,7 +60,7 @@ async function clusterOf(t, real = realRestic(t)) {
       snapshots.push(
         await real.restic.saveStream([Buffer.from(name)], "rows", { tags, time, host: machine, progress }),
       );
-    await hooks.beforeResult(signal, call);
+    await hooks.beforeResult(call, signal);
     return { time, snapshots, method: "freeze", pauseMs: 5 };
   };
   const admin = { snapshot: () => [{ blob: Buffer.from("store") }] };
@@ -615,7 +615,7 @@ test("a deployer's backups", options, async (t) => {
   await done(backups.setUp(setup));
 
   let isHanging = false;
-  hooks.beforeResult = async (signal, { volumes }) => {
+  hooks.beforeResult = async ({ volumes }, signal) => {
     if (volumes[0].owner !== "db.pr-1") return;
     isHanging = true;
     await once(signal, "abort");
@@ -629,7 +629,7 @@ test("a deployer's backups", options, async (t) => {
   t.same(await volumesOf(own), ["db.pr-1/a"], "and then starts again");
 
   isHanging = false;
-  hooks.beforeResult = async (signal, { volumes }) => {
+  hooks.beforeResult = async ({ volumes }, signal) => {
     if (volumes[0].owner !== "db.pr-1" || isHanging) return;
     isHanging = true;
     skippedMs += 31_000;
