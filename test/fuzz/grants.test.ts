@@ -9,38 +9,45 @@ import { fuzz } from "./support.ts";
 tap.setTimeout(0);
 
 const MiB = 2 ** 20;
-const projectsOf = { operator: ["shop", "shop", "pr-1_x", "pr-1"], pr: ["pr-1", "pr-2"], qa: ["qa"] };
+const projectsOf = { operator: ["shop", "shop", "pr-1_x", "pr-1"], pr: ["pr-1", "pr-2", "pr-2"], qa: ["qa"] };
 const projects = [...new Set(Object.values(projectsOf).flat())];
 const requests = ["a.test/", "a.test/login", "x.b.test/", "y.b.test/"];
 const projectOf = (name: string) => name.split(/[.@]/)[1];
 
-function randomService(random, name: string, mayBePrivileged: boolean) {
-  const maybe = (probability, value) => (random.chance(probability) ? value : {});
+/** Most services of a case have the setting that is its `focus`, because a service with all of them would nearly always be refused. */
+function randomService(random, name: string, mayBePrivileged: boolean, focus: string) {
+  const maybe = (probability, value) => (random.chance(focus in value ? 0.8 : probability) ? value : {});
   const [host, path] = random.pick([["a.test"], ["a.test", "/login"], ["*.b.test"], ["x.b.test"]]);
   return service(name, {
     container: {
       image: `app:${random.below(2)}`,
       ...maybe(mayBePrivileged ? 0.3 : 0.05, { privileged: true }),
     },
-    memoryBytes: random.pick([50, 200, 400]) * MiB,
+    memoryBytes: random.pick([50, 250, 300]) * MiB,
     rollout: { ...defaultRollout, healthyForMs: 100, deadlineMs: 4000, order: "stop-first" },
-    ...maybe(0.35, { routes: [route(host, path && { path })] }),
-    ...maybe(0.25, { publish: [{ hostPort: random.pick([9000, 9001]), port: 8080 }] }),
-    ...maybe(0.2, { networks: [{ name: random.pick(["back", "x_back"]) }] }),
-    ...maybe(0.3, { secrets: [{ name: "key" }] }),
+    ...maybe(0.1, { routes: [route(host, path && { path })] }),
+    ...maybe(0.1, { publish: [{ hostPort: random.pick([9000, 9001]), port: 8080 }] }),
+    ...maybe(0.1, { networks: [{ name: random.pick(["back", "x_back"]) }] }),
+    ...maybe(0.1, { secrets: [{ name: "key" }] }),
     ...maybe(0.3, { volumes: [{ source: name, target: "/data" }] }),
   });
 }
 
 /** An operation with its arguments. */
-function randomCommand(random, role: string, deployed: readonly string[]) {
+function randomCommand(random, role: string, deployed: readonly string[], focus: string) {
   const project = random.pick(random.chance(0.9) ? projectsOf[role] : projects);
   const existing = deployed.filter((each) => projectOf(each) === project);
   if (existing.length === 0 || random.chance(0.4)) {
     const names = random.pick([["web"], ["db"], ["web", "db"]]);
     const secrets = random.chance(0.4) ? [{ name: "key", value: btoa(`${role} ${random.below(9)}`) }] : [];
     const how = { project, explicit: true, replace: true, compose: true, prune: random.chance(0.2), secrets };
-    return ["deploy", names.map((each) => randomService(random, each, role === "operator")), false, {}, how];
+    return [
+      "deploy",
+      names.map((each) => randomService(random, each, role === "operator", focus)),
+      false,
+      {},
+      how,
+    ];
   }
   const name = random.pick(existing);
   return random.pick([
@@ -115,7 +122,8 @@ function receiversOf(request: string, specs) {
     .map(({ project }) => project);
 }
 
-async function runCase(random, counts) {
+async function runCase(random, number: number, counts) {
+  const focus = ["routes", "publish", "routes", "networks", "secrets", "volumes"][number % 6];
   const grants = {
     pr: { projects: ["pr-1", "pr-2"], deleteData: true, lowPriority: random.chance(0.5) },
     qa: { projects: ["qa"], deleteData: true, budget: { memoryBytes: 450 * MiB }, domains: ["*.b.test"] },
@@ -130,8 +138,11 @@ async function runCase(random, counts) {
   };
 
   for (let step = 0; step < 30; step++) {
-    const role = random.pick(["operator", "operator", "pr", "pr", "qa"]);
-    const command = randomCommand(random, role, [...world.cluster().catalog.names]);
+    // Most cases begin with deployers, which otherwise find every name taken.
+    const role = random.pick(
+      step < 3 && number % 4 < 3 ? ["pr", "qa"] : ["operator", "operator", "pr", "qa"],
+    );
+    const command = randomCommand(random, role, [...world.cluster().catalog.names], focus);
     const what = `step ${step}, ${role}: ${command[0]} ${command[4]?.project ?? command[1]}`;
     const read = outside(world, grants[role]?.projects ?? projects);
     const [before, hosts, memory] = [await read(), world.hostsOf(command[1]), memoryOf("qa", world)];
@@ -189,7 +200,11 @@ async function runCase(random, counts) {
 
 test("nothing outside a grant changes", { timeout: 0 }, async (t) => {
   const counts = {};
-  await fuzz(12, (random) => runCase(random, counts));
+  const finding = await fuzz(24, (random, number) => runCase(random, number, counts)).then(
+    () => null,
+    (error) => (error.cause instanceof assert.AssertionError ? error.message : Promise.reject(error)),
+  );
+  t.equal(finding, null);
   for (const role of Object.keys(projectsOf))
     t.ok(counts[`${role} accepted`] > 0 && counts[`${role} refused`] > 0, JSON.stringify(counts));
 });

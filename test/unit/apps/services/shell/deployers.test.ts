@@ -169,6 +169,8 @@ test("a deployer reaches neither the host nor another project", async (t) => {
     (await ci("list")).services.map(({ name, networks }) => [name, networks]),
     [["web.pr-1", ["pr-1_default"]]],
   );
+  const below = [service("web", { routes: [route("pr-1.b.test", { path: "/x" })] })];
+  await t.rejects(deploy(ci, "pr-2", below), forbidden, "also not another project of its grant");
   t.equal(enter("web").unit, "web.pr-1@1.service");
   await t.resolves(ci("stopProject", "pr-1"));
 });
