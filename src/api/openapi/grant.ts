@@ -16,6 +16,6 @@ export const grantFields: PropertiesOf<Partial<Grant>> = {
       replicas: optional(integer(20)),
     }),
   ),
-  lowPriority: optional(flag(false, "Its replicas give way to others")),
+  lowPriority: optional(flag(false, "Other replicas can preempt its replicas")),
   blocksLinkLocal: optional(flag(true, "Its containers cannot connect to link-local addresses")),
 };

@@ -90,7 +90,7 @@ export class Reservations {
     return before;
   }
 
-  /** Why a host has no room for one more replica. With `mayDisplace`, replicas with a low priority make room for one without. */
+  /** Why one more replica does not fit on a host. With `mayDisplace`, it may preempt replicas with a low priority. */
   obstacle(needs: ReplicaNeeds, host: Host, mayDisplace = true): string | undefined {
     const { offer, reserved } = host;
     const lacking = offerObstacle(needs, offer);

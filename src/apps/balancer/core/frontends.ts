@@ -27,7 +27,7 @@ export interface Frontend {
   readonly healthy: readonly string[];
   /** Established connections to other targets are closed too. */
   readonly primaryOnly?: true;
-  /** A deployer's port, which gives way to the host's daemons. */
+  /** A deployer's port, which the host's daemons can take over. */
   readonly yields?: true;
 }
 

@@ -23,7 +23,7 @@ type Protocol = keyof typeof listeningState;
 /**
  * Returns IDs such as `22/tcp`. Sockets on addresses where the port would not be published are left out. So are the
  * sockets of users other than root on ports that are already published: any user could otherwise take a service's traffic. A port that
- * `yields` also gives way to the accounts of daemons.
+ * `yields` can also be taken over by the accounts of daemons.
  */
 export async function listeningPorts(
   libc: Libc,
