@@ -16,7 +16,7 @@ export const noBrowser = installed ? false : "needs Chromium on the path (Debian
  * With `pid`, the browser's requests come from that process's network namespace. Only its network service runs there: the main process
  * would see each new interface of a container, and abort the open requests with ERR_NETWORK_CHANGED.
  */
-export async function launchBrowser(pid?: number) {
+export async function launchBrowser(pid?: number, hostRules = "MAP * ~NOTFOUND") {
   const directory = mkdtempSync(join(tmpdir(), "argosy-browser-"));
   const script = join(directory, "chromium");
   writeFileSync(script, `#!/bin/sh\nexec ${pid ? "unshare --net" : ""} ${installed} "$@"\n`, { mode: 0o755 });
@@ -25,7 +25,7 @@ export async function launchBrowser(pid?: number) {
       "--disable-gpu",
       "--disable-quic",
       "--no-proxy-server",
-      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+      `--host-resolver-rules=${hostRules}, EXCLUDE 127.0.0.1`,
       ...(pid ? [`--utility-cmd-prefix=nsenter --net --target ${pid}`] : []),
     ];
     return await chromium.launch({ executablePath: script, args, timeout: 180_000 });

@@ -318,7 +318,15 @@ function probeText(probe: HealthProbe): string {
     : `${probe.type} ${probe.port}${probe.type === "http" ? ` ${probe.path}` : ""}`;
 }
 
+/** In one unit, such as `m` or `90s`. */
+function periodText(ms: number): string {
+  const units = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 };
+  const [unit, size] = Object.entries(units).find(([, each]) => ms % each === 0) ?? ["s", 1000];
+  return ms === size ? unit : `${Math.round(ms / size)}${unit}`;
+}
+
 export function routeText({ host, path, port, headers = [], ...route }: Route): string {
+  const { rateLimit: rate, forwardAuth: login } = route;
   const options = {
     exact: route.exact,
     partial: route.partial,
@@ -336,6 +344,11 @@ export function routeText({ host, path, port, headers = [], ...route }: Route): 
     "strip-auth": route.stripAuth,
     redirect: route.redirect,
     temporary: route.temporary,
+    compress: route.compress,
+    "rate-limit": rate && `${rate.requests}/${periodText(rate.periodMs)}`,
+    burst: rate?.burst,
+    "forward-auth": login && `${login.service}:${login.port}${login.path}`,
+    "auth-headers": login?.headers?.join(),
   };
   return [
     `${host}${path === "/" ? "" : path}${port ? `:${port}` : ""}`,

@@ -6,9 +6,10 @@ import { type Field, Input } from "../spec/field.ts";
 import { ipNetwork, type Route, routeHost } from "../spec/route.ts";
 import type { SpecWriter } from "./draft.ts";
 import { entryOf, reject, suggestion } from "./problems.ts";
-import { bytes, choice, duration, expected, words } from "./values.ts";
+import { bytes, choice, duration, expected, wholeNumber, words } from "./values.ts";
 
-type Options = Partial<Route>;
+/** `burst` and `authHeaders` belong to other options, which may follow them. */
+type Options = Partial<Route> & { readonly burst?: number; readonly authHeaders?: readonly string[] };
 
 const switches: Readonly<Record<string, Options>> = {
   "strip-prefix": { stripPrefix: true },
@@ -20,6 +21,7 @@ const switches: Readonly<Record<string, Options>> = {
   grpc: { h2c: true },
   sticky: { sticky: true },
   temporary: { temporary: true },
+  compress: { compress: true },
 };
 
 const settings: Readonly<Record<string, (value: string, earlier: Options) => Options>> = {
@@ -34,6 +36,10 @@ const settings: Readonly<Record<string, (value: string, earlier: Options) => Opt
   }),
   redirect: (value) => ({ redirect: redirectOf(value) }),
   header: (value, { headers = [] }) => ({ headers: [...headers, headerOf(value)] }),
+  "rate-limit": (value) => ({ rateLimit: rateOf(value) }),
+  burst: (value) => ({ burst: wholeNumber(value) }),
+  "forward-auth": (value) => ({ forwardAuth: forwardAuthOf(value) }),
+  "auth-headers": (value) => ({ authHeaders: value.match(/[^\s,]+/g) ?? [] }),
 };
 
 /** `secretOf` gives the cluster's name for a secret that the file names. */
@@ -45,9 +51,11 @@ export function readRoute(text: string, spec: SpecWriter, secretOf = (name: stri
   draft.ignoresProxyLabels = isNone;
   if (isNone) return;
   const [address = "", ...rest] = words(
-    text.replace(/(?<=\ballow=[\da-f.:/, ]{1,999},) +(?=[\da-f]*[.:])/gi, ""),
+    text
+      .replace(/(?<=\ballow=[\da-f.:/, ]{1,999},) +(?=[\da-f]*[.:])/gi, "")
+      .replace(/(?<=\bauth-headers=[\w, -]{1,999},) +(?=[\w-]+(?:[, ]|$))/gi, ""),
   );
-  const options = optionsOf(rest);
+  const options = combined(optionsOf(rest));
   const route = { ...addressOf(address, options), ...options };
   if (route.port === 443)
     spec.warn("the ingress sends plain HTTP to port 443 of the replicas; name their HTTP port");
@@ -90,6 +98,17 @@ function optionsOf(given: readonly string[]): Options {
     seen.add(name);
     options = { ...options, ...(flag ?? setting!(value!, options)) };
   }
+  return options;
+}
+
+function combined({ burst, authHeaders, ...options }: Options): Partial<Route> {
+  if (burst !== undefined)
+    options.rateLimit = { ...(options.rateLimit ?? reject("burst needs rate-limit")), burst };
+  if (authHeaders)
+    options.forwardAuth = {
+      ...(options.forwardAuth ?? reject("auth-headers needs forward-auth")),
+      headers: authHeaders,
+    };
   return options;
 }
 
@@ -162,4 +181,23 @@ export function redirectOf(text: string): string {
 function headerOf(text: string): { name: string; value: string } {
   const [, name, value = ""] = /^([^\s:]+):(.*)$/s.exec(text) ?? [];
   return name === undefined ? expected('header="Name: value"', text) : { name, value: value.trim() };
+}
+
+/** `20r/m` is nginx's spelling. */
+function rateOf(text: string): NonNullable<Route["rateLimit"]> {
+  const [, requests, count, unit] =
+    /^([1-9]\d*)r?\/(\d*)(s|sec|seconds?|m|min|minutes?|h|hr|hours?|d|days?)$/i.exec(text) ??
+    expected("requests per period, such as 20/m or 100/10s", text);
+  return { requests: Number(requests), periodMs: duration(`${count || 1}${unit![0]!.toLowerCase()}`) };
+}
+
+export function forwardAuthOf(text: string): NonNullable<Route["forwardAuth"]> {
+  if (/^https:/i.test(text))
+    reject(
+      "the login service must be a service of the cluster, reached over plain HTTP as SERVICE:PORT/PATH",
+    );
+  const [, service, port = "80", path = "", query = ""] =
+    /^(?:http:\/\/)?([a-z\d][\w-]*(?:\.[a-z][\w-]*)?)(?::(\d+))?(\/[^?#]*)?(\?[^#]*)?$/i.exec(text) ??
+    expected("a service of the cluster as SERVICE:PORT/PATH, such as oauth2-proxy:4180/oauth2/auth", text);
+  return { service: service!.toLowerCase(), port: Number(port), path: (path || "/") + query };
 }

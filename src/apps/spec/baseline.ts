@@ -52,7 +52,8 @@ const withAnyValue: readonly string[] = [
   ...settings(
     "routes.",
     `host path exact partial port h2c stripPrefix http=allow http=only privateCertificate timeoutMs idleTimeoutMs maxBodyBytes
-    streamBody sticky allow stripAuth redirect temporary headers.name headers.value`,
+    streamBody sticky allow stripAuth redirect temporary headers.name headers.value compress rateLimit.requests rateLimit.periodMs
+    rateLimit.burst forwardAuth.port forwardAuth.path forwardAuth.headers`,
   ),
   // `unitOptions` checks these three together.
   ...settings("unit.", "section name value"),
@@ -95,6 +96,8 @@ export const allowedSettings: ReadonlyMap<string, Rule> = new Map([
     pod: isOwnService,
     "secrets.name": isOwnSecret,
     "routes.basicAuth": isOwnSecret,
+    // The proxy's requests pass the other service's protection.
+    "routes.forwardAuth.service": (name, project) => !name.includes(".") || isOwnService(name, project),
     "networks.name": (name, project) => name.startsWith(`${project}_`),
   }),
 ]);

@@ -26,7 +26,24 @@ export function isBlock({ redirect }: Route): boolean {
   return redirect === blockedUrl;
 }
 
-/** The route as release 0.3.0 can read it. */
+/** The route as release 0.4.0 serves the same labels. Returns `route` itself if that release can read it. */
+export function withoutLatestOptions(route: Route): Route {
+  const { compress, ...rest } = route;
+  if (route.forwardAuth ?? route.rateLimit) return blockOf(route);
+  return compress ? rest : route;
+}
+
+/** What `withoutLatestOptions` changes. */
+export function latestOptionNotes(routes: readonly Route[]): string[] {
+  return routes
+    .filter((route) => withoutLatestOptions(route) !== route)
+    .map((route) => {
+      const effect = isBlock(withoutLatestOptions(route)) ? "is blocked" : "is not compressed";
+      return `the route ${routeId(route)} ${effect}; upgrade all hosts, and deploy again`;
+    });
+}
+
+/** The route as release 0.3.0 can read it, after `withoutLatestOptions`. */
 export function withoutNewerOptions({
   partial: _partial,
   stripAuth: _stripAuth,

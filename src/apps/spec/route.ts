@@ -2,7 +2,7 @@
 import { addressBytes, prefixParts } from "../../network/core/address.ts";
 import { ServiceError } from "./errors.ts";
 import { choice, duration, flag, Input, integer, list, object, text, type ValueOf } from "./field.ts";
-import { secretName } from "./names.ts";
+import { labelPattern, secretName } from "./names.ts";
 
 export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
 
@@ -34,6 +34,37 @@ const header = object({
   value: text(/^[ -~]{0,1024}$/, "at most 1024 printable ASCII characters", "max-age=31536000").describe(
     "An empty value removes the header",
   ),
+});
+
+const dayMs = 24 * 3_600_000;
+const requestsPerSecondMax = 10_000;
+
+const rateLimit = object({
+  requests: integer(1, 1e9).example(20),
+  periodMs: duration(1000, dayMs).example(60_000),
+  burst: integer(1, 1e9)
+    .optional()
+    .describe("The requests that a client may send at once. Default: `requests`."),
+});
+
+const forwardAuth = object({
+  service: text(
+    new RegExp(`^${labelPattern}(?:\\.${labelPattern})?$`),
+    "the name of a service",
+    "oauth2-proxy",
+  ).describe("A name without a project is in that of the route"),
+  port: integer(1, 65_535).example(4180).describe("The service must have a route to this port"),
+  path: text(/^\/[!"$-~]{0,1023}$/, "a path with an optional query, in ASCII", "/oauth2/auth").default("/"),
+  headers: list(
+    text(
+      /^(?!(?:content-length|transfer-encoding|connection|upgrade|host)$)[a-z][a-z0-9-]{0,63}$/i,
+      "a header name that does not control the connection",
+      "Remote-User",
+    ),
+    routeLimits.headers,
+  )
+    .optional()
+    .describe("Copied from its response to the request. Default: those of oauth2-proxy and Authelia."),
 });
 
 export const route = object(
@@ -76,11 +107,27 @@ export const route = object(
       .describe("The rest of the request's path after `path`, and its query, are appended"),
     temporary: flag.optional().describe("Redirects with status 307 instead of 308"),
     headers: list(header, routeLimits.headers).optional().describe("Set in every response"),
+    compress: flag.optional().describe("Compresses text responses with gzip"),
+    rateLimit: rateLimit
+      .optional()
+      .describe("For each client on each host. Further requests get status 429."),
+    forwardAuth: forwardAuth.optional().describe("A service that must approve each request"),
   },
   "Route",
 );
 
 export type Route = ValueOf<typeof route>;
+
+/** The options that turn clients away. */
+export type Protection = Pick<Route, "allow" | "basicAuth" | "forwardAuth">;
+
+export function protectionOf({ allow, basicAuth, forwardAuth }: Protection): Protection {
+  return { ...(allow && { allow }), ...(basicAuth && { basicAuth }), ...(forwardAuth && { forwardAuth }) };
+}
+
+export function isProtected({ allow, basicAuth, forwardAuth }: Protection): boolean {
+  return Boolean(allow ?? basicAuth ?? forwardAuth);
+}
 
 /** Such as `shop.example.com/api`. No two routes of a cluster have the same. */
 export function routeId({ host, path, exact }: Pick<Route, "host" | "path" | "exact">): string {
@@ -107,6 +154,12 @@ export function routeProblem(given: Route): string | undefined {
     return problem("is exact or has no path; remove partial");
   if (given.streamBody && !given.maxBodyBytes) return problem("has stream-body, but no max-body");
   if (stripPrefix && path === "/") return problem("has no path to strip");
+  if (!given.rateLimit) return undefined;
+  const { requests, periodMs, burst = requests } = given.rateLimit;
+  if (requests * 1000 > requestsPerSecondMax * periodMs)
+    return problem(`allows over ${requestsPerSecondMax} requests per second; lower or remove rate-limit`);
+  if (burst * periodMs > requests * dayMs)
+    return problem("has a burst of more requests than it allows in a day; lower it");
   return undefined;
 }
 

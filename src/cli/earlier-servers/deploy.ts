@@ -1,7 +1,12 @@
 /** Sends a deploy, and sends it again without what the server's release does not know. */
 import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, needsProjects } from "../../apps/spec/application.ts";
-import { fallbackNotes, withoutNewerOptions } from "../../apps/spec/proxy-labels.ts";
+import {
+  fallbackNotes,
+  latestOptionNotes,
+  withoutLatestOptions,
+  withoutNewerOptions,
+} from "../../apps/spec/proxy-labels.ts";
 import { withoutStartPeriodFlag } from "../../apps/spec/settings.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import type { ApiClient } from "../client.ts";
@@ -10,6 +15,12 @@ import type { Terminal } from "../terminal.ts";
 
 /** The leader looks up the images before it responds. */
 const timeoutMs = 45_000;
+
+/** For the routes from labels, newest release first. */
+const routeFallbacks = [
+  { notesOf: latestOptionNotes, simplified: withoutLatestOptions },
+  { notesOf: fallbackNotes, simplified: withoutNewerOptions },
+] as const;
 
 /** An earlier release rejects `application` and the fields that are only hints, so it gets the request without them. */
 export async function submit(
@@ -51,12 +62,13 @@ export async function submit(
       );
       return submit({ ...body, application: withoutLabelRoutes(application) }, client, terminal, simplify);
     }
-    const notes = fallbackNotes(application?.labelRoutes?.flatMap(({ routes }) => routes) ?? []);
-    if (notes.length > 0 && error.detail.at?.field.startsWith("application.labelRoutes.")) {
+    for (const { notesOf, simplified } of routeFallbacks) {
+      const notes = notesOf(application?.labelRoutes?.flatMap(({ routes }) => routes) ?? []);
+      if (notes.length === 0 || !error.detail.at?.field.startsWith("application.labelRoutes.")) continue;
       terminal.complain(...notes.map((note) => `agent: note: ${note}`));
       const labelRoutes = application!.labelRoutes!.map(({ service, routes }) => ({
         service,
-        routes: routes.map(withoutNewerOptions),
+        routes: routes.map(simplified),
       }));
       return submit({ ...body, application: { ...application!, labelRoutes } }, client, terminal, simplify);
     }

@@ -2,8 +2,8 @@
 import { anyHost } from "../../spec/proxy-labels.ts";
 import type { Draft } from "../draft.ts";
 import { type Origin, reject, rejectionOf } from "../problems.ts";
-import { hostOf, pathOf, redirectOf } from "../routes.ts";
-import { bytes, words } from "../values.ts";
+import { forwardAuthOf, hostOf, pathOf, redirectOf } from "../routes.ts";
+import { bytes, duration, wholeNumber, words } from "../values.ts";
 import {
   allowOnly,
   below,
@@ -13,6 +13,7 @@ import {
   type LabeledService,
   labelValue,
   namesIn,
+  requireLogin,
   requireUsers,
   setHeader,
 } from "./candidate.ts";
@@ -159,7 +160,13 @@ function applyHandler(candidate: Candidate, { name, value, body }: Directive, is
 
 function applyDirective(candidate: Candidate, { name, value, body }: Directive): void {
   const { problems } = candidate.draft;
-  if (name === "encode" || name === "log") problems.ignore(`Caddy's ${name}`);
+  if (name === "log") problems.ignore("Caddy's log");
+  else if (name === "encode") {
+    if (/^[/@]/.test(value) || body.some(({ key }) => key.startsWith("match")))
+      problems.ignore("Caddy's encode with a matcher");
+    else candidate.route.compress = true;
+  } else if (name === "forward_auth") applyForwardAuth(candidate, value, body);
+  else if (name === "rate_limit" && value === "") applyRateLimit(candidate, body);
   else if (name === "tls" && /^(internal|\S+@\S+|)$/.test(value)) {
     allowOnly(body, /^(dns|resolvers)\b/, "tls");
     for (const key of namesIn(body)) problems.ignore(`Caddy's tls.${key}`);
@@ -187,6 +194,28 @@ function applyDirective(candidate: Candidate, { name, value, body }: Directive):
       setHeader(candidate, field.replace(/^-/, ""), text ?? "");
     }
   else reject(`the directive ${name} is not supported in this form`);
+}
+
+function applyForwardAuth(candidate: Candidate, upstream: string, body: readonly Label[]): void {
+  allowOnly(body, /^(uri|copy_headers)$/, "forward_auth");
+  const uri = labelValue(body, "uri") ?? "";
+  const headers = words(labelValue(body, "copy_headers") ?? "");
+  if (/^[/@]|[\s{]/.test(upstream) || !/^\/[^\s{]*$/.test(uri) || headers.some((each) => each.includes(">")))
+    reject("forward_auth is supported only with SERVICE:PORT, a uri, and headers that keep their names");
+  // Caddy redirects first.
+  if (!candidate.route.redirect) requireLogin(candidate, forwardAuthOf(upstream + uri), headers);
+}
+
+/** The module caddy-ratelimit. */
+function applyRateLimit({ route }: Candidate, body: readonly Label[]): void {
+  allowOnly(body, /^zone(\.(key|events|window))?$/, "rate_limit");
+  const key = labelValue(body, "zone.key") ?? "";
+  if (route.rateLimit || !/^\{(remote_host|client_ip|http\.request\.remote\.host)\}$/.test(key))
+    reject("rate_limit is supported only with one zone whose key is the client's address");
+  route.rateLimit = {
+    requests: wholeNumber(labelValue(body, "zone.events") ?? ""),
+    periodMs: duration(labelValue(body, "zone.window") ?? ""),
+  };
 }
 
 /** In Caddy, MB is a power of 1000 and MiB one of 1024. */

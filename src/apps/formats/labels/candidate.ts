@@ -57,6 +57,15 @@ export function requireUsers(candidate: Candidate, name: string, users: readonly
   candidate.route.basicAuth = `${candidate.draft.name}-users-${hash("sha256", name).slice(0, 8)}`;
 }
 
+export function requireLogin(
+  { route }: Candidate,
+  login: NonNullable<Route["forwardAuth"]>,
+  headers: readonly string[],
+): void {
+  if (route.forwardAuth) reject("it has two login services");
+  route.forwardAuth = { ...login, ...(headers.length > 0 && { headers }) };
+}
+
 export function setHeader({ route }: Candidate, name: string, value: string): void {
   const others = route.headers?.filter((each) => each.name.toLowerCase() !== name.toLowerCase()) ?? [];
   if (others.length >= routeLimits.headers) reject(`it sets more than ${routeLimits.headers} headers`);

@@ -1,13 +1,13 @@
 /** Refuses candidates that would serve requests which the labels' own proxy gives to a more restricted one. */
 
 import { anyHost, hostsOverlap } from "../../spec/proxy-labels.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { isProtected, protectionOf, type Route, routeId } from "../../spec/route.ts";
 import type { Candidate } from "./candidate.ts";
 
 /** Returns candidates of which no two accepted ones have the same id. */
 export function resolveOverlaps(given: readonly Candidate[]): Candidate[] {
   const candidates = [...Map.groupBy(given, ({ route }) => routeId(route)).values()].flatMap(mergeSamePlace);
-  const guards = candidates.filter((each) => each.guards || each.users);
+  const guards = candidates.filter((each) => each.guards || isProtected(each.route));
   for (const candidate of candidates) {
     const rivals = guards.filter((guard) => !candidate.refusal && bypasses(candidate, guard));
     const rival = rivals.find((guard) => guard.route.http !== "only" || candidate.route.http === "only");
@@ -89,11 +89,9 @@ function bypasses(candidate: Candidate, guard: Candidate): boolean {
 
 /** True if `route` turns away clients that `other` may serve. */
 export function restricts(route: Route, other: Route): boolean {
-  return (["allow", "basicAuth"] as const).some((key) => route[key] && `${route[key]}` !== `${other[key]}`);
-}
-
-export function isProtected({ allow, basicAuth }: Route): boolean {
-  return Boolean(allow ?? basicAuth);
+  return Object.entries(protectionOf(route)).some(
+    ([key, value]) => JSON.stringify(value) !== JSON.stringify(other[key as keyof Route]),
+  );
 }
 
 /** True if `outer` matches the path of `inner`. */

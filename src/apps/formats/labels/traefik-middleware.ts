@@ -1,7 +1,7 @@
 /** Traefik's middlewares, as the options of a route. */
 import { entryOf, reject, rejectionOf } from "../problems.ts";
-import { networksOf, pathOf, redirectOf } from "../routes.ts";
-import { boolean, wholeNumber } from "../values.ts";
+import { forwardAuthOf, networksOf, pathOf, redirectOf } from "../routes.ts";
+import { boolean, duration, wholeNumber } from "../values.ts";
 import {
   allowOnly,
   below,
@@ -11,6 +11,7 @@ import {
   type Label,
   labelValue,
   namesIn,
+  requireLogin,
   requireUsers,
   setHeader,
 } from "./candidate.ts";
@@ -34,7 +35,36 @@ const ipAllowList: Middleware = {
 };
 
 const middlewares: Readonly<Record<string, Middleware>> = {
-  compress: { keys: /^/, apply() {} },
+  compress: {
+    keys: /^/,
+    apply({ route }, options) {
+      if (boolean(labelValue(options, "") || "true")) route.compress = true;
+    },
+  },
+  ratelimit: {
+    keys: /^(average|period|burst)$/,
+    apply({ route }, options) {
+      const requests = wholeNumber(labelValue(options, "average") ?? "0");
+      if (requests === 0) return;
+      if (route.rateLimit) reject("it has two rate limits");
+      route.rateLimit = {
+        requests,
+        periodMs: duration(labelValue(options, "period") ?? "1s"),
+        burst: Math.max(1, wholeNumber(labelValue(options, "burst") ?? "1")),
+      };
+    },
+  },
+  forwardauth: {
+    keys: /^(address|authresponseheaders|trustforwardheader|addauthcookiestoresponse|maxresponsebodysize)$/,
+    apply(candidate, options) {
+      if (candidate.route.stripPrefix) reject("its login service would see the path before stripprefix");
+      requireLogin(
+        candidate,
+        forwardAuthOf(labelValue(options, "address") ?? ""),
+        commaList(labelValue(options, "authresponseheaders")),
+      );
+    },
+  },
   ipallowlist: ipAllowList,
   ipwhitelist: ipAllowList,
   redirectscheme: {

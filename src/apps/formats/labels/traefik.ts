@@ -33,7 +33,7 @@ const serviceKeys =
 const keysWithoutEffect = [
   /^http\.routers\.[^.]+\.(observability|tls\.(?:certresolver|domains))/,
   /^http\.services\.[^.]+\.(loadbalancer\.(?:healthcheck|responseforwarding|sticky\.cookie\..+))/,
-  /^http\.middlewares\.[^.]+\.(compress|basicauth\.realm|stripprefix\.forceslash|headers\.(?:sslhost|forcestsheader)|buffering\.(?!maxrequest).+)/,
+  /^http\.middlewares\.[^.]+\.(compress\..+|basicauth\.realm|stripprefix\.forceslash|headers\.(?:sslhost|forcestsheader)|buffering\.(?!maxrequest).+)/,
   /^(tags|constraint[\w-]*|(?:docker|swarm|tls)\.\w+)/,
 ];
 

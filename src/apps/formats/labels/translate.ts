@@ -5,6 +5,7 @@ import { Input } from "../../spec/field.ts";
 import { anyHost, blockOf, hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
 import {
   ingressPorts,
+  isProtected,
   type Route,
   route as routeField,
   routeId,
@@ -16,7 +17,7 @@ import type { Draft } from "../draft.ts";
 import { fileError } from "../problems.ts";
 import { caddyCandidates } from "./caddy.ts";
 import type { Candidate, LabeledService } from "./candidate.ts";
-import { covers, isProtected, refuse, resolveOverlaps } from "./overlaps.ts";
+import { covers, refuse, resolveOverlaps } from "./overlaps.ts";
 import { traefikCandidates } from "./traefik.ts";
 import { type Outcome, warnOfLabels } from "./warnings.ts";
 
@@ -48,6 +49,8 @@ export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application
       refuse(candidate, "another service has it in Route=");
     else if (problem) refuse(candidate, problem);
   }
+  const routed = [...given.filter(({ draft, refusal }) => !refusal && !draft.get("routes")), ...explicit];
+  for (const candidate of given) resolveLogin(candidate, routed);
   const candidates = resolveOverlaps(given.filter(({ draft }) => !draft.get("routes")));
   const replaced = resolveOverlaps(given.filter(({ draft }) => draft.get("routes")));
   // Only restrictions extend to `/admin.php`. An open route would take requests from a protected one.
@@ -82,6 +85,19 @@ export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application
       return { service: draft.name, routes: own.map(({ route }) => route) };
     },
   );
+}
+
+/** A label names the login service as a container would, so also by an alias. */
+function resolveLogin(candidate: Candidate, routed: Outcome["served"]): void {
+  const login = candidate.route.forwardAuth;
+  if (!login || candidate.refusal) return;
+  const { service, port } = login;
+  const target = routed.find(
+    ({ draft, route }) =>
+      route.port === port && (draft.name === service || draft.list("aliases").includes(service)),
+  );
+  if (target) candidate.route.forwardAuth = { ...login, service: target.draft.name };
+  else refuse(candidate, `its login service ${service} has no route to port ${port} in these files`);
 }
 
 /** True if the labels may restrict a path, and the Route= lines that replace them do not. */
@@ -156,7 +172,7 @@ function normalize(candidate: Candidate): string | undefined {
     candidate.route = result;
     return undefined;
   }
-  for (const key of ["headers", "maxBodyBytes", "streamBody", "redirect", "temporary"] as const)
+  for (const key of ["headers", "maxBodyBytes", "streamBody", "redirect", "temporary", "rateLimit"] as const)
     delete route[key];
   return result;
 }

@@ -1,10 +1,10 @@
 /** Warns of label routes that are not used or behave differently, and writes the Route= lines that replace them. */
 import { anyHost, hostsOverlap } from "../../spec/proxy-labels.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { isProtected, protectionOf, type Route, routeId } from "../../spec/route.ts";
 import type { Draft } from "../draft.ts";
 import { routeText } from "../print.ts";
 import type { Candidate } from "./candidate.ts";
-import { covers, isProtected, placeText, restricts } from "./overlaps.ts";
+import { covers, placeText, restricts } from "./overlaps.ts";
 
 interface OwnedRoute {
   readonly draft: Draft;
@@ -93,7 +93,7 @@ function replacementWarnings(candidate: Candidate, outcome: Outcome): string[] {
     return [
       `${start} has no route of its own${consequenceOf(candidate, outcome)}; add ${settingOf(draft, [candidate])}${refusal ? " with the protection that it needs" : ""}, or remove its labels`,
     ];
-  if ((route.allow && !owner.route.allow) || (route.basicAuth && !owner.route.basicAuth))
+  if (Object.keys(protectionOf(route)).some((key) => !(key in protectionOf(owner.route))))
     return [`${start} loses its protection; write ${settingOf(draft, [candidate])}, or remove its labels`];
   return refusal && guards && !isProtected(owner.route)
     ? [

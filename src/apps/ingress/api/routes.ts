@@ -131,6 +131,7 @@ export const ingressRoutes = {
         { changes: { acmeEmail: "ops@example.com" } },
       ),
       response: settings,
+      event: () => "ingress settings changed",
       handle: ({ body }, { leader }) => leader.call("configure", body.changes, body.reset === true),
     }),
     forwardingRoute("routes", {

@@ -1,16 +1,22 @@
 /** The configuration of one route: its backend without servers, and its users. */
+
 import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
+import { checkerRule, forwardAuthRules, identityRules, type LoginPlan } from "./forward-auth.ts";
 import { watchRules } from "./hangs.ts";
+import { exactTimeRule } from "./latency.ts";
 import { authRules } from "./logins.ts";
-import { backendName, digest, failureVariable, protectionComment } from "./names.ts";
+import { backendName, digest, failureVariable, protectionComment, quoted } from "./names.ts";
 import { ambiguousPathRules, parentSegmentRule } from "./paths.ts";
+import { rateLimitRules } from "./rate-limit.ts";
+import { noResponseRules } from "./repeats.ts";
 
 export interface PlannedRoute {
   readonly route: Route;
   readonly users?: readonly User[];
+  readonly login?: LoginPlan;
   /** The route responds with 503. */
   readonly problem?: string;
 }
@@ -31,10 +37,20 @@ const networksPerLine = 32;
 /** More would hide an outage of a small site whose visitors arrive through one address. */
 const rememberedPaths = 3;
 
-/** One word that HAProxy reads unchanged: single quotes prevent the expansion of variables. */
-export function quoted(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
+/** Prefixes of Content-Type. HAProxy itself leaves alone what has Content-Encoding or `Cache-Control: no-transform`. */
+const compressedTypes = Object.entries({
+  text: "html plain css javascript xml csv markdown calendar",
+  application:
+    "json javascript x-javascript xml wasm xhtml+ rss+ atom+ ld+ manifest+ problem+ graphql-response+",
+  image: "svg+ x-icon vnd.microsoft.icon",
+  font: "ttf otf",
+}).flatMap(([type, subtypes]) => subtypes.split(" ").map((subtype) => `${type}/${subtype}`));
+
+const compressionLines = [
+  "filter compression",
+  "compression algo gzip",
+  `compression type ${compressedTypes.join(" ")}`,
+];
 
 export function section(title: string, lines: readonly (string | false | null | undefined)[]): string {
   return `${title}\n${lines.flatMap((line) => (line ? `  ${line}\n` : [])).join("")}`;
@@ -57,7 +73,8 @@ export function headerBytes({ headers = [] }: Route): number {
   return headers.reduce((sum, { name, value }) => sum + utf8.encode(name + value).length + 8, 0);
 }
 
-export function renderBackend({ route, users, problem }: PlannedRoute, context: BackendContext): string {
+export function renderBackend(planned: PlannedRoute, context: BackendContext): string {
+  const { route, users, login = {}, problem } = planned;
   const name = backendName(route);
   if (problem || (route.basicAuth && !users))
     return section(`backend ${name}`, ["http-request deny deny_status 503"]);
@@ -71,6 +88,7 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     timeoutMs !== undefined && `timeout server ${timeoutMs}`,
     idleTimeoutMs !== undefined && `timeout tunnel ${idleTimeoutMs}`,
     ...(route.sticky ? stickyLines(route) : []),
+    login.isChecker && checkerRule,
     http === "only" && "http-request deny deny_status 404 if { fe_name Https }",
     !http &&
       "http-request redirect location https://%[var(txn.host)]%[pathq] code 308 if { var(txn.plain) -m found }",
@@ -78,14 +96,20 @@ export function renderBackend({ route, users, problem }: PlannedRoute, context: 
     route.path !== "/" && !redirect && parentSegmentRule,
     ...networkAcl("allowed", context.client, allow ?? []),
     allow && `http-request deny${allow.length > 0 ? " unless allowed" : ""}`,
+    ...rateLimitRules(route, context.client),
     ...(users ? authRules(name, users, context.client) : []),
+    ...identityRules(login),
+    ...forwardAuthRules(route, login),
     route.stripAuth && "http-request del-header authorization",
     // Otherwise `/appadmin` would become `/admin` past the route `/app/admin`, or extend the host of a redirect.
     route.partial &&
       (route.stripPrefix || redirect) &&
       `http-request deny deny_status 404 if { path -m reg ^.{${route.path.length}}[^/] }`,
     ...bodyRules(route),
-    ...(redirect ? [] : [...watchRules, ...failureRules(route, context.client)]),
+    ...(redirect
+      ? []
+      : [...watchRules, exactTimeRule, ...failureRules(route, context.client), ...noResponseRules]),
+    ...(route.compress ? compressionLines : []),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
     // HTTP/1.1 has trailers only after a chunked body. Later versions keep the framing whatever the headers say.

@@ -1,5 +1,7 @@
 /** Limits the size of a request's body. */
+
 import type { Route } from "../../spec/route.ts";
+import { ifHasLua } from "./lua.ts";
 
 /** A request that takes less of its buffer than this has arrived completely when `wait-for-body` ends. */
 const bufferedBytesMax = 20_480;
@@ -10,21 +12,6 @@ export const headSizeRules: readonly string[] = [
   "url,length,add(txn.head)",
   "method,length,add(txn.head)",
 ].map((size) => `http-request set-var(txn.head) ${size}`);
-
-/** Earlier versions cannot be relied on to remove data (haproxy/haproxy#1885). */
-const ifHasFilters = ".if feature(LUA) && version_atleast(2.6.12)";
-
-/** For the global section. A Lua state that threads share can crash HAProxy (haproxy/haproxy#2467). */
-export function filterLines(file: string): string[] {
-  return [
-    ifHasFilters,
-    ".if version_atleast(3.2)",
-    "tune.lua.bool-sample-conversion normal",
-    ".endif",
-    `lua-load-per-thread ${file}`,
-    ".endif",
-  ];
-}
 
 /** `http_payload` cannot fail a request. It discards the excess, and `http_end` aborts before the replica sees the end of the body. */
 export const bodyFilter = `local Limit = { id = "body limit", flags = filter.FLT_CFG_FL_HTX }
@@ -59,7 +46,7 @@ export function bodyRules({ maxBodyBytes: bytes, streamBody }: Route): string[] 
     `http-request deny deny_status 413 if { req.hdr_val(content-length) gt ${bytes} } || !sized { req.body_size gt ${bytes} }`,
     ...(streamBody
       ? [
-          ifHasFilters,
+          ifHasLua,
           "filter lua.body_limit",
           `http-request set-var(txn.body_limit) int(${bytes}) if ${isIncomplete}`,
           'http-error status 400 content-type text/plain string "The request is invalid or too large."',

@@ -1,6 +1,7 @@
 /** HAProxy's configuration and maps. Targets and certificates are not part of them, so any change here needs a reload. */
+
 import type { IngressSettings } from "../../spec/ingress.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { isProtected, type Route, routeId } from "../../spec/route.ts";
 import type { Users } from "../../spec/users.ts";
 import {
   bufferBytes,
@@ -13,10 +14,15 @@ import {
   routeKey,
   section,
 } from "./backend.ts";
-import { bodyFilter, filterLines, headSizeRules } from "./body.ts";
+import { bodyFilter, headSizeRules } from "./body.ts";
+import { forwardAuthScript, type LoginPlan, loginFrontendLines } from "./forward-auth.ts";
 import { hangRules, pathTable } from "./hangs.ts";
+import { latencyRules, timesMapName } from "./latency.ts";
+import { scriptLines } from "./lua.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
 import { normalizedKey } from "./paths.ts";
+import { rateTable, rateTrackingRules } from "./rate-limit.ts";
+import { brokenUploadRules, directRules, needsSecondPass, noResponseScript } from "./repeats.ts";
 import type { ProxyState } from "./state.ts";
 import { openFilesMax } from "./unit.ts";
 
@@ -36,7 +42,7 @@ export interface ProxyConfig {
   readonly maps: ReadonlyMap<string, string>;
 }
 
-type MapPaths = Readonly<Record<"routes" | "normalized" | "challenges" | "names", string>>;
+type MapPaths = Readonly<Record<"routes" | "normalized" | "challenges" | "names" | "limited", string>>;
 
 /** The trusted proxies that a request may have passed. */
 const hopsMax = 4;
@@ -56,7 +62,12 @@ function capacityOf({ memoryBytes, openFiles }: ConfigInput): { connections: num
 }
 
 /** `users` is the content of the route's `basicAuth` secret. */
-export function planRoute(route: Route, users: Users | null): PlannedRoute {
+export function planRoute(route: Route, users: Users | null, login: LoginPlan = {}): PlannedRoute {
+  if (route.forwardAuth && !login.checkedBy)
+    return {
+      route,
+      problem: `its login service ${route.forwardAuth.service} has no route to port ${route.forwardAuth.port}; deploy it with one`,
+    };
   if (users && "problem" in users)
     return {
       route,
@@ -64,15 +75,17 @@ export function planRoute(route: Route, users: Users | null): PlannedRoute {
     };
   if (headerBytes(route) > responseHeaderBytesMax)
     return { route, problem: `its headers exceed ${responseHeaderBytesMax} bytes; shorten or remove some` };
-  return { route, ...users };
+  return { route, login, ...users };
 }
 
 export function renderConfig(input: ConfigInput): ProxyConfig {
   const routes = input.routes.map(({ route }) => route);
   const hosts = Map.groupBy(routes, ({ host }) => host);
-  const isGuarded = new Set(routes.flatMap(({ host, allow, basicAuth }) => (allow || basicAuth ? host : [])));
+  const isGuarded = new Set(
+    routes.flatMap((route) => (isProtected(route) || route.rateLimit ? route.host : [])),
+  );
   const needsGuard = ({ host }: Route): boolean => isGuarded.has(host) && hosts.get(host)!.length > 1;
-  const maps = new Map<string, string>();
+  const maps = new Map([[timesMapName, ""]]);
   const addFile = (kind: string, text: string): string => {
     const name = `${kind}-${digest(text)}`;
     maps.set(name, text);
@@ -97,14 +110,28 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
       "challenges",
       Array.from(hosts, ([host, own]) => [host, answersChallenges(own) ? "answer" : "forward"]),
     ),
+    limited: addMap(
+      "limited",
+      routes.filter(({ rateLimit }) => rateLimit).map((route) => [backendName(route), "yes"]),
+    ),
     names: addMap(
       "names",
       routes.map((route) => [backendName(route), routeId(route)]),
     ),
   };
   const client = input.settings.trustedProxies?.length ? "var(txn.client)" : "src";
+  const hasLogins = routes.some(({ forwardAuth }) => forwardAuth);
+  const scripts = [
+    noResponseScript,
+    ...(routes.some(({ streamBody }) => streamBody) ? [bodyFilter] : []),
+    ...(hasLogins ? [forwardAuthScript(input.directory)] : []),
+  ];
   const text = [
-    commonSections(input, routes.some(({ streamBody }) => streamBody) ? addFile("filter", bodyFilter) : null),
+    commonSections(
+      input,
+      scripts.map((script) => addFile("script", script)),
+    ),
+    ...(hasLogins ? [section("frontend Login", loginFrontendLines(input.directory))] : []),
     frontend("Http", input, paths),
     frontend("Https", input, paths),
     routeDefaults(input.source),
@@ -138,27 +165,7 @@ function answersChallenges(routes: readonly Route[]): boolean {
   return routes.some(({ http }) => http !== "only") && !routes.some((route) => route.privateCertificate);
 }
 
-/**
- * If a connection breaks while it carries a body, HAProxy 2.6 gives no response at all, and so invites a repeat. A small body is therefore
- * sent with its headers. For larger ones, gpc0 counts the requests with the same headers and gpc1 their responses, and the repeat of
- * one that ended without a response gets the status that it should have had.
- */
-const brokenUploadRules = [
-  ".if version_before(3.0)",
-  "acl upload req.hdr_val(content-length) gt 16384",
-  "http-request wait-for-body time 1m if !upload { req.hdr_val(content-length) gt 0 }",
-  "http-request set-var-fmt(req.upload) %[src]%[url,sha1,hex]%[req.hdrs,sha1,hex] if upload",
-  "http-request track-sc2 var(req.upload),sha2(256) table Uploads if upload",
-  // In this order, other threads can only make the difference smaller.
-  "http-request set-var(req.sent) sc2_get_gpc0 if upload",
-  "http-request set-var(req.open) sc2_conn_cur if upload",
-  "http-request deny deny_status 502 if upload { sc2_get_gpc1,add(req.open),sub(req.sent) le 0 } { sc2_inc_gpc1 gt 0 }",
-  "http-request sc-inc-gpc0(2)",
-  "http-response sc-inc-gpc1(2)",
-  ".endif",
-];
-
-function commonSections(input: ConfigInput, script: string | null): string {
+function commonSections(input: ConfigInput, scripts: readonly string[]): string {
   const { directory } = input;
   const successor = (name: string, options: string): string[] =>
     ["Http", "Https"].map((frontend) =>
@@ -182,7 +189,7 @@ function commonSections(input: ConfigInput, script: string | null): string {
       "tune.http.maxhdr 256",
       ...tlsLines,
       `ssl-default-bind-ciphers ${ciphers}`,
-      ...(script ? filterLines(script) : []),
+      ...scriptLines(scripts),
     ]),
     section("defaults", [
       "mode http",
@@ -209,6 +216,7 @@ function commonSections(input: ConfigInput, script: string | null): string {
       "stick-table type binary len 32 size 10k expire 5s store conn_cur,gpc0,gpc1",
     ]),
     section("backend Paths", [pathTable]),
+    section("backend Rates", [rateTable]),
     section("backend Logins", ["stick-table type binary len 32 size 10k expire 1h store gpt0"]),
     section("backend Failures", [
       "stick-table type binary len 32 size 10k expire 20s store gpc0,gpc0_rate(10s)",
@@ -246,6 +254,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
   const wildcard = `var(txn.host),regsub("^[^.]+",*)`;
   const lookUp = `concat(,txn.path,/?),map_beg(${maps.routes}`;
   const { connections } = capacityOf(input);
+  const isMultiplexed = `{ fc_http_major 2 }${hasProxies ? " !trusted" : ""}`;
   return section(`frontend ${name}`, [
     `bind 0.0.0.0:${port} maxconn ${connections}${tls}`,
     input.hasIpv6 && `bind :::${port} v6only maxconn ${connections}${tls}`,
@@ -260,20 +269,25 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     hasProxies && settings.proxyProtocol && "tcp-request connection expect-proxy layer4 if trusted",
     `tcp-request connection track-sc0 src,ipmask(32,64) table Clients${hasProxies ? " unless trusted" : ""}`,
     `tcp-request connection reject if { sc0_conn_cur gt ${Math.ceil(connections / 2)} }`,
-    `http-request track-sc1 src,ipmask(32,64) table Streams if { fc_http_major 2 }${hasProxies ? " !trusted" : ""}`,
+    "http-request set-var(txn.path) path",
+    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
+    `http-request set-var(txn.route) var(txn.host),${lookUp})`,
+    `http-request set-var(txn.route) '${wildcard},${lookUp})' unless { var(txn.route) -m found }`,
+    // A request has only three counters, so on a route with a rate limit, that entry also counts the open requests.
+    ...(input.routes.some(({ route }) => route.rateLimit)
+      ? rateTrackingRules("src", `${isMultiplexed} { var(txn.route),map(${maps.limited}) -m found }`)
+      : []),
+    `http-request track-sc1 src,ipmask(32,64) table Streams if ${isMultiplexed}`,
     `http-request return status 429 if { sc1_conn_cur gt ${Math.ceil(connections / 4)} }`,
+    ...directRules,
     // After a reload, the old worker passes new requests to the current one, which has the current routes and targets.
-    // If a replica closes without a response, HAProxy invites the client to repeat any request but the first of an HTTP/1.1 connection
-    // (haproxy/haproxy#3414). A request that is not idempotent is therefore passed on too, over a new connection.
-    "http-request set-var(txn.passed) bool(1) if { stopping } || !{ method GET HEAD OPTIONS PUT DELETE TRACE } !{ http_first_req }",
+    `http-request set-var(txn.passed) bool(1) if { stopping } || ${needsSecondPass}`,
     "acl passed var(txn.passed) -m found",
     "http-request set-log-level silent if passed",
     "http-request allow if passed",
     ...(hasProxies ? clientRules(settings) : []),
-    "http-request set-var(txn.path) path",
     // Other characters would let the host stand in for a part of the path.
     String.raw`http-request deny deny_status 400 unless { req.fhdr(host) -m reg '^([\w.-]+|\[[\w:.]+\])(:\d*)?$' } { var(txn.path) -m beg / }`,
-    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
     // Also over HTTPS, because a CDN in front may redirect the CA there.
     ...(thumbprint && /^[\w-]+$/.test(thumbprint)
       ? [
@@ -284,16 +298,15 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
         ]
       : []),
     ...(input.routes.some(({ route }) => route.maxBodyBytes) ? headSizeRules : []),
+    ...latencyRules(directory),
     ...hangRules(),
     ...hopByHopRules,
     ...forwardingRules(name.toLowerCase(), client, hasProxies),
     name === "Http" &&
       `http-request set-var(txn.plain) bool(1)${hasProxies ? " unless { req.hdr(x-forwarded-proto,1) -i https wss }" : ""}`,
-    `http-request set-var(txn.route) var(txn.host),${lookUp})`,
     `use_backend ${name}SuccessorH2 if passed { stopping } { fc_http_major 2 } !{ req.hdr(upgrade) -m found }`,
     `use_backend ${name}Successor if passed`,
     "use_backend %[var(txn.route)] if { var(txn.route) -m found }",
-    `use_backend '%[${wildcard},${lookUp})]'`,
     "default_backend NotFound",
   ]);
 }

@@ -2,7 +2,7 @@
 import { sha1 } from "@noble/hashes/legacy.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { utf8 } from "../../../base/bytes.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { isProtected, type Route, routeId } from "../../spec/route.ts";
 import type { SecretRef, Target } from "./state.ts";
 
 /** Relative to the run directory. HAProxy can write only to `sockets`. */
@@ -17,6 +17,11 @@ export const proxyFiles = {
   masterSocket: "sockets/master",
   workerSocket: "sockets/worker",
 } as const;
+
+/** One word that HAProxy reads unchanged: single quotes prevent the expansion of variables. */
+export function quoted(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}
 
 export function digest(text: string): string {
   return bytesToHex(sha1(utf8.encode(text))).slice(0, 20);
@@ -34,12 +39,11 @@ export function failureVariable(backend: string): string {
   return `proc.failed_${digest(backend)}`;
 }
 
-/** A comment in the route's backend that identifies its `allow` and `basicAuth`. */
+/** A comment in the route's backend that identifies its protection. A running proxy may have it from an earlier release. */
 export function protectionComment(route: Route): string | null {
-  const { allow, basicAuth } = route;
-  return allow || basicAuth
-    ? `# protection ${digest(JSON.stringify([routeId(route), allow, basicAuth]))}`
-    : null;
+  const { allow, basicAuth, forwardAuth } = route;
+  const parts = [routeId(route), allow, basicAuth, ...(forwardAuth ? [forwardAuth] : [])];
+  return isProtected(route) ? `# protection ${digest(JSON.stringify(parts))}` : null;
 }
 
 /** It contains all settings of the server, so a changed server is a new one. */

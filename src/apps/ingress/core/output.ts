@@ -1,6 +1,8 @@
 /** Reads what HAProxy prints. It faces the internet, so its output is input: lines of an unexpected form are ignored. */
+
 import type { RequestCounts } from "../../../units/core/report.ts";
-import type { RouteCounts } from "./state.ts";
+import { parseResponseTimes } from "./latency.ts";
+import type { TimedCounts } from "./state.ts";
 
 export interface ServerUse {
   readonly backend: string;
@@ -75,9 +77,10 @@ export function parseSessions(output: string): Session[] {
   })).filter(({ server }) => serverPattern.test(server));
 }
 
-/** By backend, from `show stat`. */
-export function parseCounts(output: string): Map<string, RouteCounts> {
-  const counts = new Map<string, RouteCounts>();
+/** By backend, from `show stat` and the map of latency.ts. */
+export function parseCounts(output: string): Map<string, TimedCounts> {
+  const times = parseResponseTimes(output);
+  const counts = new Map<string, TimedCounts>();
   for (const row of statRows(output)) {
     if (row[column.server] !== "BACKEND") continue;
     const responses = responsesIn(row);
@@ -86,6 +89,7 @@ export function parseCounts(output: string): Map<string, RouteCounts> {
       clientErrors: responses[3] ?? 0,
       serverErrors: responses[4] ?? 0,
       latencyMs: Number(row[column.responseMs]) || 0,
+      ...times.get(row[column.backend]!),
     });
   }
   return counts;
@@ -168,18 +172,20 @@ export function parseFailures(output: string): Map<string, [number, number]> {
 
 /** Has the keys of `later`. */
 export function addCounts(
-  earlier: ReadonlyMap<string, RouteCounts>,
-  later: ReadonlyMap<string, RouteCounts>,
-): Map<string, RouteCounts> {
+  earlier: ReadonlyMap<string, TimedCounts>,
+  later: ReadonlyMap<string, TimedCounts>,
+): Map<string, TimedCounts> {
   return new Map(
     Array.from(later, ([backend, counts]) => {
       const before = earlier.get(backend);
       if (!before) return [backend, counts];
-      const sum: RouteCounts = {
+      const sum: TimedCounts = {
         requests: before.requests + counts.requests,
         clientErrors: before.clientErrors + counts.clientErrors,
         serverErrors: before.serverErrors + counts.serverErrors,
         latencyMs: (counts.requests > 0 ? counts : before).latencyMs,
+        waitedMs: (before.waitedMs ?? 0) + (counts.waitedMs ?? 0),
+        timed: (before.timed ?? 0) + (counts.timed ?? 0),
       };
       return [backend, sum];
     }),

@@ -1,8 +1,10 @@
 /** What one host's proxy should serve, and what it reports. */
+
 import type { RequestCounts } from "../../../units/core/report.ts";
 import type { ServedCertificate } from "../../certificates/core/served.ts";
 import type { IngressSettings } from "../../spec/ingress.ts";
 import type { ServedRoute } from "../../spec/route.ts";
+import type { ResponseTimes } from "./latency.ts";
 
 /** One version of a secret. Its value never changes. */
 export interface SecretRef {
@@ -48,6 +50,9 @@ export interface RouteCounts {
   /** The mean time until the response's headers, over the recent requests. */
   readonly latencyMs: number;
 }
+
+/** As the proxy's own host has them. */
+export type TimedCounts = RouteCounts & Partial<ResponseTimes>;
 
 export interface RequestTally extends RequestCounts {
   /** Of a backend: the failures that did not repeat a recent one of the same client. */
@@ -101,7 +106,7 @@ export interface ProxyPort {
   /** The addresses of removed targets that still have open requests, in any worker process. */
   busyAddresses(): Promise<string[]>;
   /** By `routeId`. */
-  counts(): Promise<ReadonlyMap<string, RouteCounts>>;
+  counts(): Promise<ReadonlyMap<string, TimedCounts>>;
   /** HAProxy keeps running, and the next agent adopts it. */
   close(): Promise<void>;
 }

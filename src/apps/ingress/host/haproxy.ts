@@ -1,4 +1,5 @@
 /** A running HAProxy and the files that it would be restarted from. Calls must not overlap. They reject with operating errors. */
+
 import type { Logger } from "../../../base/ports.ts";
 import { ingressUnit } from "../../spec/ingress.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type Presented,
 } from "../core/certificates.ts";
 import type { ProxyConfig } from "../core/config.ts";
+import { timesMap } from "../core/latency.ts";
 import { proxyFiles } from "../core/names.ts";
 import {
   addCounts,
@@ -29,7 +31,7 @@ import {
   withoutServers,
   withServers,
 } from "../core/servers.ts";
-import type { RouteCounts, Tallies } from "../core/state.ts";
+import type { Tallies, TimedCounts } from "../core/state.ts";
 import {
   type ImageProgram,
   otherUnit,
@@ -59,7 +61,7 @@ interface Saved {
   /** The files may differ from what the worker has loaded. */
   readonly needsReload: boolean;
   /** Of earlier workers, by backend. */
-  readonly counts: readonly [string, RouteCounts][];
+  readonly counts: readonly [string, TimedCounts][];
 }
 
 const savedFile = "state.json";
@@ -91,7 +93,7 @@ export class Haproxy {
   #config: string | null = null;
   #configFile: string | null = null;
   /** During a reload, what the previous worker has. */
-  #outgoing: { readonly config: string | null; readonly counts: Map<string, RouteCounts> } | null = null;
+  #outgoing: { readonly config: string | null; readonly counts: Map<string, TimedCounts> } | null = null;
   /** Of the current worker. Null if they must be read again. */
   #servers: Map<string, Map<string, boolean>> | null = null;
   #disabledAtLastSweep = new Set<string>();
@@ -295,9 +297,12 @@ export class Haproxy {
   }
 
   /** By backend. */
-  async counts(): Promise<Map<string, RouteCounts>> {
+  async counts(): Promise<Map<string, TimedCounts>> {
     if (this.#outgoing) return this.#outgoing.counts;
-    return addCounts(new Map(this.#saved.counts), parseCounts(await this.#api.worker(showBackends)));
+    return addCounts(
+      new Map(this.#saved.counts),
+      parseCounts(await this.#api.worker(showBackends, `show map ${timesMap(this.#modules.files.path)}`)),
+    );
   }
 
   /**

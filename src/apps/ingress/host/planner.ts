@@ -1,10 +1,12 @@
 /** Turns a state and its secrets into a configuration and certificates that HAProxy accepts. It changes nothing that HAProxy uses. */
+
 import { totalmem } from "node:os";
 import { routeId, type ServedRoute } from "../../spec/route.ts";
 import { parseUsers, type Users } from "../../spec/users.ts";
 import type { PlannedRoute } from "../core/backend.ts";
 import { certificateChanges, chooseCertificates, cleanPem, type Presented } from "../core/certificates.ts";
 import { type ProxyConfig, planRoute, renderConfig } from "../core/config.ts";
+import { planLogins } from "../core/forward-auth.ts";
 import { secretKey } from "../core/names.ts";
 import type { ProxyState, SecretRef } from "../core/state.ts";
 import type { Checker } from "./checker.ts";
@@ -54,7 +56,9 @@ export class Planner {
     const render = (routes: readonly PlannedRoute[]): ProxyConfig =>
       renderConfig({ ...state, ...host, routes, directory: this.#directory });
     const planned: PlannedRoute[] = [];
-    for (const { route } of state.routes) planned.push(planRoute(route, await this.#users(route)));
+    const logins = planLogins(state.routes);
+    for (const { route } of state.routes)
+      planned.push(planRoute(route, await this.#users(route), logins.get(route)));
     const known = this.#rejectedRoutes;
     const withProblems = (): PlannedRoute[] =>
       planned.map(({ route, ...rest }) => {

@@ -2,7 +2,7 @@
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
-import type { ProxyPort, ProxyState, ProxyStatus, RouteCounts, Tallies } from "../core/state.ts";
+import type { ProxyPort, ProxyState, ProxyStatus, Tallies, TimedCounts } from "../core/state.ts";
 import { type ProxyOptions, Reconciler, type ReconcilerModules } from "./reconciler.ts";
 import { RunDirectory } from "./run-directory.ts";
 
@@ -68,7 +68,7 @@ export class Proxy implements ProxyPort {
     return this.#reconciler?.busyAddresses() ?? [];
   }
 
-  async counts(): Promise<ReadonlyMap<string, RouteCounts>> {
+  async counts(): Promise<ReadonlyMap<string, TimedCounts>> {
     return this.#reconciler?.counts() ?? new Map();
   }
 

@@ -20,7 +20,7 @@ import { addressOfServer, backendName } from "../core/names.ts";
 import type { ServerUse } from "../core/output.ts";
 import { Reachability } from "../core/reachability.ts";
 import { type WantedServers, wantedServers } from "../core/servers.ts";
-import type { ProxyState, ProxyStatus, RouteCounts, Tallies } from "../core/state.ts";
+import type { ProxyState, ProxyStatus, Tallies, TimedCounts } from "../core/state.ts";
 import { inheritedRoutes, pendingRoutes } from "../core/transition.ts";
 import type { ProxyProgram } from "../core/unit.ts";
 import { Checker } from "./checker.ts";
@@ -113,7 +113,7 @@ export class Reconciler {
     old: [],
     replaced: [],
   };
-  #counts: ReadonlyMap<string, RouteCounts> = new Map();
+  #counts: ReadonlyMap<string, TimedCounts> = new Map();
 
   /** It changes nothing before `after` has resolved. */
   constructor(options: ProxyOptions, modules: ReconcilerModules, after: Promise<void>) {
@@ -171,7 +171,7 @@ export class Reconciler {
     return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
   }
 
-  async counts(): Promise<Map<string, RouteCounts>> {
+  async counts(): Promise<Map<string, TimedCounts>> {
     await this.#endsWithin(countsWaitMs, this.#counting.run());
     return new Map(
       this.#state.routes.flatMap(({ route }) => {

@@ -1,4 +1,5 @@
 /** Keeps this host's proxy in step with the registry, and tells the leader when a withdrawn replica has nothing left to do. */
+
 import { isDeepStrictEqual } from "node:util";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
@@ -11,6 +12,7 @@ import { refreshedImage, toolKey } from "../../images/core/tools.ts";
 import type { Directory, DirectoryChange } from "../../services/shell/directory.ts";
 import { defaultProxyImage, ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
 import { routeId } from "../../spec/route.ts";
+import type { ResponseTimes } from "../core/latency.ts";
 import type { ProxyPort, ProxyState } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import { hasNewFailure, TrafficLog } from "../core/traffic.ts";
@@ -101,14 +103,16 @@ export class HostIngress {
   }
 
   /** By route ID, the counts of the routes that the proxy knows. */
-  async traffic(): Promise<Map<string, { service: string; requests: number; errors: number }>> {
+  async traffic(): Promise<
+    Map<string, { service: string; requests: number; errors: number } & ResponseTimes>
+  > {
     const counts = await this.#modules.proxy.counts();
     return new Map(
       this.table.routes.flatMap(({ service, route }) => {
         const own = counts.get(routeId(route));
-        return own
-          ? [[routeId(route), { service, requests: own.requests, errors: own.serverErrors }] as const]
-          : [];
+        if (!own) return [];
+        const { requests, serverErrors: errors, waitedMs = 0, timed = 0 } = own;
+        return [[routeId(route), { service, requests, errors, waitedMs, timed }] as const];
       }),
     );
   }

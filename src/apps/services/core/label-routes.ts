@@ -9,7 +9,9 @@ import {
   hostsOverlap,
   isBlock,
   isProxyImage,
+  latestOptionNotes,
   withoutLabelPasswords,
+  withoutLatestOptions,
   withoutNewerOptions,
 } from "../../spec/proxy-labels.ts";
 import { type Route, routeId, routeProblem } from "../../spec/route.ts";
@@ -81,6 +83,7 @@ function addRoutes(
   const old = hostWithout(routesFeature);
   // Release 0.3.0 denies a route with an option that it does not know, and starts its proxy for a block.
   const isMixed = hostWithout(settingFeature("routes.partial")) !== undefined;
+  const lacksLatest = hostWithout(settingFeature("routes.compress")) !== undefined;
   const firstObstacle = proxy
     ? `${proxy.spec.name} is a proxy; remove it to let Argosy route`
     : old && `${old} cannot serve routes; upgrade it`;
@@ -109,7 +112,9 @@ function addRoutes(
     if (reason && wanted.length > 0) unused.push({ name, reason });
     if (obstacle) return spec;
     const routes = [...(spec.routes ?? [])];
-    for (const route of reason ? given.map(blockOf) : given) {
+    if (lacksLatest && !reason) notes.push(...latestOptionNotes(given));
+    const usable = lacksLatest ? given.map(withoutLatestOptions) : given;
+    for (const route of reason ? given.map(blockOf) : usable) {
       const id = routeId(route);
       // Beside another proxy or an old host, a block alone must not start the ingress.
       if (firstObstacle && isBlock(route) && !served.some((other) => hostsOverlap(route, other))) continue;

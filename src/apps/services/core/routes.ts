@@ -2,7 +2,15 @@
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
 import { blockOf, isBlock } from "../../spec/proxy-labels.ts";
-import { ingressPorts, routeId, routeLimits, type ServedRoute, upstreamOf } from "../../spec/route.ts";
+import {
+  ingressPorts,
+  isProtected,
+  protectionOf,
+  routeId,
+  routeLimits,
+  type ServedRoute,
+  upstreamOf,
+} from "../../spec/route.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
 import { goalOf, isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
@@ -22,11 +30,11 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
     const version = catalog.version(name, each?.version);
     for (const route of version?.spec.routes ?? []) {
       // The old replicas keep their protection for as long as they may serve.
-      const { allow, basicAuth, usersVersion, partial } = routes.get(routeId(route)) ?? {};
+      const earlier = routes.get(routeId(route));
       routes.set(routeId(route), {
-        ...(allow && { allow }),
-        ...(basicAuth && { basicAuth, usersVersion: usersVersion! }),
-        ...(partial && (allow ?? basicAuth) && { partial }),
+        ...(earlier && protectionOf(earlier)),
+        ...(earlier?.basicAuth && { usersVersion: earlier.usersVersion! }),
+        ...(earlier?.partial && isProtected(earlier) && { partial: true }),
         ...route,
         ...(route.basicAuth && { usersVersion: version!.secretVersions[route.basicAuth] ?? 0 }),
       });
@@ -35,8 +43,7 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
   // A dependency with a wider route would serve the protected paths of a version that waits for it.
   if (rollout.phase === "waiting" && !state.removing)
     for (const route of catalog.version(name, target.version)?.spec.routes ?? [])
-      if ((route.allow ?? route.basicAuth) && !routes.has(routeId(route)))
-        routes.set(routeId(route), blockOf(route));
+      if (isProtected(route) && !routes.has(routeId(route))) routes.set(routeId(route), blockOf(route));
   return [...routes.values()];
 }
 
@@ -61,7 +68,7 @@ export function readyRoutes(
   const isServing = replicas.some(({ routePorts }) => routePorts);
   const isReady = (route: ServedRoute): boolean =>
     !route.port ||
-    Boolean(route.allow ?? route.basicAuth) ||
+    isProtected(route) ||
     known.has(routeId(route)) ||
     replicas.some(({ routePorts }) => routePorts?.[upstreamOf(route)]);
   return routes.filter((route) => !isServing || isReady(route));

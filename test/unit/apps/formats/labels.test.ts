@@ -71,7 +71,21 @@ test("labels that become routes", async (t) => {
     [[...admin, "M.m.stripprefix.prefixes=/other,/admin"], { path: "/admin", stripPrefix: true }],
     [
       using("M.m.chain.middlewares=n,o", "M.n.compress=true", "M.o.ipwhitelist.sourcerange=10.0.0.0/8, ::1"),
-      { allow: ["10.0.0.0/8", "::1"] },
+      { allow: ["10.0.0.0/8", "::1"], compress: true },
+    ],
+    [using("M.m.ratelimit.average=100"), { rateLimit: { requests: 100, periodMs: 1000, burst: 1 } }],
+    [
+      using("M.m.rateLimit.average=6", "M.m.ratelimit.period=1m", "M.m.ratelimit.burst=9"),
+      { rateLimit: { requests: 6, periodMs: 60_000, burst: 9 } },
+    ],
+    [
+      [
+        ...caddy,
+        ...["=z", ".key={remote_host}", ".events=6", ".window=1m"].map(
+          (each) => `caddy.rate_limit.zone${each}`,
+        ),
+      ],
+      { rateLimit: { requests: 6, periodMs: 60_000 } },
     ],
     [
       using("M.m.headers.STSSeconds=9", "M.m.headers.stsPreload=true"),
@@ -88,7 +102,7 @@ test("labels that become routes", async (t) => {
     [[...site, "traefik.enable=false"]],
     [
       [...caddy, "caddy.encode=gzip", "caddy.tls=internal", "caddy.header.-Server="],
-      { privateCertificate: true, headers: [{ name: "Server", value: "" }] },
+      { privateCertificate: true, headers: [{ name: "Server", value: "" }], compress: true },
     ],
     [
       [
@@ -105,6 +119,25 @@ test("labels that become routes", async (t) => {
       [routes, said],
       [expected.map((each) => ({ host: "a.test", path: "/", port: 80, ...each })), ""],
       lines.join(" "),
+    );
+  }
+});
+
+test("labels name a login service as a container would", async (t) => {
+  const login = `container_name: sso, ${labels("R.l.rule=Host(`login.test`)", "R.l.tls=true")}`;
+  for (const lines of [
+    using("M.m.forwardAuth.address=http://sso/check?a=b", "M.m.forwardauth.authResponseHeaders=A, B"),
+    [
+      ...caddy,
+      "caddy.forward_auth=sso:80",
+      "caddy.forward_auth.uri=/check?a=b",
+      "caddy.forward_auth.copy_headers=A B",
+    ],
+  ]) {
+    const { routes, specs, said } = await routesOf(t, compose([labels(...lines), login]));
+    t.strictSame(
+      [routes.find(({ host }) => host === "a.test")?.forwardAuth, said],
+      [{ service: specs[1].name, port: 80, path: "/check?a=b", headers: ["A", "B"] }, ""],
     );
   }
 });
@@ -130,7 +163,9 @@ test("nothing is published without its protection", async (t) => {
   const cases: [string, string[]][] = [
     ["m is not defined", using()],
     ["m is not defined", [...using(), ...plainTwin]],
-    ["(forwardauth)", using("M.m.forwardauth.address=http://auth")],
+    ["auth has no route to port 80", using("M.m.forwardauth.address=http://auth")],
+    ["service of the cluster", using("M.m.forwardauth.address=https://auth.example.com")],
+    ["sourcecriterion", using("M.m.ratelimit.average=1", "M.m.ratelimit.sourcecriterion.requesthost=true")],
     ["ipstrategy.depth", using("M.m.ipallowlist.sourcerange=::1", "M.m.ipallowlist.ipstrategy.depth=1")],
     ["expected an IP address", using("M.m.ipallowlist.sourcerange=")],
     ["bcrypt", using("M.m.basicauth.users=me:$apr1$12345678$1234567890123456789012")],
@@ -344,7 +379,7 @@ test("an option keeps its meaning, or the deploy names it", async (t) => {
     [using("M.m.headers.referrerpolicy="), /^$/, { headers: undefined }],
     [[...caddy, "caddy.request_body.max_size=2MB"], /^$/, { streamBody: true, maxBodyBytes: 2e6 }],
     [[...caddy, "caddy.request_body.max_size=2MiB"], /^$/, { streamBody: true, maxBodyBytes: 2 ** 21 }],
-    [[...caddy, "caddy.encode=gzip", "caddy_1.email=a@a.test"], /caddy_1.email.*encode/],
+    [[...caddy, "caddy.log=", "caddy_1.email=a@a.test"], /caddy_1.email.*log/],
     [
       ["caddy=a.test", "caddy.redir=https://b.test{uri}", "caddy.reverse_proxy=/x/* {{upstreams}}"],
       /higher priority/,

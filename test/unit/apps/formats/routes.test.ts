@@ -29,6 +29,13 @@ test("the forms of Route=", async (t) => {
       allow: ["10.0.0.0/8", "fd00::/8", "192.0.2.1"],
       basicAuth: "users",
     },
+    "a.test:80 compress rate-limit=20/m": { compress: true, rateLimit: { requests: 20, periodMs: 60_000 } },
+    "a.test:80 burst=5 rate-limit=9r/10Sec": { rateLimit: { requests: 9, periodMs: 10_000, burst: 5 } },
+    "a.test:80 rate-limit=9/day": { rateLimit: { requests: 9, periodMs: 86_400_000 } },
+    "a.test:80 forward-auth=login": { forwardAuth: { service: "login", port: 80, path: "/" } },
+    "a.test:80 auth-headers=A, B forward-auth=http://Login.sso:9/x?y=z": {
+      forwardAuth: { service: "login.sso", port: 9, path: "/x?y=z", headers: ["A", "B"] },
+    },
     'a.test:80 header="X-A: b, c=d" header=Server:': {
       headers: [
         { name: "X-A", value: "b, c=d" },
@@ -71,6 +78,16 @@ test("an error in Route= names its line and cause", async (t) => {
     "a.test:80 header=X-A: nosniff": "in quotes",
     'a.test:80 header="X-A: b\\nc"': "printable ASCII",
     "a.test:80 redirect=https://b.test": "both a port and a redirect",
+    "a.test:80 rate-limit=20": "such as 20/m",
+    "a.test:80 rate-limit=0/s": "such as 20/m",
+    "a.test:80 rate-limit=20/ms": "such as 20/m",
+    "a.test:80 rate-limit=20000/s": "over 10000 requests per second",
+    "a.test:80 rate-limit=1/h burst=25": "in a day",
+    "a.test:80 burst=5": "needs rate-limit",
+    "a.test:80 forward-auth=https://login.example.com": "service of the cluster",
+    "a.test:80 forward-auth=192.0.2.1:80": "service of the cluster",
+    "a.test:80 forward-auth=login auth-headers=Host": "header name",
+    "a.test:80 auth-headers=A": "needs forward-auth",
     "Z.test.:81": "listed twice",
     none: "cannot be combined",
   };

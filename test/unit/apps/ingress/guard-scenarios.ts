@@ -51,16 +51,18 @@ test("no spelling of a path passes its protection", {
   skip: missingReader() && `needs ${missingReader()}`,
 }, async (t) => {
   await startReaders();
-  await world.serve(
-    Object.entries(ports).flatMap(([host, port]) =>
+  const login = await targetOf(createServer((_, response) => response.writeHead(401).end()));
+  await world.serve([
+    { ...to([login], { host: "login.test" }), service: "login" },
+    ...Object.entries(ports).flatMap(([host, port]) =>
       [
         {},
-        { path: "/admin", allow: [] },
+        { path: "/admin", forwardAuth: { service: "login", port: 8080, path: "/" } },
         { path: "/app", stripPrefix: true },
         { path: "/app/admin", allow: [] },
       ].map((more) => to([{ address: "127.0.0.1", port }], { host, http: "only", ...more })),
     ),
-  );
+  ]);
   const random = seededRandom(1);
   const paths = new Set(["//x/admin", "/\\x/admin", "/admin\xa0", "/admin%3f"]);
   while (paths.size < repetitions(1500)) paths.add(spelling(random));
@@ -178,6 +180,58 @@ test("a POST that a replica leaves unanswered runs once, and counts as an error"
     "x-forwarded-for": /^127.0.0.1$/,
     "x-forwarded-proto": /^https$/,
   });
+});
+
+test("a small POST shares connections, and a replica that leaves it unanswered gets the failure", async (t) => {
+  const server = createServer(({ url, socket }, response) => {
+    one.urls.push(url);
+    if (url === "/reset") socket.resetAndDestroy();
+    else if (url === "/drop") socket.destroy();
+    else if (url !== "/hold") response.end(JSON.stringify({ port: socket.remotePort }));
+  });
+  const target = await targetOf(server);
+  await world.serve([to([target], { timeoutMs: 1000 })]);
+  const agent = new Agent({ keepAlive: true });
+  t.teardown(() => agent.destroy());
+  const post = (path, more = {}) =>
+    request(`https://a.test${path}`, { method: "POST", agent, body: "x", ...more });
+  const ports = new Set();
+  for (let i = 0; i < 20; i++) ports.add((await post("/")).seen.port);
+  t.ok(ports.size < 20, `${ports.size} connections`);
+
+  let failures = 0;
+  world.proxy.onRequests((added) => {
+    for (const [key, tally] of added) if (key.endsWith(`:${target.port}`)) failures += tally.failures;
+  });
+  for (const [path, expected, more] of [
+    ["/drop", 502],
+    ["/reset", 502],
+    ["/hold", 504],
+    ["/drop", 502, { body: undefined }],
+    ["/drop", 502, { headers: { "transfer-encoding": "chunked" } }],
+  ]) {
+    await post("/");
+    one.urls.length = 0;
+    t.same([(await post(path, more)).status, one.urls], [expected, [path]], path);
+  }
+  await until("the replica's failures are counted", () => failures >= 5);
+
+  one.urls.length = 0;
+  const flags = "-sk --noproxy * --http1.1 --resolve a.test:443:127.0.0.1 -d x".split(" ");
+  await new Promise((resolve) =>
+    execFile("curl", [...flags, "https://a.test/", "https://a.test/drop"], resolve),
+  );
+  t.same(one.urls, ["/", "/drop"], "curl would repeat it after a closed connection");
+
+  const before = (await world.proxy.counts()).get("a.test").serverErrors;
+  await post("/");
+  await t.rejects(post("/hold", { signal: AbortSignal.timeout(200) }));
+  await post("/");
+  t.equal(
+    (await world.proxy.counts()).get("a.test").serverErrors,
+    before,
+    "a client that leaves is no error",
+  );
 });
 
 test("a response that comes before the end of an upload reaches the client", async (t) => {

@@ -61,11 +61,22 @@ test("blocks alone start no proxy, and leave port 80 free", async (t) => {
 
 test("a host of release 0.3.0 gets only routes that it can read", async (t) => {
   const features = hosts.h1.offer.features.filter((each) => !/partial|stripAuth|streamBody/.test(each));
+  const previous = {
+    ...hosts,
+    h2: { offer: { features: hosts.h1.offer.features.filter((each) => !each.includes("compress")) } },
+  };
   const known = { ...route("/admin"), maxBodyBytes: 9 };
   const newer = { ...known, partial: true, stripAuth: true, streamBody: true };
   for (const [machines, given, expected, note] of [
     [hosts, newer, [newer], /^$/],
     [{ ...hosts, h2: { offer: { features } } }, newer, [known], /admin.php.*Authorization.*411.*upgrade/],
+    [previous, { ...known, compress: true }, [known], /not compressed.*upgrade/],
+    [
+      previous,
+      { ...known, rateLimit: { requests: 1, periodMs: 1000 } },
+      [blockOf(known)],
+      /is blocked.*upgrade/,
+    ],
     [{ h1: { offer: { features } } }, block, undefined, /is not blocked/],
   ]) {
     const world = await servicesWorld(t, machines);
