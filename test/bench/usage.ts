@@ -55,7 +55,7 @@ try {
   }
   const directory = mkdtempSync(join(tmpdir(), "argosy-usage-"));
   scope.defer(() => rmSync(directory, { recursive: true }));
-  const history = new HistoryFiles(directory);
+  const history = new HistoryFiles(directory, systemClock);
   const files = new KernelFiles();
   const sample = () =>
     takeSample({

@@ -116,6 +116,7 @@ const history = view<UsageHistory>("UsageHistory", {
     requestsPerSecond: list(traffic.requestsPerSecond),
     errorsPerSecond: list(traffic.errorsPerSecond),
     diskUsedBytes: list(nullable(number(8_589_934_592, "Only for hosts and the cluster"))),
+    latencyMs: list(nullable(number(12, "The mean time until the response headers of its HTTP routes"))),
   }),
   unreachable,
 });
@@ -188,7 +189,7 @@ export const usageRoutes = {
         if (!isValid || stepMinutes * steps * 60 > 2 * historyLimits.rangeSeconds)
           throw new ServiceError(
             "services.invalid",
-            '"first", "stepMinutes" and "steps" must span up to two days',
+            '"first", "stepMinutes" and "steps" must span up to two weeks',
           );
         const subject = { project: query.project?.toString(), service: query.service?.toString() };
         return (await ownHost(query, modules)).history(subject, { first, stepMinutes, steps });

@@ -2,19 +2,46 @@
  * The history of one host or service is a ring of fixed-size records, one per minute (docs/internals/format-usage.md). A record holds
  * its minute and a checksum, so one that is stale, damaged or from a clock that was wrong reads as a gap.
  */
+
 import { crc32c } from "../../../base/crc32c.ts";
+import type { Steps } from "../../../base/steps.ts";
 import { amountOf } from "./cluster.ts";
 import { type HostReport, recordOf, rounded, sum, totalFigures, totalTraffic } from "./samples.ts";
-import { type HistoryQuery, type SeriesName, seriesNames, type UsageHistory } from "./views.ts";
+import { figureNames, type HistoryQuery, trafficNames, type UsageHistory } from "./views.ts";
 
 export const minuteMs = 60_000;
-/** A day, and the hour by which a window that is aligned to its steps can start earlier. */
-export const ringMinutes = 1500;
-const checksumAt = 4 + 4 * seriesNames.length;
-export const recordBytes = checksumAt + 4;
+/** In the order of a record's fields. */
+const storedNames = [
+  ...figureNames,
+  ...trafficNames,
+  "diskUsedBytes",
+  "waitedMsPerSecond",
+  "timedPerSecond",
+] as const;
+type StoredName = (typeof storedNames)[number];
 
-export type Point = { readonly [Name in SeriesName]?: number | null };
-export type Series = UsageHistory["series"];
+export interface RingFormat {
+  readonly minutes: number;
+  /** It has the first of `storedNames`. */
+  readonly fields: number;
+}
+
+/** Each has some time to spare, because a window that is aligned to its steps can start earlier. */
+export const ringFormats = {
+  1: { minutes: 1500, fields: 9 },
+  2: { minutes: 10_200, fields: storedNames.length },
+} as const satisfies Record<number, RingFormat>;
+
+export interface Ring extends RingFormat {
+  readonly bytes: Buffer;
+}
+
+export type Point = { readonly [Name in StoredName]?: number | null };
+export type Series = Readonly<Record<StoredName, readonly (number | null)[]>>;
+
+export function recordBytes({ fields }: RingFormat): number {
+  return 8 + 4 * fields;
+}
 
 /** `steps` steps of `stepMinutes` each, from the minute `first`. Minutes count from 1970. */
 export interface Window {
@@ -43,63 +70,96 @@ export function pointsOf({ host, disks, replicas, routes }: HostReport): {
   const routesOf = Map.groupBy(routes, ({ service }) => service);
   const pointOf = (service: string): Point => ({
     ...totalFigures(replicasOf.get(service) ?? []),
-    ...totalTraffic(routesOf.get(service) ?? []),
+    ...trafficOf(routesOf.get(service) ?? []),
   });
   return {
-    host: { ...host, ...totalTraffic(routes), diskUsedBytes: sum(disks.map(({ usedBytes }) => usedBytes)) },
+    host: { ...host, ...trafficOf(routes), diskUsedBytes: sum(disks.map(({ usedBytes }) => usedBytes)) },
     services: new Map([...replicasOf.keys(), ...routesOf.keys()].map((name) => [name, pointOf(name)])),
   };
 }
 
-export function offsetOf(minute: number): number {
-  return (minute % ringMinutes) * recordBytes;
+function trafficOf(routes: HostReport["routes"]): Point {
+  return {
+    ...totalTraffic(routes),
+    waitedMsPerSecond: sum(routes.map(({ waitedMsPerSecond }) => waitedMsPerSecond)),
+    timedPerSecond: sum(routes.map(({ timedPerSecond }) => timedPerSecond)),
+  };
 }
 
-export function encodeRecord(minute: number, point: Point): Buffer {
-  const record = Buffer.alloc(recordBytes);
+export function offsetOf(minute: number, format: RingFormat): number {
+  return (minute % format.minutes) * recordBytes(format);
+}
+
+export function encodeRecord(minute: number, point: Point, format: RingFormat): Buffer {
+  const record = Buffer.alloc(recordBytes(format));
   record.writeUInt32LE(minute);
-  for (const [index, name] of seriesNames.entries())
+  for (const [index, name] of storedNames.slice(0, format.fields).entries())
     record.writeFloatLE(point[name] ?? Number.NaN, 4 + 4 * index);
-  record.writeUInt32LE(crc32c(0, record.subarray(0, checksumAt)), checksumAt);
+  record.writeUInt32LE(crc32c(0, record.subarray(0, -4)), record.length - 4);
   return record;
 }
 
-function hasRecord(ring: Buffer, minute: number): boolean {
-  const at = offsetOf(minute);
+function hasRecord(ring: Ring, minute: number): boolean {
+  const { bytes } = ring;
+  const at = offsetOf(minute, ring);
+  const checksumAt = at + recordBytes(ring) - 4;
   return (
     at >= 0 &&
-    at + recordBytes <= ring.length &&
-    ring.readUInt32LE(at) === minute &&
-    ring.readUInt32LE(at + checksumAt) === crc32c(0, ring.subarray(at, at + checksumAt))
+    checksumAt + 4 <= bytes.length &&
+    bytes.readUInt32LE(at) === minute &&
+    bytes.readUInt32LE(checksumAt) === crc32c(0, bytes.subarray(at, checksumAt))
   );
 }
 
 /**
- * The mean of each step. A minute that `hostRing` has and `ring` lacks counts as zero, because the service did not run here. A service
- * that moves within a step is therefore not counted twice in the sum over the hosts.
+ * The mean of each step, from the first of the rings that has a minute. A minute that only `hostRings` have counts as zero, because the
+ * service did not run here. A service that moves within a step is therefore not counted twice in the sum over the hosts.
  */
-export function seriesOf(ring: Buffer, hostRing: Buffer, { first, stepMinutes, steps }: Window): Series {
-  const means = Array.from({ length: steps }, (_, step) => {
-    const minutes = Array.from({ length: stepMinutes }, (_, index) => first + step * stepMinutes + index);
-    const present = minutes.filter((minute) => hasRecord(ring, minute));
-    const absent = minutes.filter(
-      (minute) => !present.includes(minute) && hasRecord(hostRing, minute),
-    ).length;
-    return seriesNames.map((_, index) => {
-      const values = present
-        .map((minute) => ring.readFloatLE(offsetOf(minute) + 4 + 4 * index))
-        .filter(Number.isFinite);
-      return values.length > 0 ? rounded(sum(values)! / (values.length + absent)) : null;
-    });
-  });
-  return recordOf(seriesNames, (_, index) => means.map((step) => step[index]!));
+export function* seriesOf(rings: readonly Ring[], hostRings: readonly Ring[], window: Window): Steps<Series> {
+  const { first, stepMinutes, steps } = window;
+  const series = recordOf(storedNames, (): (number | null)[] => []);
+  for (let step = 0; step < steps; step++) {
+    const totals = storedNames.map(() => ({ sum: 0, count: 0 }));
+    let absent = 0;
+    for (let minute = first + step * stepMinutes; minute < first + (step + 1) * stepMinutes; minute++) {
+      const ring = rings.find((each) => hasRecord(each, minute));
+      if (!ring && hostRings.some((each) => hasRecord(each, minute))) absent++;
+      for (let index = 0; ring && index < ring.fields; index++) {
+        const value = ring.bytes.readFloatLE(offsetOf(minute, ring) + 4 + 4 * index);
+        if (!Number.isFinite(value)) continue;
+        totals[index]!.sum += value;
+        totals[index]!.count++;
+      }
+    }
+    for (const [index, { sum, count }] of totals.entries())
+      series[storedNames[index]!].push(count > 0 ? precise(sum / (count + absent)) : null);
+    yield;
+  }
+  return series;
 }
 
 /** Also takes what another host sent. */
 export function totalSeries(parts: readonly unknown[], steps: number): Series {
-  return recordOf(seriesNames, (name) =>
-    Array.from({ length: steps }, (_, step) =>
-      sum(parts.map((part) => amountOf((part as Partial<Series> | null)?.[name]?.[step]))),
-    ),
+  return recordOf(storedNames, (name) =>
+    Array.from({ length: steps }, (_, step) => {
+      const known = parts.flatMap((part) => amountOf((part as Partial<Series> | null)?.[name]?.[step]) ?? []);
+      return known.length > 0 ? precise(known.reduce((total, value) => total + value)) : null;
+    }),
   );
+}
+
+/** One request in an hour must not be rounded away. */
+function precise(value: number): number {
+  return value < 1 ? Number(value.toPrecision(3)) : rounded(value);
+}
+
+export function withLatency({
+  waitedMsPerSecond,
+  timedPerSecond,
+  ...series
+}: Series): UsageHistory["series"] {
+  const latencyMs = timedPerSecond.map((timed, step) =>
+    timed ? rounded((waitedMsPerSecond[step] ?? 0) / timed) : null,
+  );
+  return { ...series, latencyMs };
 }

@@ -19,6 +19,9 @@ export interface RouteSample {
   readonly service: string;
   readonly requests: number;
   readonly errors: number;
+  /** The sum of the times until the response headers, over `timed` requests. */
+  readonly waitedMs?: number;
+  readonly timed?: number;
 }
 
 export interface Sample {
@@ -32,13 +35,16 @@ export interface Sample {
   readonly routes: ReadonlyMap<string, RouteSample>;
 }
 
+/** Unlike a mean latency, which is their quotient, these add up over routes and hosts. */
+export type Waiting = Readonly<Record<"waitedMsPerSecond" | "timedPerSecond", number | null>>;
+
 /** One host's usage between two samples. It is also the response to another agent. */
 export interface HostReport {
   readonly host: Figures & Limits;
   readonly disks: readonly DiskUsage[];
   readonly replicas: readonly (Figures & Limits & { readonly unit: string; readonly service: string })[];
   /** The requests that this host's proxy has served, one entry per route. */
-  readonly routes: readonly (Traffic & { readonly service: string })[];
+  readonly routes: readonly (Traffic & Partial<Waiting> & { readonly service: string })[];
 }
 
 export function reportOf(before: Sample, after: Sample): HostReport {
@@ -66,10 +72,12 @@ export function reportOf(before: Sample, after: Sample): HostReport {
       service: replica.service,
       ...figures(before.replicas.get(unit), replica),
     })),
-    routes: [...after.routes].map(([id, { service, requests, errors }]) => ({
+    routes: [...after.routes].map(([id, { service, requests, errors, waitedMs = null, timed = null }]) => ({
       service,
       requestsPerSecond: rate(before.routes.get(id)?.requests, requests),
       errorsPerSecond: rate(before.routes.get(id)?.errors, errors),
+      waitedMsPerSecond: rate(before.routes.get(id)?.waitedMs, waitedMs),
+      timedPerSecond: rate(before.routes.get(id)?.timed, timed),
     })),
   };
 }

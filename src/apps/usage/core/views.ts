@@ -9,7 +9,7 @@ export const figureNames = [
   "sentBytesPerSecond",
 ] as const;
 export const trafficNames = ["requestsPerSecond", "errorsPerSecond"] as const;
-export const seriesNames = [...figureNames, ...trafficNames, "diskUsedBytes"] as const;
+export const seriesNames = [...figureNames, ...trafficNames, "diskUsedBytes", "latencyMs"] as const;
 
 export type SeriesName = (typeof seriesNames)[number];
 
@@ -87,4 +87,4 @@ export interface HistoryQuery {
   readonly points: number;
 }
 
-export const historyLimits = { rangeSeconds: 86_400, points: 720 } as const;
+export const historyLimits = { rangeSeconds: 7 * 86_400, points: 720 } as const;

@@ -7,7 +7,7 @@ import type { LogHost } from "../../logs/shell/ports.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type HostResponse, readHostReport, usageOf } from "../core/cluster.ts";
-import { minuteMs, type Series, totalSeries, type Window, windowOf } from "../core/history.ts";
+import { minuteMs, type Series, totalSeries, type Window, windowOf, withLatency } from "../core/history.ts";
 import type { HostReport } from "../core/samples.ts";
 import type { HistoryQuery, UnreachableHost, Usage, UsageHistory } from "../core/views.ts";
 import type { Subject } from "../host/history-files.ts";
@@ -67,7 +67,7 @@ export class ClusterUsage {
     });
     const stepMs = window.stepMinutes * minuteMs;
     const times = Array.from({ length: window.steps }, (_, step) => window.first * minuteMs + step * stepMs);
-    return { stepMs, times, series, unreachable };
+    return { stepMs, times, series: withLatency(series), unreachable };
   }
 
   async #gather(): Promise<Usage> {
@@ -124,6 +124,8 @@ export class ClusterUsage {
       if (response.statusCode === 200) return { json: JSON.parse(text) };
       // A worker rejects a route that it does not know before it looks for a handler.
       if (response.statusCode === 404 || response.statusCode === 403) return { problem: tooOld };
+      if (response.statusCode === 400)
+        return { problem: "its agent keeps only a day of history; upgrade it" };
       if (response.statusCode === 409) return { problem: `another host responds at ${url}` };
       return { problem: `it responded with status ${response.statusCode}` };
     } catch (error) {

@@ -38,7 +38,7 @@ export function openCollector(context: UsageContext): OpenedUsage {
   } = context;
   const { dataDir } = context.config;
   const { signal } = context.scope;
-  const history = new HistoryFiles(join(dataDir, "usage"));
+  const history = new HistoryFiles(join(dataDir, "usage"), clock);
   const sources = {
     ...{ routes, clock, files: new KernelFiles(), replicas: () => measuredReplicas(runtime) },
     diskPaths: ["/", resolve(dataDir), "/var/lib/containers", volumesDirectory],

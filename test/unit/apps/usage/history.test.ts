@@ -1,20 +1,25 @@
 /** The collector on a virtual clock with real history files, and the sums over hosts. */
+
 import { readdirSync, readFileSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { readHostReport, usageOf } from "../../../../src/apps/usage/core/cluster.ts";
 import {
+  encodeRecord,
   offsetOf,
   recordBytes,
-  ringMinutes,
+  ringFormats,
   totalSeries,
   windowOf,
+  withLatency,
 } from "../../../../src/apps/usage/core/history.ts";
 import { HistoryFiles } from "../../../../src/apps/usage/host/history-files.ts";
 import { Collector } from "../../../../src/apps/usage/shell/collector.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { systemClock } from "../../../../src/host/clock.ts";
 import { rest, VirtualClock } from "../../../support/virtual-clock.ts";
 
+const format = ringFormats[2];
 const start = 30_000_000;
 const minutes = (steps, stepMinutes = 1, first = start) => ({ first, stepMinutes, steps });
 const write = (files, minute, services = {}) =>
@@ -77,36 +82,54 @@ test("clients share samples", async (t) => {
 
 test("history survives a restart and damage, and stays bounded", async (t) => {
   const directory = join(t.testdir(), "usage");
-  const path = join(directory, "service-web.shop");
+  const path = join(directory, "v2-service-web.shop");
   for (const at of [0, 1, 2, 3])
-    await write(new HistoryFiles(directory), start + at, {
+    await write(new HistoryFiles(directory, systemClock), start + at, {
       "web.shop": { cpuMillis: at },
       "db.shop": { cpuMillis: 10 },
       web: { cpuMillis: 100 },
     });
-  const files = new HistoryFiles(directory);
+  const files = new HistoryFiles(directory, systemClock);
   const cpu = async (subject, window = minutes(5)) => (await files.read(subject, window)).cpuMillis;
   t.strictSame(await cpu({}), [1, 1, 1, 1, null]);
   t.strictSame(await cpu({ project: "shop" }, minutes(2, 2)), [10.5, 12.5]);
   t.strictSame(await cpu({ service: "../host" }, minutes(1)), [null]);
 
   const damaged = readFileSync(path);
-  damaged[offsetOf(start + 1) + 6] ^= 1;
+  damaged[offsetOf(start + 1, format) + 6] ^= 1;
   writeFileSync(path, damaged);
-  truncateSync(path, offsetOf(start + 3) + 5);
+  truncateSync(path, offsetOf(start + 3, format) + 5);
   t.strictSame(await cpu({ service: "web.shop" }), [0, null, 2, null, null]);
 
-  await write(files, start + ringMinutes, { "web.shop": { cpuMillis: 7 } });
-  t.strictSame(await cpu({ service: "web.shop" }, minutes(3, 1, start + ringMinutes)), [7, null, null]);
-  t.ok(readFileSync(path).length <= ringMinutes * recordBytes);
+  await write(files, start + format.minutes, { "web.shop": { cpuMillis: 7 } });
+  t.strictSame(await cpu({ service: "web.shop" }, minutes(3, 1, start + format.minutes)), [7, null, null]);
+  t.ok(readFileSync(path).length <= format.minutes * recordBytes(format));
   utimesSync(path, 0, 0);
   await files.prune(Date.now());
-  t.strictSame(readdirSync(directory).sort(), ["host", "service-db.shop", "service-web"]);
+  t.strictSame(readdirSync(directory).sort(), ["v2-host", "v2-service-db.shop", "v2-service-web"]);
+});
+
+test("a week adds to the files of release 0.3.0, and has the mean latency of all requests", async (t) => {
+  const directory = t.testdir();
+  // Minute 30,000,000 as that release wrote it, with 250 thousandths of a CPU.
+  const record = Buffer.from(
+    "80c3c90100007a430000c07f0000c07f0000c07f0000c07f0000c07f0000c07f0000c07f0000c07f909b6b14",
+    "hex",
+  );
+  t.same(encodeRecord(start, { cpuMillis: 250 }, ringFormats[1]), record);
+  writeFileSync(join(directory, "service-web.shop"), record);
+  const files = new HistoryFiles(directory, systemClock);
+  await write(files, start + 7 * 1440 - 1, {
+    "web.shop": { cpuMillis: 7, waitedMsPerSecond: 90, timedPerSecond: 9 },
+    "api.shop": { waitedMsPerSecond: 110, timedPerSecond: 1 },
+  });
+  const { cpuMillis, latencyMs } = withLatency(await files.read({ project: "shop" }, minutes(168, 60)));
+  t.same([cpuMillis[0], cpuMillis[167], latencyMs[0], latencyMs[167]], [250, 7, null, 20]);
 });
 
 test("a service that moves within a step is counted once", async (t) => {
   const root = t.testdir();
-  const hosts = ["a", "b"].map((name) => new HistoryFiles(join(root, name)));
+  const hosts = ["a", "b"].map((name) => new HistoryFiles(join(root, name), systemClock));
   for (const at of [0, 1])
     for (const [index, files] of hosts.entries())
       await write(files, start + at, index === at ? { web: { memoryBytes: 64 } } : {});
