@@ -81,3 +81,20 @@ export const rolloutOptions: Readonly<Record<string, Option>> = {
   ...outputOption,
   ...connectionOptions,
 };
+
+export const periodOptions = {
+  since: {
+    type: "string",
+    describe: "Start at a time such as 2026-03-01T12:00:00Z, or this long ago, such as 10m or 7d",
+  },
+  until: { type: "string", describe: "End at this time, or this long ago" },
+} as const;
+
+export const rollbackSecretOptions = {
+  "keep-secrets": { type: "boolean", describe: "Use the current values of secrets that have changed since" },
+  "old-secrets": {
+    type: "boolean",
+    noVariable: true,
+    describe: "Bring back the old values of secrets without asking",
+  },
+} as const;

@@ -51,6 +51,11 @@ test("the logs of a unit", { skip: notBuilt }, async (t) => {
       .map((line) => JSON.parse(line)),
     ["one", "two \x1b[2J", "three"].map((text) => ({ unit: "talk.service", host: "a", text, time: Number })),
   );
+  t.match(
+    (await agent.shell("agent logs talk --grep 'WO \x1b[' --until 0s")).stdout,
+    /^\S+ talk a \| two [^\n]*\n$/,
+  );
+  t.equal((await agent.shell("agent logs talk --since 7d --until 1h")).stdout, "");
   t.match(await agent.shell("agent logs ssh"), { code: 1, stderr: /no service or unit named "ssh"/ });
   for (const [path, status] of [
     ["host-logs/ssh.service", 404],

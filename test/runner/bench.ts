@@ -33,6 +33,8 @@ npm run bench -- projects
     Benchmark isolated networks against open ones, and 10 against 5,000 services. Requires root.
 npm run bench -- previews [--count 200] [--concurrency 4] [--servers 1] [--rest 660]
     Deploy and remove preview projects as a deployer, and print the keys, units, files, images and memory that remain. Requires root.
+npm run bench -- logs
+    Search a million lines with agent logs and with journalctl. Requires root.
 npm run bench -- ingress
     Compare routes with Caddy and a hand-written HAProxy configuration. Requires root, haproxy, h2load, and caddy or $CADDY.
 npm run bench -- exec
@@ -61,7 +63,7 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec ssh secured hosts balancer projects previews ingress volumes standby images availability".split(
+  ..."dashboard exec ssh secured hosts balancer projects previews logs ingress volumes standby images availability".split(
     " ",
   ),
 ];

@@ -18,7 +18,7 @@ import {
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { serviceErrors } from "../services/api/errors.ts";
 import { host, unit } from "../services/api/schemas.ts";
-import { defaultLines, type LogRecord, logLimits } from "./core/records.ts";
+import { defaultLines, type LogRecord, logLimits, searchHeader } from "./core/records.ts";
 import type { LogStreams } from "./shell/streams.ts";
 
 interface Modules {
@@ -44,13 +44,16 @@ export const logRoutes = {
       description: "Each line is one JSON record. Empty lines are heartbeats.",
       // Programs print secrets and personal data, so viewers may not read logs.
       roles: deployers,
-      dashboard: { fields: ["follow", "lines", "since"] },
+      dashboard: { fields: ["follow", "lines", "since", "until", "grep"] },
       query: {
         lines: where(optional(integer(defaultLines, "Number of earlier lines")), {
           minimum: 0,
           maximum: logLimits.lines,
         }),
         since: optional(time),
+        until: optional(time),
+        grep: optional(text("timeout", "Only lines that contain this text, in any case")),
+        all: optional(flag(false, "Send every line of the period, instead of the last `lines`")),
         follow: optional(flag(false, "Keep sending new lines")),
         system: optional(flag(false, "Include what systemd and podman log about starts and stops")),
       },
@@ -82,5 +85,5 @@ export const logRoutes = {
 function sendStream(reply: FastifyReply, body: Readable): FastifyReply {
   // A client that has already left would never close the stream.
   if (reply.raw.destroyed) body.destroy();
-  return reply.type(responseType).send(body);
+  return reply.type(responseType).header(searchHeader, "true").send(body);
 }

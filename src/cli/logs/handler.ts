@@ -1,12 +1,14 @@
 /** Prints the merged log. Warnings go to standard error. */
 
 import { defaultLines, type LogLine, type LogQuery, logLimits } from "../../apps/logs/core/records.ts";
-import { durationOf } from "../../base/duration.ts";
 import { printable } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
+import { periodOf } from "../period.ts";
 import { printableLogText, readLogs } from "./read.ts";
+
+const linesMax = 1_000_000;
 
 export const handleLogs: Handler = async (given, terminal) => {
   const name = targetOf(given);
@@ -15,19 +17,20 @@ export const handleLogs: Handler = async (given, terminal) => {
   const query = queryOf(given, Date.now());
   const format = given.text("output") === "json" ? JSON.stringify : formatLine;
   const client = await connect(given, terminal);
-  let count = 0;
+  const limit = query.all ? lineCount(given) : undefined;
+  let last: string[] = [];
   for await (const records of readLogs(client, name, query)) {
-    for (const record of records) {
+    const lines: string[] = [];
+    for (const record of records)
       if ("warning" in record) terminal.complain(`agent: warning: ${record.warning}`);
-      else terminal.out(`${format(record)}\n`);
-    }
-    count += records.filter((record) => "text" in record).length;
+      else lines.push(`${format(record)}\n`);
+    if (limit === undefined) terminal.out(lines.join(""));
+    else if (last.push(...lines) > 2 * limit) last = last.slice(-limit);
     await terminal.flushed();
   }
   if (query.follow)
     throw failure(`the agent at ${client.endpoint} closed the log stream; run the command again`);
-  if (count === logLimits.lines && given.maybe("lines") === undefined)
-    terminal.complain(`agent: warning: only the last ${count} lines are shown`);
+  for (const line of last.slice(-(limit ?? 0))) terminal.out(line);
   return 0;
 };
 
@@ -46,30 +49,27 @@ function formatLine({ time, unit, host, text }: LogLine & { host: string }): str
   return `${new Date(time).toISOString().slice(0, 19)}Z ${source} | ${printableLogText(text)}`;
 }
 
-/** Throws `cli.usage`. */
+/** The server selects a number of lines only up to its limit, so this command selects a larger one. Throws `cli.usage`. */
 export function queryOf(given: Arguments, now: number): LogQuery {
-  const since = given.maybe("since");
-  const lines = given.maybe("lines") ?? `${since === undefined ? defaultLines : logLimits.lines}`;
-  if (!/^\d+$/.test(lines) || Number(lines) > logLimits.lines)
-    throw usageError(`--lines: "${lines}" is not a number from 0 to ${logLimits.lines}`);
+  const { since, until } = periodOf(given, now);
+  const [grep, follow] = [given.maybe("grep"), given.flag("follow")];
+  const lines = lineCount(given) ?? ((since ?? grep) === undefined ? defaultLines : Number.POSITIVE_INFINITY);
+  if (follow && (lineCount(given) ?? 0) > logLimits.lines)
+    throw usageError(`--lines: with --follow, the limit is ${logLimits.lines}`);
   return {
-    lines: Number(lines),
-    since: since === undefined ? 0 : timeOf(since, now),
-    follow: given.flag("follow"),
+    lines: Math.min(lines, logLimits.lines),
+    since: since ?? 0,
+    until,
+    grep,
+    follow,
+    ...(lines > logLimits.lines && !follow && { all: true }),
     ...(given.flag("system") && { system: true }),
   };
 }
 
-function timeOf(text: string, now: number): number {
-  const { ms, problem } = durationOf(text);
-  const time = /^\d{4}-\d\d-\d\d/.test(text)
-    ? Date.parse(text)
-    : problem === undefined && ms >= 0
-      ? now - ms
-      : Number.NaN;
-  if (Number.isNaN(time))
-    throw usageError(
-      `--since: "${text}" is not a duration such as 10m or a time such as 2026-03-01T12:00:00Z`,
-    );
-  return Math.max(0, Math.floor(time));
+function lineCount(given: Arguments): number | undefined {
+  const text = given.maybe("lines");
+  if (text !== undefined && !(/^\d+$/.test(text) && Number(text) <= linesMax))
+    throw usageError(`--lines: "${text}" is not a number from 0 to ${linesMax}; use --since to see more`);
+  return text === undefined ? undefined : Number(text);
 }

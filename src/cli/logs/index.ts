@@ -1,6 +1,6 @@
 /** `agent logs`. */
 import type { Action } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, outputOption, periodOptions } from "../common-options.ts";
 import { projectOption } from "../project/index.ts";
 
 export const logs: Action = {
@@ -12,14 +12,11 @@ export const logs: Action = {
     lines: {
       alias: "n",
       type: "string",
-      describe: "Number of earlier lines to show, up to 10000",
-      defaultDescription: "100, or 10000 with --since",
+      describe: "Show only this many of the last lines",
+      defaultDescription: "100, or all with --since or --grep",
     },
-    since: {
-      type: "string",
-      describe:
-        "Show only lines after a time such as 2026-03-01T12:00:00Z, or from the last duration such as 10m",
-    },
+    ...periodOptions,
+    grep: { type: "string", describe: "Show only lines that contain this text, in any case" },
     system: { type: "boolean", describe: "Also show what systemd and podman log about starts and stops" },
     ...projectOption("Show all services of this project, or the named one of them"),
     ...outputOption,
@@ -28,6 +25,7 @@ export const logs: Action = {
   examples: [
     ["logs web -f", "Follow all replicas of a service"],
     ["logs web@3 --since 10m", "Show the last ten minutes of one replica"],
+    ["logs -p shop --since 12h --until 6h --grep error", "Search last night's logs of a project"],
     ["logs hello.service -o json", "Show the log of a unit, with one JSON object per line"],
   ],
   load: async () => (await import("./handler.ts")).handleLogs,

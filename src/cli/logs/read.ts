@@ -1,4 +1,12 @@
-import { LineSplitter, type LogQuery, type LogRecord } from "../../apps/logs/core/records.ts";
+import {
+  isSearch,
+  LineSplitter,
+  type LogQuery,
+  type LogRecord,
+  logLimits,
+  matcherOf,
+  searchHeader,
+} from "../../apps/logs/core/records.ts";
 import { AgentError } from "../../base/errors.ts";
 import { printable } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
@@ -20,11 +28,18 @@ export async function* readLogs(
   let timer = watchSilence();
   try {
     const splitter = new LineSplitter();
+    const isFiltered = searchHeader in response.headers;
+    const matches = matcherOf(query);
+    let count = 0;
     for await (const chunk of response.setEncoding("utf8")) {
       clearTimeout(timer);
-      yield splitter.push(chunk).map((line) => JSON.parse(line));
+      const records: LogRecord[] = splitter.push(chunk).map((line) => JSON.parse(line));
+      count += records.length;
+      yield isFiltered ? records : records.filter((each) => "warning" in each || matches(each));
       timer = watchSilence();
     }
+    if (!isFiltered && isSearch(query) && count >= query.lines)
+      yield [{ warning: `the server reads only the last lines, at most ${logLimits.lines}; upgrade it` }];
   } catch (error) {
     throw error instanceof AgentError
       ? error

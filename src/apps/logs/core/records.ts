@@ -3,13 +3,17 @@ import { parseLimitedJson } from "../../../base/json.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 
 export const logLimits = {
-  /** Of the lines that a request returns before it follows. */
+  /** Of the newest lines that a request selects by their number, or returns before it follows. */
   lines: 10_000,
   backlogBytes: 4 * 1024 * 1024,
   lineCharacters: 16 * 1024,
+  grepCharacters: 256,
   /** Per agent and route. */
   streams: 16,
 } as const;
+
+/** An agent that sends this response header knows `all`, `until` and `grep`. Earlier releases ignore them. */
+export const searchHeader = "argosy-log-search";
 
 export const defaultLines = 100;
 
@@ -34,32 +38,70 @@ export interface LogQuery {
   readonly lines: number;
   /** Milliseconds since 1970. */
   readonly since: number;
+  readonly until?: number | undefined;
+  /** Text that a line must contain, in any case. */
+  readonly grep?: string | undefined;
+  /** Selects every line of the period, instead of the last `lines`. */
+  readonly all?: true;
   readonly follow: boolean;
+  /** The calling agent has found that the service or project existed. */
+  readonly removed?: true;
   /** Includes what systemd and podman log about starts and stops. */
   readonly system?: true;
   /** Stands for the grant of a deployer, whose streams every host counts. */
   readonly holder?: string | undefined;
 }
 
-export function queryText({ lines, since, follow, system, holder }: LogQuery): string {
-  return `lines=${lines}&since=${since}&follow=${follow}${system ? "&system=true" : ""}${holder ? `&holder=${encodeURIComponent(holder)}` : ""}`;
+export function queryText(query: LogQuery): string {
+  const entries = Object.entries(query).filter(([, value]) => value !== undefined);
+  return `${new URLSearchParams(entries.map(([name, value]): [string, string] => [name, `${value}`]))}`;
+}
+
+/** A search reads its period from the start. Any other request reads only the end of the log. */
+export function isSearch({ all, until, grep, follow }: LogQuery): boolean {
+  return !follow && (all === true || until !== undefined || grep !== undefined);
+}
+
+export function matcherOf({
+  since,
+  until = Number.POSITIVE_INFINITY,
+  grep,
+}: LogQuery): (line: LogLine) => boolean {
+  const needle = grep?.toLowerCase();
+  return ({ time, text }) =>
+    time >= since &&
+    Math.floor(time) <= until &&
+    (needle === undefined || text.toLowerCase().includes(needle));
 }
 
 /** Throws ServiceError. */
 export function parseLogQuery(query: Readonly<Record<string, unknown>>): LogQuery {
-  const { lines = `${defaultLines}`, since = "0", follow = "false", system = "false" } = query;
+  const { lines = `${defaultLines}`, since = "0", until, grep } = query;
+  const invalid = (problem: string): ServiceError => new ServiceError("services.invalid", problem);
   if (!/^\d+$/.test(`${lines}`) || Number(lines) > logLimits.lines)
-    throw new ServiceError("services.invalid", `lines must be a number from 0 to ${logLimits.lines}`);
-  if (!/^\d{1,13}(\.\d+)?$/.test(`${since}`))
-    throw new ServiceError("services.invalid", "since must be a time in milliseconds since 1970");
-  for (const [name, value] of Object.entries({ follow, system }))
-    if (value !== "true" && value !== "false")
-      throw new ServiceError("services.invalid", `${name} must be true or false`);
+    throw invalid(`lines must be a number from 0 to ${logLimits.lines}`);
+  for (const [name, value = "0"] of Object.entries({ since, until }))
+    if (!/^\d{1,13}(\.\d+)?$/.test(`${value}`))
+      throw invalid(`${name} must be a time in milliseconds since 1970`);
+  const [follow, system, all] = ["follow", "system", "all"].map((name) => {
+    const { [name]: value = "false" } = query;
+    if (value !== "true" && value !== "false") throw invalid(`${name} must be true or false`);
+    return value === "true";
+  });
+  if (
+    grep !== undefined &&
+    (typeof grep !== "string" || /\n/.test(grep) || grep.length > logLimits.grepCharacters)
+  )
+    throw invalid(`grep must be one line of at most ${logLimits.grepCharacters} characters`);
+  if (follow && (all || until !== undefined)) throw invalid("follow cannot be combined with until or all");
   return {
     lines: Number(lines),
     since: Number(since),
-    follow: follow === "true",
-    ...(system === "true" && { system: true }),
+    follow: follow!,
+    ...(until !== undefined && { until: Number(until) }),
+    ...(grep && { grep }),
+    ...(all && { all: true }),
+    ...(system && { system: true }),
   };
 }
 

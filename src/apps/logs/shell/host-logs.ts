@@ -2,7 +2,13 @@
 import { AgentError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { type HostRecord, journalBehindWarning, type LogQuery, logLimits } from "../core/records.ts";
+import {
+  type HostRecord,
+  journalBehindWarning,
+  type LogQuery,
+  logLimits,
+  matcherOf,
+} from "../core/records.ts";
 import { covers, type LogTarget } from "../core/target.ts";
 import type { Emit, OpenLogReader, ReadLimits } from "./ports.ts";
 
@@ -36,7 +42,7 @@ export async function streamHostLogs(
       if (isCut && !isBacklog)
         await emit({ warning: "lines were skipped, because they are written faster than they can be sent" });
       else if (isCut && lines.length < limits.lines) await emit({ warning: backlogCutWarning });
-      for (const line of lines) await emit(line);
+      for (const line of query.grep ? lines.filter(matcherOf(query)) : lines) await emit(line);
       if (isBehind) await emit({ warning: journalBehindWarning });
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;

@@ -9,8 +9,13 @@ import { runSliced } from "../../../base/time-slice.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
 import { unavailable } from "../../spec/errors.ts";
-import { type JournalEntry, journalFields, parseJournalEntry } from "../core/journal-entry.ts";
-import { journalWaitMs, type LogLine } from "../core/records.ts";
+import {
+  type JournalEntry,
+  journalFields,
+  journalPattern,
+  parseJournalEntry,
+} from "../core/journal-entry.ts";
+import { journalBehindWarning, journalWaitMs, type LogLine, type LogQuery } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
 import { JournalFollower } from "./journal-follower.ts";
 import type { LogBatch, LogReader, ReadLimits } from "./ports.ts";
@@ -28,6 +33,10 @@ interface Scan extends LogBatch {
 }
 
 const timeoutMs = 30_000;
+/** ENODATA, for a pattern that matches no unit. */
+const noUnit = "No data available";
+/** A search leaves out a larger entry. journald splits the output of a unit at 48 KiB. */
+const entryCharactersMax = 1024 * 1024;
 /** Room for the entries of a few starts and stops. */
 const spareEntries = 100;
 /** An entry has the time at which journald stored it, so a log whose newest entry is older than this has no queue. */
@@ -72,6 +81,54 @@ export class JournalReader implements LogReader {
     if (followed === null) await this.#follow(limits);
     else if (isCut) this.#following?.follower?.stop();
     return { lines, isCut, ...(isBehind && { isBehind }) };
+  }
+
+  async *search({ until, grep }: LogQuery, signal: AbortSignal): AsyncGenerator<readonly LogLine[]> {
+    const isRecent = until === undefined || this.#modules.clock.wallMs() - until < activeMs;
+    const isBehind = isRecent && !(await this.#sync());
+    const flags = [...this.#selection(), ...this.#sinceFlags()];
+    if (until !== undefined) flags.push(`--until=@${((until + 1) / 1000).toFixed(6)}`);
+    const filter = grep ? [`--grep=${journalPattern(grep)}`, "--case-sensitive=false"] : [];
+    let problem = yield* this.#stream([...flags, ...filter], signal);
+    // PCRE2 is optional for systemd.
+    if (grep && /pattern matching|pcre/i.test(problem)) problem = yield* this.#stream(flags, signal);
+    if (problem !== "") throw unavailable(`journalctl failed: ${problem.slice(0, 200)}`);
+    if (isBehind) throw unavailable(journalBehindWarning);
+  }
+
+  /** Returns why journalctl has failed, or an empty string. Its exit status is 1 also if nothing matches. */
+  async *#stream(flags: readonly string[], signal: AbortSignal): AsyncGenerator<readonly LogLine[], string> {
+    const stop = new AbortController();
+    const program = await this.#modules.commands.start("journalctl", flags, {
+      signal: AbortSignal.any([signal, stop.signal]),
+    });
+    const isOwn = this.#ownUnits();
+    let rest = "";
+    try {
+      for await (const chunk of program.stdout.setEncoding("utf8")) {
+        const entries = `${rest}${chunk}`.split("\n");
+        rest = entries.pop()!;
+        if (rest.length > entryCharactersMax) rest = "";
+        const lines = entries.flatMap(
+          (json) => parseJournalEntry(json, this.#target, this.#system)?.lines ?? [],
+        );
+        yield lines.filter(({ unit }) => isOwn(unit));
+      }
+      const { status, errors } = await program.ended;
+      if (status === null) return "it was killed";
+      return status === 0 || errors.includes(noUnit) ? "" : errors.trim();
+    } finally {
+      stop.abort();
+    }
+  }
+
+  /** Tells the cluster's units from the host's own. */
+  #ownUnits(): (unit: string) => boolean {
+    const known = new Map<string, boolean>();
+    return (unit) => {
+      if (!known.has(unit)) known.set(unit, !this.#modules.isHostUnit(unit));
+      return known.get(unit)!;
+    };
   }
 
   /** Null if a scan is needed. */
@@ -148,8 +205,7 @@ export class JournalReader implements LogReader {
     const { output, errors } = await this.#modules.commands.run("sh", ["-c", script, "sh", ...flags], {
       timeoutMs,
     });
-    // A pattern that matches no unit is ENODATA.
-    if (output === "" && errors !== "" && !errors.includes("No data available"))
+    if (output === "" && errors !== "" && !errors.includes(noUnit))
       throw unavailable(`journalctl failed: ${errors.trim().slice(0, 200)}`);
     return output;
   }
@@ -157,7 +213,7 @@ export class JournalReader implements LogReader {
   *#parse(output: string, limit: number): Steps<Scan> {
     let newest: JournalEntry | null = null;
     let entries = 0;
-    const isHostUnit = new Map<string, boolean>();
+    const isOwn = this.#ownUnits();
     const lines: LogLine[] = [];
     let isCut = output !== "" && !output.endsWith("\n");
     for (const json of output.split("\n")) {
@@ -169,8 +225,7 @@ export class JournalReader implements LogReader {
       entries++;
       const unit = entry.lines[0]?.unit;
       if (unit === undefined) continue;
-      if (!isHostUnit.has(unit)) isHostUnit.set(unit, this.#modules.isHostUnit(unit));
-      if (!isHostUnit.get(unit)) lines.push(...entry.lines.toReversed());
+      if (isOwn(unit)) lines.push(...entry.lines.toReversed());
       if (lines.length > limit) {
         isCut = true;
         break;

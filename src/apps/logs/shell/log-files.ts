@@ -1,4 +1,5 @@
 /** Reads the log files of the embedded supervisor (supervisor/host/log-keeper.ts) in chunks. */
+
 import { type FileHandle, open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
@@ -11,6 +12,7 @@ import { unavailable } from "../../spec/errors.ts";
 import { type LogLine, shortened } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers, type LogTarget } from "../core/target.ts";
+import { mergeByTime } from "./by-time.ts";
 import type { LogBatch, LogReader } from "./ports.ts";
 
 /** Larger than any frame. */
@@ -53,6 +55,16 @@ export class LogFilesReader implements LogReader {
     return { lines, isCut: hasSkipped || count > lines.length };
   }
 
+  async *search(): AsyncGenerator<readonly LogLine[]> {
+    const { directory } = this.#options;
+    try {
+      yield* mergeByTime((await this.#units()).map((unit) => wholeLog(join(directory, unit), unit)));
+    } catch (error) {
+      if (errnoOf(error) === undefined) throw error;
+      throw unavailable(`cannot read the logs in ${directory}: ${messageOf(error)}`);
+    }
+  }
+
   async #units(): Promise<string[]> {
     const { directory, target } = this.#options;
     const files = (await readdir(directory).catch(nullIfMissing)) ?? [];
@@ -67,6 +79,44 @@ interface OpenFile {
   readonly handle: FileHandle;
   readonly inode: number;
   readonly size: number;
+}
+
+/** Adds the rotated and the current file to `files`, which the caller closes also after an error. */
+async function openFiles(currentPath: string, files: OpenFile[]): Promise<void> {
+  // In this order, a rotation between the two calls opens one file twice instead of missing one.
+  for (const path of [currentPath, `${currentPath}.1`]) {
+    const handle = await open(path).catch(nullIfMissing);
+    const { ino: inode = 0, size = 0 } = (await handle?.stat()) ?? {};
+    if (handle) files.unshift({ handle, inode, size });
+  }
+}
+
+async function* wholeLog(path: string, unit: string): AsyncGenerator<LogLine[]> {
+  const files: OpenFile[] = [];
+  const decoder = new LineDecoder();
+  const lineOf = ({ wallMs, text }: FileLine): LogLine => ({ time: wallMs, unit, text: shortened(text) });
+  try {
+    await openFiles(path, files);
+    for (const { handle, size } of new Map(files.map((file) => [file.inode, file])).values())
+      for (let offset = 0; offset < size; ) {
+        const frames = await framesAt(
+          handle,
+          offset,
+          Buffer.allocUnsafe(Math.min(chunkBytes, size - offset)),
+        );
+        if (frames.length === 0) break;
+        offset += frames.length;
+        yield decoder.push(frames).map(lineOf);
+      }
+    yield decoder.flush().map(lineOf);
+  } finally {
+    for (const { handle } of files) await handle.close();
+  }
+}
+
+async function framesAt(handle: FileHandle, offset: number, buffer: Buffer): Promise<Buffer> {
+  const { bytesRead } = await handle.read(buffer, 0, buffer.length, offset);
+  return buffer.subarray(0, wholeFrameBytes(buffer.subarray(0, bytesRead)));
 }
 
 /** A position in the current and the rotated log file of one unit. */
@@ -87,12 +137,7 @@ class UnitLog {
     const isIdle = current?.ino === this.#inode && current.size === this.#offset;
     const files: OpenFile[] = [];
     try {
-      // In this order, a rotation between the two calls opens one file twice instead of missing one.
-      for (const path of isIdle ? [] : [this.#path, `${this.#path}.1`]) {
-        const handle = await open(path).catch(nullIfMissing);
-        const { ino: inode = 0, size = 0 } = (await handle?.stat()) ?? {};
-        if (handle) files.unshift({ handle, inode, size });
-      }
+      if (!isIdle) await openFiles(this.#path, files);
       const skippedUntil = await this.#readFiles(files, bytes, take);
       // A line without a newline is shown once the program has stopped writing it.
       if (isFirst || isIdle) take(this.#decoder.flush());
@@ -117,8 +162,7 @@ class UnitLog {
     for (const { handle, inode, size } of unread) {
       if (inode !== this.#inode) [this.#inode, this.#offset] = [inode, 0];
       while (this.#offset < size) {
-        const { bytesRead } = await handle.read(buffer, 0, chunkBytes, this.#offset);
-        const length = wholeFrameBytes(buffer.subarray(0, bytesRead));
+        const { length } = await framesAt(handle, this.#offset, buffer);
         if (length === 0) break;
         this.#offset += length;
         excess -= length;

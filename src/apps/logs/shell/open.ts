@@ -5,6 +5,7 @@ import { Commands } from "../../../host/command/commands.ts";
 import { embeddedOptions } from "../../replicas/host/open-driver.ts";
 import type { AppsContext } from "../../runtime/open.ts";
 import { serviceNames } from "../../services/core/catalog.ts";
+import { recordKeys } from "../../services/core/records.ts";
 import { isHostUnit, JournalReader } from "./journal.ts";
 import { LogFilesReader } from "./log-files.ts";
 import type { OpenLogReader } from "./ports.ts";
@@ -25,6 +26,15 @@ export function openLogStreams(context: AppsContext): LogStreams {
       hosts: () => hostsOf(context),
       hasUnit: (name) => view.reached(1).then(() => view.registry.units.has(name)),
       services: () => view.reached(1).then(() => serviceNames(view.registry)),
+      async removedServices() {
+        const prefix = recordKeys.removed("");
+        const recent = [...view.registry.records.keys()].filter((key) => key.startsWith(prefix));
+        const entries = await context.timeline.read({}, ({ kind }) => kind === "change");
+        return [
+          ...recent.map((key) => key.slice(prefix.length)),
+          ...entries.flatMap(({ service }) => service ?? []),
+        ];
+      },
     },
   );
 }

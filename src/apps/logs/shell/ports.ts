@@ -1,6 +1,6 @@
 /** What the log routes need from the rest of the agent. */
 import type { Dialing } from "../../../host/tls/dialing.ts";
-import type { LogLine } from "../core/records.ts";
+import type { LogLine, LogQuery } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
 
 export interface LogBatch {
@@ -25,6 +25,8 @@ export interface ReadLimits {
 export interface LogReader {
   /** The newest lines written since the previous call, from at most about `bytes` of log. Rejects with AgentError. */
   read(limits: ReadLimits): Promise<LogBatch>;
+  /** All lines from `since` on, oldest first. It may leave out those that the query does not match. Rejects with AgentError. */
+  search(query: LogQuery, signal: AbortSignal): AsyncIterable<readonly LogLine[]>;
 }
 
 export type OpenLogReader = (target: LogTarget, since: number, system: boolean) => LogReader;

@@ -4,17 +4,21 @@ import { type PassHolder, TokenClient, TransportError } from "../../../host/agen
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import {
   type HostRecord,
+  isSearch,
   jsonObjectOf,
   LineSplitter,
   type LogQuery,
+  logLimits,
   parseHostRecord,
   queryText,
+  searchHeader,
 } from "../core/records.ts";
-import type { Emit, LogHost } from "./ports.ts";
+import type { LogHost } from "./ports.ts";
 
 /** Longer than two heartbeats. */
 const silenceMs = 5000;
 const tooOld = "its agent is too old to serve logs; upgrade it";
+const cannotSearch = `its agent searches only the last lines, at most ${logLimits.lines}; upgrade it`;
 
 export interface RemoteRequest {
   readonly host: LogHost;
@@ -30,8 +34,8 @@ export class RemoteLogs {
     this.#client = new TokenClient(modules.pass);
   }
 
-  /** Resolves when the host ends the stream. Rejects with a ServiceError that says why it failed. */
-  async stream(request: RemoteRequest, emit: Emit<HostRecord>): Promise<void> {
+  /** Ends when the host ends the stream. Rejects with a ServiceError that says why it failed. */
+  async *records(request: RemoteRequest): AsyncGenerator<readonly HostRecord[]> {
     const { host, name, query } = request;
     const { url, tls, machineId } = host;
     if (url === undefined) throw unavailable(tooOld);
@@ -48,14 +52,15 @@ export class RemoteLogs {
         if (response.statusCode !== 200) throw rejection(response.statusCode, chunk);
         // While this agent's own client is slow, the host is not silent.
         clearTimeout(timer);
-        for (const line of splitter.push(chunk)) {
-          const record = parseHostRecord(line);
+        yield splitter.push(chunk).flatMap((line) => {
+          const record = parseHostRecord(line) ?? [];
           // A truncated field is a slice that would keep the whole line in memory.
-          if (record) await emit(line.length > 1024 ? structuredClone(record) : record);
-        }
+          return line.length > 1024 ? structuredClone(record) : record;
+        });
         timer = expectData();
       }
       if (response.statusCode !== 200) throw rejection(response.statusCode, "");
+      if (isSearch(query) && !response.headers[searchHeader]) yield [{ warning: cannotSearch }];
     } catch (error) {
       if (error instanceof ServiceError) throw error;
       const cause = error instanceof TransportError ? error.cause : error;

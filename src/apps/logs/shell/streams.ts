@@ -1,4 +1,5 @@
 /** Serves the log streams of one agent. It is loaded at the first request. */
+
 import { setMaxListeners } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
 import type { Grant } from "../../../api/core/access.ts";
@@ -9,16 +10,19 @@ import { grantKey, isWithinShare, visibleServices } from "../../spec/grant.ts";
 import { ingressUnits } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
-import { logLimits, parseLogQuery } from "../core/records.ts";
+import { isSearch, type LogQuery, logLimits, parseLogQuery } from "../core/records.ts";
 import { candidatesOf, type LogTarget } from "../core/target.ts";
 import { type HostLogsModules, streamHostLogs } from "./host-logs.ts";
 import { LogMerge, type MergeModules } from "./merge.ts";
-import type { Emit } from "./ports.ts";
+import type { Emit, LogHost } from "./ports.ts";
 import { RemoteLogs } from "./remote-logs.ts";
+import { searchCluster, searchHost } from "./search.ts";
 
 export interface LogStreamsModules extends HostLogsModules, Pick<MergeModules, "hosts"> {
   readonly hasUnit: (name: string) => Promise<boolean>;
   readonly services: () => Promise<ReadonlySet<string>>;
+  /** Those that the cluster still has a record of. Rejects with AgentError. */
+  readonly removedServices: () => Promise<readonly string[]>;
   readonly pass: PassHolder;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
@@ -43,45 +47,70 @@ export class LogStreams {
   }
 
   async ofCluster(typed: string, given: Query, grant?: Grant): Promise<Readable> {
-    const name = grant
-      ? grantedName(typed, grant, await this.#modules.services())
-      : await this.#fullName(typed);
     const holder = grant && grantKey(grant);
-    const request = { query: { ...parseLogQuery(given), holder }, target: await this.#resolve(name) };
-    const streamOf: MergeModules["streamOf"] = (host, query, signal, emit) =>
-      host.machineId === this.#machineId
-        ? streamHostLogs({ target: request.target, query, signal }, emit, this.#modules)
-        : this.#remote.stream({ host, name, query, signal }, emit);
-    return this.#serve("cluster", holder, (emit, signal) =>
-      new LogMerge({ ...request, signal }, emit, { ...this.#modules, streamOf }).run(),
-    );
+    const { name, target, ...found } = await this.#find(typed, grant);
+    const query = { ...parseLogQuery(given), ...found, holder };
+    const isOwn = ({ machineId }: LogHost): boolean => machineId === this.#machineId;
+    const streamOf: MergeModules["streamOf"] = async (host, own, signal, emit) => {
+      if (isOwn(host)) return streamHostLogs({ target, query: own, signal }, emit, this.#modules);
+      for await (const records of this.#remote.records({ host, name, query: own, signal }))
+        for (const record of records) await emit(record);
+    };
+    return this.#serve("cluster", holder, async (emit, signal) => {
+      const request = { target, query, signal };
+      if (!isSearch(query)) return new LogMerge(request, emit, { ...this.#modules, streamOf }).run();
+      const recordsOf = (host: LogHost) =>
+        isOwn(host)
+          ? searchHost(request, this.#modules.openReader)
+          : this.#remote.records({ ...request, host, name });
+      await emitAll(searchCluster(request, { ...this.#modules, recordsOf }), emit, signal);
+    });
   }
 
   async ofHost(name: string, given: Query): Promise<Readable> {
     // A host that advertises a loopback address would otherwise duplicate the caller's own lines.
     if (given.machine !== undefined && given.machine !== this.#machineId)
       throw conflict("its client URL leads to another host; set --advertise-client-urls on it");
-    const request = { query: parseLogQuery(given), target: await this.#resolve(name) };
+    const query = parseLogQuery(given);
+    const [removed] = given.removed === "true" ? candidatesOf(name).filter(isOfService) : [];
+    const target = removed ?? (await this.#resolve(name, await this.#modules.services()));
     const holder = typeof given.holder === "string" ? given.holder : undefined;
     return this.#serve("host", holder, (emit, signal) =>
-      streamHostLogs({ ...request, signal }, emit, this.#modules),
+      isSearch(query)
+        ? emitAll(searchHost({ target, query, signal }, this.#modules.openReader), emit, signal)
+        : streamHostLogs({ target, query, signal }, emit, this.#modules),
     );
   }
 
+  /** A service that exists takes precedence over a removed one. */
+  async #find(
+    typed: string,
+    grant: Grant | undefined,
+  ): Promise<{ name: string; target: LogTarget } & Pick<LogQuery, "removed">> {
+    const among = async (services: ReadonlySet<string>) => {
+      const name = grant ? grantedName(typed, grant, services) : await this.#fullName(typed, services);
+      return { name, target: await this.#resolve(name, services) };
+    };
+    try {
+      return await among(await this.#modules.services());
+    } catch (error) {
+      if (!(error instanceof ServiceError && error.code === "services.not-found")) throw error;
+      return { ...(await among(new Set(await this.#modules.removedServices()))), removed: true };
+    }
+  }
+
   /** Adds the project to the bare name of a service or replica. A project's own name stands for all its services. */
-  async #fullName(name: string): Promise<string> {
+  async #fullName(name: string, services: ReadonlySet<string>): Promise<string> {
     const [, service, replica = ""] = /^([\w-]+(?:\.default)?)(@\d+)?$/.exec(name) ?? [];
     if (service === undefined || ingressUnits.includes(`${name}.service`)) return name;
     if (await this.#modules.hasUnit(`${name}.service`)) return name;
-    const services = await this.#modules.services();
     const full = resolveName(service, services);
     return !services.has(full) && hasProject(name, services) ? `project:${name}` : full + replica;
   }
 
   /** Each host checks the name itself, so that no caller can read the logs of units outside the cluster. */
-  async #resolve(name: string): Promise<LogTarget> {
+  async #resolve(name: string, services: ReadonlySet<string>): Promise<LogTarget> {
     const { hasUnit } = this.#modules;
-    const services = await this.#modules.services();
     for (const target of candidatesOf(name)) {
       if ("project" in target) {
         if (hasProject(target.project, services)) return target;
@@ -146,12 +175,37 @@ export class LogStreams {
     body.on("drain", resume).on("close", end);
     // The first write sends the response headers.
     void write("");
-    void produce((record) => write(JSON.stringify(record)), ended.signal).then(() => {
+    void produce(
+      (records) =>
+        write(
+          [records]
+            .flat()
+            .map((each) => JSON.stringify(each))
+            .join("\n"),
+        ),
+      ended.signal,
+    ).then(() => {
       end();
       open.splice(open.indexOf(holder), 1);
     });
     return body;
   }
+}
+
+async function emitAll(
+  batches: AsyncIterable<readonly object[]>,
+  emit: Emit<object>,
+  signal: AbortSignal,
+): Promise<void> {
+  for await (const records of batches) {
+    if (signal.aborted) return;
+    if (records.length > 0) await emit(records);
+  }
+}
+
+/** An admin could also read such a log by deploying a service of that name. */
+function isOfService(target: LogTarget): boolean {
+  return !("unit" in target) || serviceOfName(target.unit) !== null;
 }
 
 /** A name that every host reads as a project, service or replica of the deployer, and never as a plain unit. */

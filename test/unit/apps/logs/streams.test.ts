@@ -50,6 +50,9 @@ async function startAgent(
         next = log.length;
         return { lines, isCut: false };
       },
+      async *search() {
+        for (let at = 0; at < log.length; at += 100, counts.reads++) yield log.slice(at, at + 100);
+      },
     };
   };
   const streams = new LogStreams(
@@ -60,6 +63,7 @@ async function startAgent(
       hosts: async () => ({ hosts: [...hosts], problem: null }),
       hasUnit: async () => false,
       services: async () => new Set(["web"]),
+      removedServices: async () => (name === "a" ? ["old.shop"] : []),
       pass: {
         header: () => counts.token,
         async renew() {
@@ -103,6 +107,37 @@ test("hosts are merged by time, and a failing host gives a warning", async (t) =
     /from old: .*too old/,
   ]);
   await t.rejects(a.streams.ofCluster("ssh", {}), /no service or unit/);
+});
+
+test("a search merges any number of lines, and waits for its client", async (t) => {
+  const hosts: LogHost[] = [];
+  const long = (first) => Array.from({ length: 60_000 }, (_, index) => line(first + 2 * index));
+  const a = await startAgent(t, "a", hosts, long(0), systemClock);
+  const b = await startAgent(t, "b", hosts, [...long(1), line(2e5, "ssh.service")], systemClock);
+  hosts.push(a.host, b.host);
+  const search = async (query) => summary(await text(await a.streams.ofCluster("web", query)));
+  const body = await a.streams.ofCluster("web", { all: "true" });
+  await until("the client's buffer is full", () => body.writableNeedDrain);
+  t.ok(a.counts.reads < 50, `${a.counts.reads} of 600 batches were read`);
+  const all = summary(await text(body));
+  t.same([all.length, all.findIndex((each, index) => each !== `${"ab"[index % 2]} ${index}`)], [120_000, -1]);
+  t.same(await search({ all: "true", since: "7", until: "9" }), ["b 7", "a 8", "b 9"]);
+  t.same(await search({ grep: "1999", until: "12000", lines: "1" }), ["b 11999"]);
+  await b.close();
+  t.match(await search({ until: "2" }), [/no logs from b/, "a 0", "a 2"]);
+  for (const query of [{ grep: "a\nb" }, { grep: "x".repeat(257) }, { until: "1", follow: "true" }])
+    await t.rejects(a.streams.ofCluster("web", query), { code: "services.invalid" });
+});
+
+test("a removed service has its logs, within a deployer's projects", async (t) => {
+  const hosts: LogHost[] = [];
+  const a = await startAgent(t, "a", hosts, []);
+  hosts.push(a.host, (await startAgent(t, "b", hosts, [line(1, "old.shop@1.service")])).host);
+  for (const name of ["old", "old.shop@1", "project:shop"])
+    for (const grant of [undefined, { projects: ["shop"] }])
+      t.same(summary(await text(await a.streams.ofCluster(name, {}, grant))), ["b 1"], name);
+  await t.rejects(a.streams.ofCluster("old.shop", {}, { projects: ["other"] }), /not found/);
+  await t.rejects(a.streams.ofCluster("ssh.service", { removed: "true" }), /no service or unit/);
 });
 
 test("following finds new hosts, and warns once about a lost one", async (t) => {
@@ -174,10 +209,13 @@ test("names, records and flags", async (t) => {
     t.equal(parseHostRecord(json), null);
   t.throws(() => new LineSplitter().push("x".repeat(200_000)), /not a log stream/);
   const query = (flags: Record<string, string>) => queryOf(new Arguments(flags), 100_000);
-  t.match(query({ since: "1m" }), { since: 40_000, lines: 10_000 });
+  t.match(query({ since: "1m" }), { since: 40_000, lines: 10_000, all: true });
+  t.match(query({ until: "1970-01-01T00:00:05Z" }), { until: 5999, lines: 100, all: undefined });
+  t.match(query({ lines: "20000" }), { lines: 10_000, all: true });
+  t.throws(() => query({ since: "1s", until: "1m" }), /earlier than --since/);
   t.match(query({ since: "1970-01-01T00:00:05Z", lines: "0" }), { since: 5000, lines: 0 });
   t.throws(() => query({ since: "yesterday" }), /--since/);
-  t.throws(() => query({ lines: "10001" }), /--lines/);
+  t.throws(() => query({ lines: "1000001" }), /--lines/);
 });
 
 test("a host that sends more than a request may return is cut off", async (t) => {
