@@ -36,7 +36,7 @@ const levels = [
   ],
   ["apps/runtime"],
   ["apps/services", "apps/replicas", "apps/formats"],
-  ["apps/operations"],
+  ["apps/operations", "apps/timeline"],
   ["context", "status"],
   ["trust"],
   ["records"],

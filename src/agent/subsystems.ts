@@ -15,6 +15,7 @@ import { openRuntime } from "../apps/runtime/open.ts";
 import { openSecrets, serveSecrets } from "../apps/secrets/open.ts";
 import { openServices } from "../apps/services/open.ts";
 import { openStoreAccess } from "../apps/store-access/open.ts";
+import { openTimeline } from "../apps/timeline/open.ts";
 import { openUsage } from "../apps/usage/open.ts";
 import { openVolumes } from "../apps/volumes/open.ts";
 import type { AgentContext } from "../context/context.ts";
@@ -43,6 +44,7 @@ type Provided<Result> = Result extends object ? Result : unknown;
 /** No unit runs before `units.start`. */
 export function openSubsystems(context: AgentContext) {
   return new Composition(Promise.resolve(context))
+    .add(openTimeline)
     .add(openSecrets)
     .add(openIngressUnit)
     .add(openRuntime)

@@ -3,7 +3,14 @@
  * checks of both kinds of cluster, the audit log, the filter of `agent ui`, and the typed clients of the CLI and the dashboard.
  */
 import type { FastifyReply, FastifyRequest, RouteShorthandOptions } from "fastify";
-import { type Access, type AccessOf, type Grant, isReading } from "./core/access.ts";
+import {
+  type Access,
+  type AccessOf,
+  type ChangeNotes,
+  type Described,
+  type Grant,
+  isReading,
+} from "./core/access.ts";
 import type { ParamsOf, RouteKey, Signature } from "./core/request.ts";
 import type { Paging } from "./openapi/pages.ts";
 import type { Operation, Properties, Schema, Shape } from "./openapi/schema.ts";
@@ -16,7 +23,7 @@ export interface DashboardUse {
 }
 
 /** The parts of a declaration that do not depend on its handler. */
-export interface Declaration extends Access, Omit<Operation, "responses" | "route" | "roles"> {
+export interface Declaration extends Access, Described, Omit<Operation, "responses" | "route" | "roles"> {
   /** Null for no body. */
   readonly response: Schema | null;
   /** Of a success. Default: 200. */
@@ -42,6 +49,14 @@ export interface Route<Modules = never, Types extends Signature = Signature> ext
 
 type Checked<IsParsedByHandler, Value> = [IsParsedByHandler] extends [true] ? unknown : Value;
 
+type RequestOf<Key extends RouteKey, Query, Body, IsParsedByHandler> = FastifyRequest<{
+  Params: ParamsOf<Key>;
+  Querystring: { readonly [Name in keyof Query]?: Checked<IsParsedByHandler, string> } & Readonly<
+    Record<string, unknown>
+  >;
+  Body: Checked<IsParsedByHandler, Body>;
+}>;
+
 /** Returns the function that declares routes whose handlers receive `Modules`. */
 export function routesWith<Modules>() {
   return <
@@ -53,22 +68,22 @@ export function routesWith<Modules>() {
     Dashboard extends DashboardUse | undefined = undefined,
   >(
     key: Key,
-    declaration: Omit<Declaration, "query" | "body" | "response" | "parsedByHandler" | "dashboard"> & {
+    declaration: Omit<
+      Declaration,
+      "query" | "body" | "response" | "parsedByHandler" | "dashboard" | "event"
+    > & {
       readonly query?: Query;
       readonly body?: Schema<Body>;
       readonly response: Schema<Response> | null;
       readonly parsedByHandler?: IsParsedByHandler;
       readonly dashboard?: Dashboard;
       readonly options?: (modules: Modules) => RouteShorthandOptions;
+      readonly event?: NoInfer<
+        ((request: RequestOf<Key, Query, Body, IsParsedByHandler>, response: Response) => ChangeNotes) | null
+      >;
       readonly handle?: NoInfer<
         (
-          request: FastifyRequest<{
-            Params: ParamsOf<Key>;
-            Querystring: { readonly [Name in keyof Query]?: Checked<IsParsedByHandler, string> } & Readonly<
-              Record<string, unknown>
-            >;
-            Body: Checked<IsParsedByHandler, Body>;
-          }>,
+          request: RequestOf<Key, Query, Body, IsParsedByHandler>,
           modules: Modules,
           reply: FastifyReply,
         ) => Response | FastifyReply | Promise<Response | FastifyReply>
@@ -122,7 +137,7 @@ export interface RouteGroup<Modules = never> {
 export type SignatureOf<Group extends RouteGroup> = NonNullable<Group["routes"][number]["types"]>;
 
 export function accessTable(groups: readonly Pick<RouteGroup, "routes" | "otherRoutes">[]): AccessOf {
-  const declared = new Map<string, Access>(
+  const declared = new Map<string, Declaration>(
     groups.flatMap(({ routes }) => routes.map((each) => [each.key, each])),
   );
   return (method, url) =>

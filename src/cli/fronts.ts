@@ -28,7 +28,7 @@ const plugin =
 
 const notByHand: FrontLoader = async () => async (_words, terminal) => {
   terminal.complain(
-    "this is a CNI plugin, run by container runtimes with CNI_COMMAND set; see docs/guide/containers.md",
+    "this is a CNI plugin, run by container runtimes with CNI_COMMAND set; see docs/guide/compat/containers.md",
   );
   return 1;
 };

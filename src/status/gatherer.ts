@@ -204,12 +204,10 @@ export class StatusGatherer implements StatusSource {
       });
     // Alarms: NOSPACE refuses writes, CORRUPT everything (etcd.md 8.1).
     for (const error of status.errors.filter((text) => text.includes("alarm:"))) {
-      const sections = error.includes("NOSPACE")
-        ? '"Full disk" and "Compaction and the quota"'
-        : '"Compaction and the quota"';
+      const disk = error.includes("NOSPACE") ? 'docs/guide/maintenance.md, "Full disk", and ' : "";
       problems.push({
         problem: `store: ${inHex(error.trim())}`,
-        advice: `see docs/guide/maintenance.md, ${sections}`,
+        advice: `see ${disk}docs/reference/storage.md, "Compaction and the quota"`,
       });
     }
     return {

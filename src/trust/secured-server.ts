@@ -15,7 +15,7 @@ import { isEncrypted } from "../network/core/config.ts";
 import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAnonymous } from "./api/anonymous.ts";
-import { audit, audited, auditKeys, auditRoutes, auditRpcs } from "./api/audit.ts";
+import { type AuditLog, audited, auditKeys, auditRoutes, auditRpcs, auditTo } from "./api/audit.ts";
 import { guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
 import { hostRoutes } from "./api/host-routes.ts";
 import { callerOf } from "./api/respond.ts";
@@ -62,6 +62,10 @@ const housekeepingMs = { usual: 2000, idle: 30_000 };
 export async function secureServer(modules: SecuredServerModules): Promise<Security> {
   const { server, connections, files, settings, scope, clock, logger } = modules;
   const records = new RecordStore(server, clock);
+  const auditLogs = [auditTo(logger)];
+  const audit: AuditLog = (...entry) => {
+    for (const log of auditLogs) log(...entry);
+  };
   server.kv.areUpgraded = async () => areUpgraded(await records.list("hosts", "linearizable"));
   const encryptionKey = await openEncryptionKey(files, logger);
   const clusterKey = new ClusterKey(encryptionKey, { kv: server.kv, records, files });
@@ -75,7 +79,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     hosts,
     announce: announcer(modules),
     audit: (action, details) =>
-      audit(logger, { caller: userOf({ kind: "server", name: settings.name }), action, details }),
+      audit({ caller: userOf({ kind: "server", name: settings.name }), action, details }),
     clock,
     logger,
   });
@@ -101,7 +105,9 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         hosts.join(request, {
           isUp: (taken) => isRunning(taken, listHosts, modules.clock),
           audited: (details, change) =>
-            audited(logger, { caller: `token:${request.token}`, action: "join", address, details }, change),
+            audited(audit, { caller: `token:${request.token}`, action: "join", address, details }, change, [
+              { message: `host ${request.name} added` },
+            ]),
         }),
     },
   });
@@ -122,6 +128,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
   };
 
   return {
+    onAudit: (log) => void auditLogs.push(log),
     onRemoval: (check) => void removalChecks.push(check),
     clusterKey,
     callLeader,
@@ -157,9 +164,9 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           clock,
         }),
         (user) => kindOf(user) === "worker" || kindOf(user) === "service",
-        logger,
+        audit,
       ),
-      admin: auditRpcs(server.admin, logger),
+      admin: auditRpcs(server.admin, audit),
       gate: guardRpcs(server.gate, kindOf),
     },
     async install(app, accessOf) {
@@ -169,7 +176,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           reply.raw.setHeader("argosy-servers", authority.serverUrls.join());
         done();
       });
-      guardRoutes(app, { accessOf, check: routeCheck(kindOf, records), logger });
+      guardRoutes(app, { accessOf, check: routeCheck(kindOf, records), audit });
       const describeCaller = (request: FastifyRequest): Caller => {
         const user = callerOf(request);
         const role = kindOf(user) as Caller["role"];
@@ -198,7 +205,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         serveRoutes(credentialRoutes, { authority, credentials, clusterKey, rotateKey, logger }),
       );
     },
-    auditLocal: (app, accessOf) => auditRoutes(app, { accessOf, userOf: () => localUser, logger }),
+    auditLocal: (app, accessOf) => auditRoutes(app, { accessOf, userOf: () => localUser, audit }),
     start() {
       scope.defer(() => link.close());
       link.start();

@@ -7,7 +7,7 @@ import { agentVersion } from "../base/version.ts";
 import { fromRandomStart } from "../client/connections.ts";
 import type { RemoteKv } from "../client/remote-kv.ts";
 import { openAnonymous } from "./api/anonymous.ts";
-import { auditRoutes } from "./api/audit.ts";
+import { auditRoutes, auditTo } from "./api/audit.ts";
 import { denyRpcs, guardRoutes, type RouteCheck } from "./api/guard.ts";
 import { announceRoutes } from "./api/host-routes.ts";
 import { type CheckedIn, checkInMs } from "./core/messages.ts";
@@ -70,10 +70,11 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
     },
     rpcs: { kv, admin: kv, gate: denyRpcs },
     async install(app, accessOf) {
-      guardRoutes(app, { accessOf, check: routeCheck(firstCheckIn.promise, clock), logger });
+      guardRoutes(app, { accessOf, check: routeCheck(firstCheckIn.promise, clock), audit: auditTo(logger) });
       await app.register(serveRoutes(announceRoutes, { link }));
     },
-    auditLocal: (app, accessOf) => auditRoutes(app, { accessOf, userOf: () => localUser, logger }),
+    auditLocal: (app, accessOf) =>
+      auditRoutes(app, { accessOf, userOf: () => localUser, audit: auditTo(logger) }),
     start() {
       scope.defer(() => link.close());
       link.start();

@@ -12,6 +12,7 @@ import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { HostStates } from "../units/core/host-record.ts";
 import type { CheckIns, LeaderLocator } from "../units/shell/ports.ts";
+import type { AuditLog } from "./api/audit.ts";
 import type { HostView } from "./core/messages.ts";
 import type { CredentialRecord } from "./core/records.ts";
 import type { HostFiles, HostSettings } from "./host/host-files.ts";
@@ -60,6 +61,8 @@ export interface Security {
   credentials?(): Promise<readonly CredentialRecord[]>;
   /** Only on a server. */
   onRemoval?(check: RemovalCheck): void;
+  /** Only on a server. */
+  onAudit?(log: AuditLog): void;
   readonly tls: TlsPolicy;
   /** What the v3 API serves. */
   readonly rpcs: { readonly kv: KvClient; readonly admin: AdminClient; readonly gate: Gate };

@@ -1,9 +1,11 @@
 /** The alert loop with seeded host failures, leader changes, store faults and a receiver that fails. */
+
 import { test } from "tap";
 import { alertLimits, alertsKey } from "../../src/apps/alerts/core/state.ts";
 import { AlertOperations } from "../../src/apps/alerts/shell/operations.ts";
 import { Secrets } from "../../src/apps/secrets/shell/store.ts";
 import { Catalog } from "../../src/apps/services/core/catalog.ts";
+import { TimelineStore } from "../../src/apps/timeline/shell/store.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
 import { KvError } from "../../src/store/kv.ts";
@@ -29,6 +31,7 @@ async function world(t, names = ["h1", "h2", "h3"]) {
     beats: 0,
     respond: () => ({ status: 200 }),
   };
+  let terms = 0;
   let term = { abort: new AbortController(), isCutOff: false };
   /** A leader that has crashed or is cut off reaches the store no more. One that has stepped down does. */
   self.changeLeader = ({ crash = false } = {}) => {
@@ -45,9 +48,17 @@ async function world(t, names = ["h1", "h2", "h3"]) {
       },
     };
     term = own;
+    const reached = { range: reach("range"), txn: reach("txn") };
+    self.timeline = new TimelineStore(`${++terms}`, {
+      kv: reached,
+      clock,
+      logger: silent,
+      signal: own.abort.signal,
+    });
     self.leader = new AlertOperations(controller, {
       ...{ secrets, clock, logger: silent, clusterId: "c", alarms: () => self.alarms },
-      kv: { range: reach("range"), txn: reach("txn") },
+      kv: reached,
+      timeline: self.timeline,
       hosts: async () =>
         names.map((name) => ({ name, machineId: name, state: self.down.has(name) ? "down" : "up" })),
       async post(_url, { body }) {
@@ -80,7 +91,7 @@ for (const crashes of [false, true])
         const random = seededRandom(seed);
         const self = await world(t);
         self.respond = () => (random.chance(0.2) ? { status: 503 } : { status: 200 });
-        const long = new Set();
+        const [long, lasting] = [new Set(), new Set()];
         for (let step = 0; step < 40; step++) {
           const host = random.pick(["h1", "h2", "h3"]);
           if (random.chance(0.3) && !self.down.delete(host)) {
@@ -92,6 +103,7 @@ for (const crashes of [false, true])
           const seconds = random.pick([5, 10, 40, 150]);
           await self.pass(seconds);
           if (seconds === 150) for (const name of self.down) long.add(`host:${name}`);
+          if (seconds >= 40) for (const name of self.down) lasting.add(`host:${name}`);
         }
         await self.pass(2400);
         const ids = self.received.map(({ id }) => id);
@@ -111,6 +123,16 @@ for (const crashes of [false, true])
           }
         }
         if (long.size > 0) problems.push(`${[...long]} was never announced`);
+        const listed = new Set();
+        for (const { kind, problem } of await self.timeline.read({}, () => true)) {
+          if (listed.delete(problem.id) === (kind === "problem"))
+            problems.push(`the timeline has two entries in a row of the kind ${kind} for ${problem.id}`);
+          if (kind === "problem") listed.add(problem.id);
+          lasting.delete(problem.id);
+        }
+        if (lasting.size > 0) problems.push(`${[...lasting]} is not in the timeline`);
+        if (listed.symmetricDifference(open).size > 0)
+          problems.push(`${[...listed]} is open in the timeline`);
         t.strictSame(
           [problems, [...open].sort()],
           [[], [...self.down].sort().map((name) => `host:${name}`)],

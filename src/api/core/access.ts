@@ -68,6 +68,18 @@ export type Permission =
   /** READ on all keys that the response reveals. */
   | { readonly read: readonly ("units" | "network" | "network-config")[]; readonly orAgent?: true };
 
+/** A change as `agent events` shows it. The message is followed by "by" and the caller's name, and never has a secret or a file's content. */
+export interface ChangeNote {
+  readonly message: string;
+  /** Full names. A deployer sees only the notes of its projects. */
+  readonly service?: string;
+  readonly project?: string;
+  readonly adminsOnly?: true;
+}
+
+/** A plain message is about the cluster. */
+export type ChangeNotes = string | ChangeNote | readonly ChangeNote[];
+
 export interface Access {
   /** The roles that may call it on a server of a cluster created by `agent init`. */
   readonly roles: Roles;
@@ -81,8 +93,15 @@ export interface Access {
   readonly audit?: (request: { readonly isFromHost: boolean; readonly body: unknown }) => boolean;
 }
 
+export interface Described {
+  /** Describes an audited request that has succeeded. Null keeps it out of the timeline. */
+  readonly event?: ((request: never, response: never) => ChangeNotes) | null;
+  /** A response with status 409 does not mean that nothing was changed. */
+  readonly changesOnConflict?: true;
+}
+
 /** By the URL pattern that the router matched, never by the text of the request. Undefined for an undeclared route. */
-export type AccessOf = (method: string, url: string) => Access | undefined;
+export type AccessOf = (method: string, url: string) => (Access & Described) | undefined;
 
 export const readsUnits: Permission = { read: ["units"] };
 

@@ -1,4 +1,5 @@
 /** Connects problems and alerts to the rest of the agent. The leader loads their code with the first service, alert or request. */
+
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { hex, type MemberId } from "../../base/ids.ts";
 import { sleep } from "../../base/sleep.ts";
@@ -10,12 +11,14 @@ import type { OpenIngress } from "../ingress/open.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
 import { recordKeys } from "../services/core/records.ts";
+import type { TimelineStore } from "../timeline/shell/store.ts";
 import { alertRoutes } from "./api/routes.ts";
 import { alertsKey } from "./core/state.ts";
 import { problemMetrics } from "./metrics.ts";
 
 interface Context extends AppsContext, OpenIngress {
   readonly secrets: Secrets;
+  readonly timeline: TimelineStore;
   upgradeProblem(): Promise<string | undefined>;
 }
 
@@ -36,6 +39,7 @@ export function openAlerts(context: Context): void {
       return new AlertOperations(controller, {
         post: post.bind(null, new HttpClient()),
         kv,
+        timeline: context.timeline,
         clock,
         logger: context.logger.child({ module: "alerts" }),
         clusterId: server ? hex(server.identity.clusterId) : "",

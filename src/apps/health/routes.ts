@@ -33,6 +33,7 @@ export const healthRoutes = {
       bodyLimit,
       body: closed(settings, { enabled: true }),
       response: object(settings),
+      event: ({ body }) => `eviction turned ${body.enabled ? "on" : "off"}`,
       handle: ({ body }, { leader }) => leader.call("configure", body),
     }),
     forwardingRoute("hosts", { bodyLimit, commands: ({ leader }: HealthModules) => leader }),

@@ -48,6 +48,7 @@ import type {
 import { Directory } from "../services/shell/directory.ts";
 import type { LeaderAccess } from "../services/shell/leader-access.ts";
 import { volumesDirectory } from "../spec/volumes.ts";
+import type { TimelineStore } from "../timeline/shell/store.ts";
 import { isSoleWriter } from "./core/sole-writer.ts";
 import { switchoverOf } from "./core/switchover.ts";
 
@@ -90,6 +91,7 @@ interface Opened {
 /** The context of the subsystems that are opened after the services. */
 export interface AppsContext extends AgentContext, Opened {
   readonly services: LeaderAccess;
+  readonly timeline: TimelineStore;
 }
 
 interface Context extends AgentContext {

@@ -1,7 +1,7 @@
 /** The routes of secrets. Only the delivery to hosts returns a value. */
 import type { FastifyRequest } from "fastify";
 import { grantOf } from "../../api/connection-user.ts";
-import { deployers, type Grant, hosts, projectViewers } from "../../api/core/access.ts";
+import { type ChangeNote, deployers, type Grant, hosts, projectViewers } from "../../api/core/access.ts";
 import { pageOf } from "../../api/openapi/pages.ts";
 import {
   checkedByHandler,
@@ -88,6 +88,7 @@ export const secretRoutes = {
       body: object({ name: checkedByHandler(fields.name), value }),
       response: secret,
       errors: { 409: "The secret exists" },
+      event: ({ body }) => secretNote(body.name, "created"),
       handle: async (request, modules) =>
         modules.secrets.create(
           await writable(request.body.name, request, modules),
@@ -102,6 +103,8 @@ export const secretRoutes = {
       body: object({ value }),
       response: view<SecretUpdate>("SecretUpdate", { ...fields, changes }),
       errors: { 404: "Not found", 409: "The current state does not allow the change" },
+      event: ({ params }) => secretNote(params.name, "updated"),
+      changesOnConflict: true,
       handle: async (request, modules) =>
         updateSecret(
           await writable(request.params.name, request, modules),
@@ -115,6 +118,7 @@ export const secretRoutes = {
       roles: deployers,
       response: empty,
       errors: { 404: "Not found", 409: "A service or the ingress uses the secret" },
+      event: ({ params }) => secretNote(params.name, "removed"),
       async handle(request, modules) {
         const { kv, secrets, users } = modules;
         const name = await writable(request.params.name, request, modules);
@@ -142,6 +146,10 @@ export const secretRoutes = {
     }),
   ],
 } satisfies RouteGroup<SecretRoutesModules>;
+
+function secretNote(name: string, action: string): ChangeNote {
+  return { project: projectOfSecret(name), message: `secret ${name} ${action}` };
+}
 
 async function writable(
   given: unknown,
@@ -198,7 +206,7 @@ async function updateSecret(
     if (!(error instanceof AgentError)) throw error;
     throw new ServiceError(
       error instanceof ServiceError ? error.detail.code : "services.unavailable",
-      `the new value of ${name} was stored, but not every service uses it yet (${error.message}); to apply it, run agent service restart NAME`,
+      `the new value of ${name} was stored, but not every service uses it yet (${error.message}); ${error.code === "services.conflict" ? "the others get it as soon as they can roll" : "to apply it, run agent service restart NAME"}`,
     );
   }
 }

@@ -10,6 +10,7 @@ import { callerOf } from "../../trust/api/respond.ts";
 import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
 import { operationsFeature } from "../spec/replica-unit.ts";
+import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { projectRoutes } from "./api/project-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
@@ -20,6 +21,7 @@ import { LeaderAccess } from "./shell/leader-access.ts";
 
 interface Context extends AgentContext {
   readonly units: UnitsModule;
+  readonly timeline: TimelineStore;
   readonly runtime: Pick<WorkloadSources, "checks"> & {
     readonly controller: ExtensionPoint<LeaderAccess["startController"]>;
   };
@@ -65,6 +67,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     secrets,
     clock,
     http,
+    timeline: context.timeline,
     logger: context.logger.child({ module: "services" }),
     agentPorts: listeners.map(({ port }) => port),
     serverNames,
@@ -93,7 +96,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
   });
   runtime.controller.provide((engine) => services.startController(engine));
   workloadMetrics(context.metrics, { cluster: () => services.cluster, checks: runtime.checks, clock });
-  const events = new EventFeed(units.view, clock);
+  const events = new EventFeed(units.view, context.timeline, clock);
   context.beforeDrain(() => events.release());
   const operations = services.addTask({
     name: "operations",
@@ -106,7 +109,12 @@ export function openServices(context: Context): DeployExtensions & { services: L
   context.serve(
     serveRoutes(projectRoutes, { leader: services, userOf }),
     serveRoutes(operationRoutes, { leader: operations }),
-    serveRoutes(serviceRoutes, { leader: services, events, userOf }),
+    serveRoutes(serviceRoutes, {
+      leader: services,
+      events,
+      userOf,
+      isAdmin: (request) => security?.roleOf(request) === "admin",
+    }),
   );
   return { ...points, services };
 }

@@ -7,6 +7,7 @@ import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { timeText, wantsJson } from "../output.ts";
+import { periodOf } from "../period.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofService, serviceName } from "../service/names.ts";
 
@@ -14,23 +15,24 @@ import { ofService, serviceName } from "../service/names.ts";
 const waitMs = 5000;
 
 export const handleEvents: Handler = async (given, terminal) => {
+  const { since, until } = periodOf(given, Date.now());
   const client = await connect(given, terminal);
   const { service, project } = await subjectOf(given, client);
-  const filter = { service: service && serviceName(service) };
+  const filter = { service: service && serviceName(service), project, since, until };
+  // A server of an earlier release filters only by service.
+  const isWanted = (event: ServiceEvent): boolean =>
+    event.time >= (since ?? 0) &&
+    event.time <= (until ?? event.time) &&
+    (project === undefined || (event.project ?? projectOf(event.service)) === project);
   const lineOf = (event: ServiceEvent): string =>
     wantsJson(given)
       ? `${JSON.stringify(event)}\n`
-      : escaping`${timeText(event.time)}  ${event.service}  ${event.message}\n`;
+      : escaping`${timeText(event.time)}  ${event.service || (event.project ?? "cluster")}  ${event.message}\n`;
   let page = await client.call("GET /argosy/v1/events", { query: filter });
   if (service !== undefined && page.events.length === 0 && !given.flag("follow"))
     await client.call("GET /argosy/v1/services/:name", ofService(service));
   for (;;) {
-    terminal.out(
-      page.events
-        .filter((event) => project === undefined || projectOf(event.service) === project)
-        .map(lineOf)
-        .join(""),
-    );
+    terminal.out(page.events.filter(isWanted).map(lineOf).join(""));
     if (!given.flag("follow")) return 0;
     await terminal.flushed();
     const query = { ...filter, after: page.cursor, wait: waitMs };

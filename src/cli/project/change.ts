@@ -19,6 +19,7 @@ import { forSteps, show } from "../output.ts";
 import { removeServices } from "../service/change.ts";
 import { followChanges, remarksText } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
+import { chooseSecrets } from "../service/old-secrets.ts";
 
 function paramsOf(given: Arguments): { name: string } {
   const name = given.text("project");
@@ -53,8 +54,13 @@ export const handleStop: Handler = switching("stop");
 export const handleStart: Handler = switching("start");
 
 export const handleRollback: Handler = async (given, terminal) => {
-  const input = { params: paramsOf(given), body: { force: given.flag("force") } };
+  const params = paramsOf(given);
   const client = await connect(given, terminal);
+  const preview = () => client.call("GET /argosy/v1/projects/:name/rollback", { params });
+  const input = {
+    params,
+    body: { force: given.flag("force"), ...(await chooseSecrets(preview, given, terminal)) },
+  };
   const response = await client.call("POST /argosy/v1/projects/:name/rollback", input);
   const { changes, notes = [] } = response;
   for (const note of notes) terminal.complain(`agent: note: ${note}`);

@@ -1,6 +1,12 @@
 /** `agent project`. */
 import type { Action, Group } from "../command.ts";
-import { connectionOptions, forceOption, outputOption, rolloutOptions } from "../common-options.ts";
+import {
+  connectionOptions,
+  forceOption,
+  outputOption,
+  rollbackSecretOptions,
+  rolloutOptions,
+} from "../common-options.ts";
 
 const options: Action["options"] = { ...outputOption, ...connectionOptions };
 
@@ -64,7 +70,7 @@ export const project: Group = {
       name: "rollback",
       positionals: "<project>",
       summary: "Abort a project's rollouts, or undo its last deploy",
-      options: { ...forceOption, ...rolloutOptions },
+      options: { ...rollbackSecretOptions, ...forceOption, ...rolloutOptions },
       examples: [
         ["project rollback shop", "Return to the services, versions and counts before the last deploy"],
         ["project rollback shop --detach", "Return without waiting"],

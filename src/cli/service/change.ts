@@ -1,4 +1,5 @@
 /** `agent service scale`, `restart`, `rollback`, `remove` and `rebalance`. */
+
 import { operationLimits } from "../../apps/operations/core/records.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
@@ -15,6 +16,7 @@ import { leftBehindWarning } from "../volume/image-data.ts";
 import { followChanges } from "./follow.ts";
 import { listServices } from "./list.ts";
 import { ofService, serviceName, serviceOf, withProject } from "./names.ts";
+import { chooseSecrets } from "./old-secrets.ts";
 
 const removalsMax = 10;
 const requestMs = 60_000;
@@ -43,13 +45,10 @@ export const handleRollback: Handler = async (given, terminal) => {
   if (text !== undefined && !/^\d+$/.test(text))
     throw usageError(`"${text}" is not a version number; see agent service history NAME`);
   const client = await connect(given, terminal);
-  const input = {
-    ...ofService(serviceOf(given)),
-    body: {
-      ...(text !== undefined && { version: Number(text) }),
-      ...(given.flag("force") && { force: true }),
-    },
-  };
+  const [service, query] = [ofService(serviceOf(given)), text === undefined ? {} : { version: Number(text) }];
+  const preview = () => client.call("GET /argosy/v1/services/:name/rollback", { ...service, query });
+  const secrets = await chooseSecrets(preview, given, terminal);
+  const input = { ...service, body: { ...query, ...secrets, ...(given.flag("force") && { force: true }) } };
   const { changes } = await client.call("POST /argosy/v1/services/:name/rollback", input);
   return followChanges(changes, client, given, terminal);
 };

@@ -1,6 +1,12 @@
 /** `agent service`: inspect and change deployed services. */
 import type { Action, Group } from "../command.ts";
-import { connectionOptions, forceOption, outputOption, rolloutOptions } from "../common-options.ts";
+import {
+  connectionOptions,
+  forceOption,
+  outputOption,
+  rollbackSecretOptions,
+  rolloutOptions,
+} from "../common-options.ts";
 import { serviceRun } from "../exec/index.ts";
 import { projectOption } from "../project/index.ts";
 
@@ -81,7 +87,7 @@ export const service: Group = {
       name: "rollback",
       positionals: "<service> [version]",
       summary: "Abort a rollout, or return to an earlier version",
-      options: { ...forceOption, ...changeOptions },
+      options: { ...rollbackSecretOptions, ...forceOption, ...changeOptions },
       examples: [
         ["service rollback web", "Return to the previous version"],
         ["service rollback web 3", "Deploy version 3 again"],

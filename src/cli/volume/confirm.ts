@@ -37,7 +37,7 @@ export async function confirm(
 }
 
 /** A terminal delivers one line per read. */
-async function readLine(terminal: Terminal): Promise<string> {
+export async function readLine(terminal: Terminal): Promise<string> {
   for await (const chunk of terminal.chunks()) return Buffer.from(chunk).toString().trim();
   return "";
 }

@@ -109,6 +109,7 @@ export const networkRoutes = {
       parsedByHandler: true,
       response: list(schemas.peerCheck),
       errors: { ...withoutSubnet, 429: "Too many checks are running" },
+      event: null,
       handle: ({ body }, { network }) => network.check(readCheck(body)),
     }),
     route("GET /argosy/v1/network/config", {
@@ -117,6 +118,7 @@ export const networkRoutes = {
       permission: { read: ["network-config"] },
     }),
     route("PUT /argosy/v1/network/config", {
+      event: () => "network configuration changed",
       summary: "Set the configuration of the first network",
       ...writingConfig,
     }),
@@ -125,6 +127,7 @@ export const networkRoutes = {
       ...readingConfig,
     }),
     route("PUT /argosy/v1/networks/:name/config", {
+      event: ({ params }) => `configuration of the network ${params.name} changed`,
       summary: "Set the configuration of a named network",
       ...writingConfig,
     }),
@@ -141,6 +144,7 @@ export const networkRoutes = {
       roles: admins,
       response: object({ keys: list(schemas.hostKey) }),
       errors: notEncrypted,
+      event: () => "WireGuard keys rotated",
       handle: (request, modules) => keysOf(request, modules, { rotates: true }),
     }),
   ],

@@ -1,7 +1,7 @@
 /** The audit log. A request is logged whatever its outcome, because an error or a lost connection does not mean that nothing was stored. */
 
-import type { FastifyInstance, FastifyRequest } from "fastify";
-import type { AccessOf } from "../../api/core/access.ts";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { AccessOf, ChangeNote } from "../../api/core/access.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
@@ -10,41 +10,39 @@ import type { AdminClient } from "../../store/admin.ts";
 import { type CallOptions, type Init, type KvClient, KvError } from "../../store/kv.ts";
 import type { RequestOp } from "../../store/wire/messages.ts";
 import {
+  type AuditEntry,
   auditedFields,
+  changeNotes,
   clusterKeysWritten,
   isAuditedRoute,
   isAuditedRpc,
   routeDetails,
 } from "../core/audit.ts";
 
-export interface AuditEntry {
-  /** The store's user, `root` for the local socket, or `token:ID`. */
-  readonly caller: string;
-  readonly action: string;
-  readonly address?: string | undefined;
-  readonly details?: object | undefined;
-  /** Of the HTTP response. Absent if the client disconnected and none was produced. */
-  readonly status?: number;
-  readonly error?: string;
-}
+/** `notes` describe an HTTP request for the timeline. */
+export type AuditLog = (
+  entry: AuditEntry,
+  more?: { readonly notes?: readonly ChangeNote[] | undefined; readonly tookMs?: number },
+) => void;
 
-export function audit(logger: Logger, entry: AuditEntry): void {
-  logger.info(entry, "audit");
+export function auditTo(logger: Logger): AuditLog {
+  return (entry) => logger.info(entry, "audit");
 }
 
 /** Logs the entry when `change` has settled, unless the caller had no permission for it. */
 export async function audited<Result>(
-  logger: Logger,
+  audit: AuditLog,
   entry: AuditEntry,
   change: Promise<Result>,
+  notes?: readonly ChangeNote[],
 ): Promise<Result> {
   try {
     const result = await change;
-    audit(logger, entry);
+    audit(entry, { notes });
     return result;
   } catch (error) {
     if (!(error instanceof KvError && error.code === "auth.permission-denied"))
-      audit(logger, { ...entry, error: messageOf(error) });
+      audit({ ...entry, error: messageOf(error) });
     throw error;
   }
 }
@@ -55,55 +53,72 @@ export function auditRoutes(
   {
     accessOf,
     userOf,
-    logger,
-  }: { accessOf: AccessOf; userOf: (request: FastifyRequest) => string; logger: Logger },
+    audit,
+  }: { accessOf: AccessOf; userOf: (request: FastifyRequest) => string; audit: AuditLog },
 ): void {
-  const pending = new WeakMap<FastifyRequest, AuditEntry>();
-  const finish = (request: FastifyRequest, payload?: unknown, status?: number): void => {
-    const entry = pending.get(request);
-    if (!pending.delete(request)) return;
-    audit(logger, { ...entry!, details: routeDetails(request.body, payload), ...(status && { status }) });
+  const pending = new WeakMap<
+    FastifyRequest,
+    { entry: AuditEntry; access: ReturnType<AccessOf>; startedAt: number }
+  >();
+  const finish = (
+    reply: FastifyReply,
+    outcome: { result?: unknown; status?: number; hasFailed?: boolean },
+  ): void => {
+    const { request } = reply;
+    const { entry, access, startedAt = 0 } = pending.get(request) ?? {};
+    if (!entry || !pending.delete(request)) return;
+    const { result, status } = outcome;
+    audit(
+      { ...entry, details: routeDetails(request.body, result), ...(status && { status }) },
+      { notes: changeNotes(access, entry.action, request, outcome), tookMs: performance.now() - startedAt },
+    );
   };
   app.addHook("onRoute", (route) => {
     const { handler, url } = route;
     route.handler = function (request, reply) {
       const { method, body, socket } = request;
       const caller = userOf(request);
-      if (!isAuditedRoute(accessOf(method, url), { method, caller, body }))
-        return handler.call(this, request, reply);
+      const access = accessOf(method, url);
+      if (!isAuditedRoute(access, { method, caller, body })) return handler.call(this, request, reply);
       // From the route, because a client can spell one URL in many ways.
       const path = url.replace(/:(\w+)|\*/g, (_, name = "*") =>
         (request.params as Record<string, string>)[name]!.slice(0, 256),
       );
-      pending.set(request, { caller, action: `${method} ${path}`, address: socket.remoteAddress });
+      pending.set(request, {
+        entry: { caller, action: `${method} ${path}`, address: socket.remoteAddress },
+        access,
+        startedAt: performance.now(),
+      });
       const result = handler.call(this, request, reply);
       // Fastify may skip the response, and with it the onSend hook, if the client has disconnected.
-      const settled = (): void => void setImmediate(finish, request);
-      Promise.resolve(result).then(settled, settled);
+      Promise.resolve(result).then(
+        (value) => setImmediate(finish, reply, value === reply ? { hasFailed: true } : { result: value }),
+        () => setImmediate(finish, reply, { hasFailed: true }),
+      );
       return result;
     };
   });
-  app.addHook("onSend", (request, reply, payload, done) => {
-    finish(request, payload, reply.statusCode);
+  app.addHook("onSend", (_request, reply, payload, done) => {
+    finish(reply, { result: payload, status: reply.statusCode });
     done(null, payload);
   });
 }
 
 const callerOf = (options?: CallOptions): string => options?.caller?.user ?? "";
 
-export function auditRpcs(admin: AdminClient, logger: Logger): AdminClient {
+export function auditRpcs(admin: AdminClient, audit: AuditLog): AdminClient {
   return {
     call(name, request, options) {
       const call = admin.call(name, request, options);
       if (!isAuditedRpc(name, request)) return call;
       return audited(
-        logger,
+        audit,
         { caller: callerOf(options), action: name, details: auditedFields(request) },
         call,
       );
     },
     snapshot(options) {
-      audit(logger, { caller: callerOf(options), action: "Snapshot" });
+      audit({ caller: callerOf(options), action: "Snapshot" });
       return admin.snapshot(options);
     },
   };
@@ -113,7 +128,7 @@ export function auditRpcs(admin: AdminClient, logger: Logger): AdminClient {
 export function auditKeys(
   kv: Required<KvClient>,
   isRoutine: (user: string) => boolean,
-  logger: Logger,
+  audit: AuditLog,
 ): KvClient {
   const entryOf = (action: string, write: Init<RequestOp>, options?: CallOptions): AuditEntry | null => {
     const keys = clusterKeysWritten(write);
@@ -124,7 +139,7 @@ export function auditKeys(
     return { caller: callerOf(options), action, details: { keys: names.join(), ...range } };
   };
   const logged = <Result>(entry: AuditEntry | null, call: Promise<Result>): Promise<Result> =>
-    entry === null ? call : audited(logger, entry, call);
+    entry === null ? call : audited(audit, entry, call);
   const started =
     <Request, Response>(
       start: (request: Request, options: CallOptions, reply: Reply<Response>) => void,
@@ -158,7 +173,7 @@ export function auditKeys(
     startTxn: started(kv.startTxn, txn),
     compact: (request, options) =>
       audited(
-        logger,
+        audit,
         { caller: callerOf(options), action: "Compact", details: auditedFields(request) },
         kv.compact(request, options),
       ),

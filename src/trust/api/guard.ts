@@ -5,13 +5,12 @@ import type { Access, AccessOf } from "../../api/core/access.ts";
 import { recheckWith } from "../../api/upgrades.ts";
 import type { Gate } from "../../api/v3/gate.ts";
 import { assert } from "../../base/assert.ts";
-import type { Logger } from "../../base/ports.ts";
 import { KvError } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { kvErrorOfStatus } from "../../store/wire/status.ts";
 import { rpcRules } from "../core/policy.ts";
 import type { CallerKind } from "../core/roles.ts";
-import { auditRoutes } from "./audit.ts";
+import { type AuditLog, auditRoutes } from "./audit.ts";
 import { callerOf, send } from "./respond.ts";
 
 /** Why the user may not make this request, or null. */
@@ -24,7 +23,7 @@ export type RouteCheck = (
 /** Call it before any route is added. */
 export function guardRoutes(
   app: FastifyInstance,
-  { accessOf, check, logger }: { accessOf: AccessOf; check: RouteCheck; logger: Logger },
+  { accessOf, check, audit }: { accessOf: AccessOf; check: RouteCheck; audit: AuditLog },
 ): void {
   app.addHook("onRoute", ({ method, url }) => {
     for (const each of [method].flat())
@@ -41,7 +40,7 @@ export function guardRoutes(
     if (problem !== null)
       return send(reply, 403, url.startsWith("/argosy/") ? "auth.permission-denied" : 403, problem);
   });
-  auditRoutes(app, { accessOf, userOf: callerOf, logger });
+  auditRoutes(app, { accessOf, userOf: callerOf, audit });
 }
 
 /** The certificate decides which RPCs a connection may use, whatever token it sends. */

@@ -62,6 +62,7 @@ export const hostRoutes = {
       response: empty,
       errors: { 404: "Not found", 409: "The cluster cannot do without this host" },
       query: { force: optional(flag(false, "Remove it even if it has the only copy of a pushed image")) },
+      event: ({ params }) => `host ${params.name} removed`,
       async handle({ params, query }, { assertRemovable, removeHost }) {
         const name = checkedName(params.name);
         const force = query.force === "true";

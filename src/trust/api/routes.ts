@@ -45,6 +45,7 @@ export const credentialRoutes = {
       body: object({ role: schemas.hostRole, ttlMs: schemas.ttl(tokenTtlMs, 365) }),
       response: schemas.newToken,
       errors: { 409: "There are too many tokens" },
+      event: () => ({ adminsOnly: true, message: "join token created" }),
       handle: (request, { authority }) =>
         authority.createToken(request.body.role, request.body.ttlMs ?? tokenTtlMs, callerOf(request)),
     }),
@@ -53,6 +54,7 @@ export const credentialRoutes = {
       ...forAdmins,
       response: empty,
       errors: missing,
+      event: ({ params }) => ({ adminsOnly: true, message: `join token ${params.id} revoked` }),
       async handle({ params }, { authority }) {
         await authority.revokeToken(fieldOf({ token: params.id }, "token"));
         return {};
@@ -76,6 +78,10 @@ export const credentialRoutes = {
       }),
       response: schemas.issuedCredential,
       errors: { 409: "The name is in use" },
+      event: (_request, { name, role }) => ({
+        adminsOnly: true,
+        message: `credentials ${name} with the role ${role} created`,
+      }),
       handle({ body }, { credentials }) {
         const { role, name, prefix, publicKey, ttlMs = certificateLifetimeMs } = body;
         const keys = role === "application" ? { prefix: checkedApplicationPrefix(prefix) } : {};
@@ -91,6 +97,7 @@ export const credentialRoutes = {
       body: object(schemas.signing),
       response: schemas.issuedCredential,
       errors: missing,
+      event: ({ params }) => ({ adminsOnly: true, message: `credentials ${params.name} renewed` }),
       handle: ({ params, body: { publicKey, ttlMs = certificateLifetimeMs } }, { credentials }) =>
         credentials.renew(checkedName(params.name), { publicKey, lifetimeMs: ttlMs }),
     }),
@@ -99,6 +106,7 @@ export const credentialRoutes = {
       ...forAdmins,
       response: empty,
       errors: missing,
+      event: ({ params }) => ({ adminsOnly: true, message: `credentials ${params.name} revoked` }),
       async handle({ params }, { credentials }) {
         await credentials.revoke(checkedName(params.name));
         return {};
@@ -115,6 +123,7 @@ export const credentialRoutes = {
       ...forAdmins,
       response: schemas.authority,
       errors: { 409: "The previous CA is not retired yet" },
+      event: () => ({ adminsOnly: true, message: "CA rotated" }),
       handle: (_request, { authority }) => authority.rotate().then(() => authority.view()),
     }),
     route("POST /argosy/v1/ca/retire", {
@@ -122,6 +131,7 @@ export const credentialRoutes = {
       ...forAdmins,
       response: schemas.authority,
       errors: { 409: "There is no previous CA, or it is still in use" },
+      event: () => ({ adminsOnly: true, message: "previous CA retired" }),
       handle: (_request, { authority }) => authority.retire().then(() => authority.view()),
     }),
     // POST, so that it is in the audit log.
@@ -129,6 +139,7 @@ export const credentialRoutes = {
       summary: "Get the key that is needed to restore a backup",
       ...forAdmins,
       response: schemas.recoveryKey,
+      event: () => ({ adminsOnly: true, message: "recovery key read" }),
       handle: async (_request, { clusterKey }) => ({ key: await clusterKey.current() }),
     }),
     route("POST /argosy/v1/recovery-key/rotate", {
@@ -138,6 +149,7 @@ export const credentialRoutes = {
       ...forAdmins,
       response: schemas.recoveryKey,
       errors: { 409: "A server runs an older release, or the last rotation is not finished" },
+      event: () => ({ adminsOnly: true, message: "recovery key replaced" }),
       handle: async (_request, { rotateKey }) => ({ key: await rotateKey() }),
     }),
   ],

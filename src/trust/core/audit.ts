@@ -1,6 +1,6 @@
 /** Which requests the audit log records, and which of their fields. Whatever is not known to be a read is recorded. */
 
-import { type Access, isReading } from "../../api/core/access.ts";
+import { type Access, type ChangeNote, type Described, isReading } from "../../api/core/access.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { hex } from "../../base/ids.ts";
 import { parseLimitedJson } from "../../base/json.ts";
@@ -9,6 +9,17 @@ import { hostNameOf } from "./identity.ts";
 import { reservedPrefixes } from "./roles.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
+
+export interface AuditEntry {
+  /** The store's user, `root` for the local socket, or `token:ID`. */
+  readonly caller: string;
+  readonly action: string;
+  readonly address?: string | undefined;
+  readonly details?: object | undefined;
+  /** Of the HTTP response. Absent if the client disconnected and none was produced. */
+  readonly status?: number;
+  readonly error?: string;
+}
 
 export function isAuditedRoute(
   access: Access | undefined,
@@ -68,6 +79,25 @@ export function routeDetails(requestBody: unknown, responseBody: unknown): objec
       lists.filter(([, text]) => text !== "").map(([name, text]) => [name, text.slice(0, textMax)]),
     ),
   };
+}
+
+/** `result` is the response's body, which may be JSON text. Without a `status`, the client has left. */
+export function changeNotes(
+  access: (Access & Described) | undefined,
+  action: string,
+  { params, query, body }: Readonly<Record<"params" | "query" | "body", unknown>>,
+  { result, status = 200, hasFailed = false }: { result?: unknown; status?: number; hasFailed?: boolean },
+): readonly ChangeNote[] {
+  if (!access?.event) return [];
+  const request = { params, query, body: parsed(body) };
+  if (fieldsOf(request.body).dryRun === true) return [];
+  if (hasFailed || status >= 500 || (status === 409 && access.changesOnConflict)) {
+    const message = `${action}, which failed but may have taken effect, sent`;
+    return [{ message, ...(!access.roles.includes("operator") && { adminsOnly: true }) }];
+  }
+  if (status >= 300) return [];
+  const notes = access.event(request as never, parsed(result) as never);
+  return typeof notes === "string" ? [{ message: notes }] : [notes].flat();
 }
 
 function fieldsOf(value: unknown): Fields {

@@ -62,6 +62,7 @@ export const fleetRoutes = {
       body: object({ name: optional(unitName), desiredState: optional(state), options }),
       response: null,
       statuses: [201, 204],
+      event: ({ params, body }) => `unit ${params.name} set to ${body.desiredState ?? "inactive"}`,
       errors: {
         409: "The request conflicts with the stored unit",
         415: "The content type is not application/json",
@@ -73,6 +74,7 @@ export const fleetRoutes = {
       response: null,
       statuses: [204],
       errors: noUnit,
+      event: ({ params }) => `unit ${params.name} destroyed`,
     }),
     route("GET /fleet/v1/machines", {
       summary: "List machines",
@@ -92,6 +94,13 @@ export const fleetRoutes = {
       ),
       response: null,
       statuses: [204],
+      event: ({ body }) =>
+        [body ?? []].flat().map(({ op, path }) => {
+          const [, machine, , key] = path.split("/");
+          return {
+            message: `metadata ${key} of the machine ${machine} ${op === "remove" ? "removed" : "set"}`,
+          };
+        }),
     }),
     route("GET /fleet/v1/state", {
       summary: "List the systemd states of units",

@@ -66,6 +66,7 @@ export const machineRoutes = {
       query: { keepRunning: optional(text("", "If present, the agent keeps running")) },
       parsedByHandler: true,
       response: object({ left: flag(true, "False after 5 seconds; repeat the request to keep waiting") }),
+      event: (_request, { left }) => (left ? "a host emptied with agent leave" : []),
       async handle({ query }, { hosts }) {
         const leaving = hosts.leave({ keepsRunning: query.keepRunning !== undefined });
         const late = Promise.withResolvers<boolean>();
@@ -82,6 +83,7 @@ export const machineRoutes = {
       roles: operators,
       response: object({ units: integer(3, "Number of units that were assigned to it") }),
       errors: { 409: "The machine is still running" },
+      event: ({ params }) => `machine ${params.id} forgotten`,
       async handle({ params: { id } }, { hosts }, reply) {
         const units = await hosts.forgetMachine(id);
         if (units !== null) return { units };

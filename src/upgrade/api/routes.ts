@@ -52,6 +52,7 @@ export const upgradeRoutes = {
       bodyLimit,
       body: schemas.startRequest,
       response: schemas.upgrade,
+      event: () => "upgrade started",
       async handle(request, { operations }) {
         const { skip = [], timeoutMs = schemas.timeoutDefaultMs, dryRun = false } = request.body;
         const executables = request.body.executables.map(({ architecture, sha256, bytes }) => {
@@ -66,12 +67,14 @@ export const upgradeRoutes = {
     route("POST /argosy/v1/upgrade/continue", {
       summary: "Continue a stopped upgrade",
       ...change,
+      event: () => "upgrade continued",
       handle: async ({ body: { skip = [], timeoutMs } }, { operations }) =>
         (await operations()).change("continue", { skip, timeoutMs }),
     }),
     route("POST /argosy/v1/upgrade/cancel", {
       summary: "Return the hosts of an unfinished upgrade to their original executables",
       ...change,
+      event: () => "upgrade cancelled",
       handle: async ({ body: { skip = [], timeoutMs } }, { operations }) =>
         (await operations()).change("cancel", { skip, timeoutMs }),
     }),
@@ -123,6 +126,7 @@ export const upgradeUploadRoutes = {
       ...forAdmins,
       bodyType: "application/octet-stream",
       response: empty,
+      event: null,
       async handle({ params, headers, body, socket }, { operations }) {
         const bytes = Number(headers["content-length"] ?? 0);
         if (!body) throw new UpgradeError("upgrade.invalid", "the request has no body");

@@ -82,6 +82,7 @@ export const alertRoutes = {
       ),
       response: alert,
       errors: { 409: "The name or the URL is in use, or there are too many alerts" },
+      event: (_request, { name }) => ({ adminsOnly: true, message: `alert ${name} added` }),
       handle: ({ body }, { leader }) => leader.call("add", body),
     }),
     route("DELETE /argosy/v1/alerts/:name", {
@@ -89,6 +90,7 @@ export const alertRoutes = {
       roles: admins,
       response: object({ name: text("slack") }),
       errors: missing,
+      event: ({ params }) => ({ adminsOnly: true, message: `alert ${params.name} removed` }),
       async handle({ params: { name } }, { leader }) {
         await leader.call("remove", { name });
         return { name };
@@ -100,6 +102,7 @@ export const alertRoutes = {
       roles: admins,
       response: alert,
       errors: missing,
+      event: null,
       handle: ({ params: { name } }, { leader }) => leader.call("test", { name }),
     }),
     forwardingRoute("alerts", {

@@ -14,6 +14,8 @@ export interface Observation {
   readonly undecided: ReadonlySet<string>;
   /** The IDs of announced problems whose subject is not seen to work now. They stay, unless it has been seen to work before. */
   readonly unproven: readonly string[];
+  /** The same test, for any problem that is no longer found. */
+  readonly lacksEvidence: (problem: ClusterProblem) => boolean;
 }
 
 export function hostProblemId(host: string): string {

@@ -1,6 +1,5 @@
 /** Derives the problems of a cluster from what its leader knows. Commands, alerts, metrics and the dashboard all show this list. */
 
-import { printable } from "../../../base/printable.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { HostView } from "../../../trust/core/messages.ts";
 import type { CredentialRecord } from "../../../trust/core/records.ts";
@@ -11,6 +10,7 @@ import { RouteTable } from "../../ingress/core/table.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
+import { clipped } from "../../timeline/core/entries.ts";
 import { lacksEvidence } from "./evidence.ts";
 import { faultyHosts } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
@@ -41,7 +41,6 @@ const dayMs = 86_400_000;
 const hostHoldMs = { usual: 45_000, drained: 30 * minuteMs } as const;
 const diskPercent = { warning: 90, critical: 97 } as const;
 const expiryWarningMs = 14 * dayMs;
-const messageLengthMax = 400;
 
 /** The cluster may change between steps. Each service is read in one step, and the next observation corrects the rest. */
 export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog): Steps<Observation> {
@@ -91,12 +90,8 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     })),
     undecided: new Set(all.filter((each) => typeof each === "string")),
     unproven: announced.flatMap((problem) => (lacksEvidence(problem, evidence) ? problem.id : [])),
+    lacksEvidence: (problem) => lacksEvidence(problem, evidence),
   };
-}
-
-function clipped(message: string): string {
-  const line = printable(message);
-  return line.length > messageLengthMax ? `${line.slice(0, messageLengthMax - 3).toWellFormed()}...` : line;
 }
 
 function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {

@@ -1,4 +1,5 @@
 /** The leader's watch over problems, and the commands about alerts as the leader performs them. */
+
 import { utf8 } from "../../../base/bytes.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
@@ -9,7 +10,9 @@ import type { Secrets } from "../../secrets/shell/store.ts";
 import { recordKeys } from "../../services/core/records.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { OutageLog } from "../core/outages.ts";
+import { ProblemLog } from "../core/problem-log.ts";
 import { type Facts, observe } from "../core/problems.ts";
 import { RestartLog } from "../core/restarts.ts";
 import {
@@ -31,6 +34,7 @@ import { AlertStore } from "./store.ts";
 
 export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "signal"> {
   readonly kv: KvClient;
+  readonly timeline: Pick<TimelineStore, "add" | "read" | "start" | "settle">;
   /** Null on a cluster that cannot encrypt the URLs. */
   readonly secrets: Pick<Secrets, "readInternal" | "writeInternal" | "prune"> | null;
   /** Rejects with AgentError. */
@@ -40,7 +44,7 @@ export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "
   readonly moreFacts?: () => Promise<Pick<Facts, "upgradeProblem" | "credentials">>;
 }
 
-/** Without alerts, the watch only dates the problems and counts restarts. */
+/** `idle` applies while the cluster has no alerts, and nothing has changed for that long. */
 const periodMs = { alerting: 5000, idle: 30_000 } as const;
 const retryMs = { first: periodMs.alerting, max: periodMs.alerting } as const;
 const sliceMs = 3;
@@ -57,6 +61,8 @@ export class AlertOperations {
   readonly #additions = new SerialQueue();
   readonly #loop: TaskLoop;
   #isLoaded = false;
+  #problemLog: ProblemLog | null = null;
+  #changedAt = Number.NEGATIVE_INFINITY;
 
   /** Watches until the controller's signal aborts. */
   constructor(
@@ -68,7 +74,13 @@ export class AlertOperations {
     this.#modules = modules;
     this.#store = new AlertStore(kv, modules.clock);
     this.#sender = secrets && new Sender(this.#store, { ...modules, secrets, signal: controller.signal });
-    controller.onRecords((keys) => this.#dateOutages(keys));
+    controller.onRecords((keys) => {
+      if (keys.size === 0) return;
+      this.#dateOutages(keys);
+      if (this.#isIdle) this.#loop.wake();
+      this.#changedAt = modules.clock.now();
+    });
+    modules.timeline.start();
     this.#loop = new TaskLoop(
       { action: "update alerts", retryMs, step: () => this.#step() },
       { ...modules, signal: controller.signal },
@@ -168,10 +180,24 @@ export class AlertOperations {
     try {
       await this.#observing.run();
       if (this.#sender) await this.#announce();
+      this.#problemLog ??= await this.#readProblemLog();
     } finally {
       if (!this.#controller.signal.aborted) this.#sender?.advance();
     }
-    return this.#store.state.targets.length > 0 ? periodMs.alerting : periodMs.idle;
+    return this.#isIdle ? periodMs.idle : periodMs.alerting;
+  }
+
+  get #isIdle(): boolean {
+    const isQuiet = this.#modules.clock.now() - this.#changedAt >= periodMs.idle;
+    return isQuiet && this.#store.state.targets.length === 0 && !this.#problemLog?.isWaiting;
+  }
+
+  async #readProblemLog(): Promise<ProblemLog> {
+    const { timeline, clock } = this.#modules;
+    await timeline.settle();
+    const entries = await timeline.read({ isLinearizable: true }, ({ problem }) => Boolean(problem));
+    this.#changedAt = clock.now();
+    return new ProblemLog(entries);
   }
 
   async #observe(): Promise<void> {
@@ -193,6 +219,8 @@ export class AlertOperations {
     };
     const observation = await runSliced(observe(facts, this.#restarts, this.#outages), sliceMs, clock);
     this.#tracker.observe(observation, this.#store.state.announced, facts.cluster);
+    if (this.#problemLog && !this.#controller.signal.aborted)
+      this.#modules.timeline.add(this.#problemLog.update(observation, this.#tracker.problems, facts.cluster));
   }
 
   async #announce(): Promise<void> {

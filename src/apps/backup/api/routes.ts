@@ -1,4 +1,5 @@
 /** The routes of backups. Those that use the repository return a job, which the client follows. */
+
 import type { Readable } from "node:stream";
 import { connectionUser } from "../../../api/connection-user.ts";
 import {
@@ -17,6 +18,7 @@ import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import { volumeNote } from "../../volumes/api/notes.ts";
 import { removalMax } from "../core/removal.ts";
 import type { BackupOperations } from "../shell/operations.ts";
 import * as schemas from "./schemas.ts";
@@ -67,6 +69,7 @@ export const backupRoutes = {
       bodyLimit,
       body: schemas.setup,
       response: schemas.job,
+      event: () => "backups set up",
       handle: ({ body }, { leader }) => leader.call("setUp", body),
     }),
     route("DELETE /argosy/v1/backup/schedule", {
@@ -74,6 +77,7 @@ export const backupRoutes = {
       roles: admins,
       response: schemas.status,
       errors: { 409: "Backups are not set up" },
+      event: () => "scheduled backups disabled",
       handle: (_request, { leader }) => leader.call("disable"),
     }),
     route("GET /argosy/v1/backup/jobs/:id", {
@@ -96,17 +100,20 @@ export const backupRoutes = {
       audit: () => false,
       dashboard: { fields: ["volume"] },
       body: closed({ volume: optional(text("db/data")) }, {}),
+      event: null,
       handle: ({ body }, { leader }) => leader.call("list", body.volume ?? null),
     }),
     route("POST /argosy/v1/backup/run", {
       summary: "Start backing up all volumes and the store",
       ...starting,
+      event: () => "backup of the cluster started",
       handle: ({ raw }, { leader }) => leader.call("run", connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/projects/:name/backup", {
       summary: "Start backing up the volumes of a project",
       ...starting,
       roles: deployers,
+      event: ({ params }) => ({ project: params.name, message: "backup started" }),
       handle: ({ params, raw }, { leader }) =>
         leader.call("backUpProject", params.name, connectionUser(raw.socket)),
     }),
@@ -125,18 +132,21 @@ export const backupRoutes = {
         },
         { subject: "pr-*", snapshots: [] },
       ),
+      event: () => "deletion of backups started",
       handle: ({ body }, { leader }) => leader.call("remove", body.subject, body.snapshots),
     }),
     route("POST /argosy/v1/backup/verify", {
       summary: "Start verifying the repository",
       ...starting,
       body: closed({ all: optional(flag(false, "Read all data instead of the next part")) }, {}),
+      event: () => "verification of the backups started",
       handle: ({ body }, { leader }) => leader.call("verify", body.all ?? false),
     }),
     route("POST /argosy/v1/backup/restore", {
       summary: "Start restoring every volume whose host is down or whose directory is missing",
       ...starting,
       body: closed({ at }, {}),
+      event: () => "restore of all lost volumes started",
       handle: ({ body, raw }, { leader }) => leader.call("restoreAll", body, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/backup/restore-service", {
@@ -161,6 +171,7 @@ export const backupRoutes = {
       ),
       response: object({ operation: operationId }),
       errors,
+      event: ({ body }) => ({ service: body.service, message: "restore started" }),
       handle: ({ body, raw }, { leader }) => leader.call("restoreService", body, connectionUser(raw.socket)),
     }),
     route("GET /argosy/v1/backup/load-errors/:id", {
@@ -179,6 +190,7 @@ export const backupRoutes = {
       responseType: "application/octet-stream",
       errors: { 409: "Backups are not set up" },
       options: () => ({ exposeHeadRoute: false }),
+      event: ({ params }) => `dump ${params.snapshot} read`,
       async handle({ params }, { dump }, reply) {
         if (!/^[0-9a-f]{8,64}$/.test(params.snapshot))
           throw new ServiceError("services.invalid", "invalid snapshot ID; see agent backup list");
@@ -192,6 +204,7 @@ export const backupRoutes = {
       summary: "Start backing up a volume, with the other volumes of its replica",
       ...starting,
       roles: deployers,
+      event: ({ params }) => volumeNote("backup", [params.id]),
       handle: ({ params, raw }, { leader }) => leader.call("backUp", params.id, connectionUser(raw.socket)),
     }),
     route("POST /argosy/v1/volumes/:id/restore", {
@@ -208,6 +221,7 @@ export const backupRoutes = {
         },
         { to: "h2" },
       ),
+      event: ({ params }) => volumeNote("restore", [params.id]),
       handle: ({ params, body, raw }, { leader }) =>
         leader.call("restore", params.id, body, connectionUser(raw.socket)),
     }),

@@ -76,6 +76,7 @@ export const certificateRoutes = {
       body: closed({ pem: text(pemExample, "The chain and the key, in any order") }, { pem: pemExample }),
       response: certificateSchema,
       errors: { 409: "There are too many uploaded certificates" },
+      event: (_request, { names }) => `certificate of ${names.join(", ")} uploaded`,
       handle: ({ body }, { leader }) => leader.call("upload", body.pem),
     }),
     route("POST /argosy/v1/certificates/renew", {
@@ -84,6 +85,7 @@ export const certificateRoutes = {
       body: named,
       response: certificateSchema,
       errors: { 404: "No route has this host", 409: "The certificate was uploaded" },
+      event: ({ body }) => `renewal of the certificate of ${body.name} started`,
       handle: ({ body }, { leader }) => leader.call("renew", body.name),
     }),
     route("POST /argosy/v1/certificates/remove", {
@@ -92,6 +94,7 @@ export const certificateRoutes = {
       body: named,
       response: certificateSchema,
       errors: { 404: "Not found", 409: "A route uses the certificate" },
+      event: ({ body }) => `certificate of ${body.name} removed`,
       handle: ({ body }, { leader }) => leader.call("remove", body.name),
     }),
     forwardingRoute("certificates", {

@@ -1,10 +1,13 @@
 /** Connects sessions to this host's replicas and to the other hosts. */
+
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { connectionUser, grantOf } from "../../../api/connection-user.ts";
 import { openChildCalls } from "../../../host/command/child-calls.ts";
 import { Commands } from "../../../host/command/commands.ts";
-import { audit } from "../../../trust/api/audit.ts";
+import { auditTo } from "../../../trust/api/audit.ts";
 import type { AppsContext } from "../../runtime/open.ts";
+import { projectOf } from "../../spec/names.ts";
+import { serviceOfName } from "../../spec/replica-unit.ts";
 import type { Start } from "../core/protocol.ts";
 import { NamespaceSockets } from "../host/port.ts";
 import { serveSession } from "../host/sessions.ts";
@@ -40,6 +43,7 @@ export async function loadSessions(directory: string, context: AppsContext) {
     registry: () => view.reached(1).then(() => view.registry),
     hosts: context.hostAddresses,
   };
+  const audit = auditTo(logger);
   const [clients, servers] = [new Acceptor(), new Acceptor()];
 
   /** Logs the start before anything runs. The values of variables and the data stay out of the log. */
@@ -52,10 +56,18 @@ export async function loadSessions(directory: string, context: AppsContext) {
           start.type === "connect"
             ? { port: start.port }
             : { command: JSON.stringify(start.command).slice(0, auditedLength), user: start.user };
-        audit(logger, { ...caller, action: `session ${start.type}`, details: { replica, ...what } });
+        audit({ ...caller, action: `session ${start.type}`, details: { replica, ...what } });
+        const service = serviceOfName(replica);
+        // A command may contain a password, and a forwarded port has a session for each connection.
+        if (context.security && service !== null && start.type !== "connect") {
+          const [message, user] = [`command run in ${replica}`, caller.caller];
+          context.timeline.add([
+            { time: clock.wallMs(), kind: "change", message, user, service, project: projectOf(service) },
+          ]);
+        }
         link.onEnd(() => {
           const seconds = Math.round((clock.now() - startedAt) / 1000);
-          audit(logger, { ...caller, action: "session end", details: { replica, seconds } });
+          audit({ ...caller, action: "session end", details: { replica, seconds } });
         });
       });
   };

@@ -28,7 +28,7 @@ import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { closed, host, name as service } from "../../services/api/schemas.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { assertProject, hasProject, projectOfImage } from "../../spec/grant.ts";
+import { assertProject, hasProject, projectOfImage, projectOfRepository } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import { ImageError, statusOfImageError } from "../core/errors.ts";
 import { type RefreshedTool, tools } from "../core/tools.ts";
@@ -111,6 +111,10 @@ export const imageRoutes = {
       roles: deployers,
       response: object({ name: tag }),
       errors: { 404: "Not found" },
+      event: (_request, { name }) => ({
+        project: projectOfRepository(name),
+        message: `image ${name} removed`,
+      }),
       async handle(request, { server }) {
         const { name } = request.params;
         assertProject(grantOf(request), projectOfImage(name), `the image ${name}`);
@@ -136,6 +140,7 @@ export const imageRoutes = {
         ),
         problems,
       }),
+      event: () => "unused images removed",
       handle: async ({ body }, { server }) => (await server()).commands.prune(body.all === true),
     }),
     route("POST /argosy/v1/tool-images/refresh", {
@@ -156,6 +161,7 @@ export const imageRoutes = {
           }),
         ),
       }),
+      event: () => "images of HAProxy or restic refreshed",
       handle: async ({ body }, { server }) => ({ images: await (await server()).refreshTool(body.tool) }),
     }),
     route("GET /argosy/v1/registries", {
@@ -183,6 +189,7 @@ export const imageRoutes = {
         { username: "ci", password: "s3cret" },
       ),
       response: object({ ...login, checked: flag(true, "False if the registry did not ask for a login") }),
+      event: ({ params }) => `login for ${params.registry} stored`,
       handle: async ({ params, body }, { server }) => (await server()).commands.login(params.registry, body),
     }),
     route("DELETE /argosy/v1/registries/:registry", {
@@ -190,6 +197,7 @@ export const imageRoutes = {
       roles: operators,
       response: object({ registry }),
       errors: { 404: "Not found" },
+      event: ({ params }) => `login for ${params.registry} deleted`,
       handle: async ({ params }, { server }) => (await server()).commands.logout(params.registry),
     }),
   ],
@@ -222,7 +230,7 @@ const anyBody = () => ({
     raw.headers["content-type"] = "application/octet-stream";
   },
 });
-const writing = { ...distribution, options: anyBody };
+const writing = { ...distribution, options: anyBody, event: null };
 const unaudited = { ...writing, audit: () => false };
 
 export const distributionRoutes = {

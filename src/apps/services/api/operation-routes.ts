@@ -44,6 +44,10 @@ export const operationRoutes = {
       dashboard: {},
       response: operationSummary,
       errors: { 404: "Not found", 409: "It has already ended" },
+      event: (_request, { kind, subject, project }) => ({
+        message: `${kind} of ${subject} cancelled`,
+        ...(project && { project }),
+      }),
       handle: (request, { leader }) => leader.call("cancel", Number(request.params.id), grantOf(request)),
     }),
     forwardingRoute("operations", { bodyLimit: 65_536, commands: ({ leader }: Modules) => leader }),

@@ -21,7 +21,8 @@ import { standbyStates } from "../../spec/volumes.ts";
 import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
 import { serviceErrors } from "./errors.ts";
-import { changed, closed, force, name, serviceSummary } from "./schemas.ts";
+import { serviceNotes } from "./notes.ts";
+import { changed, closed, force, keepSecrets, name, rollbackPreview, serviceSummary } from "./schemas.ts";
 
 interface Modules {
   readonly leader: LeaderAccess;
@@ -126,15 +127,32 @@ export const projectRoutes = {
       summary: "Stop or start a project in the order of its dependencies",
       ...changing,
       body: closed({ stopped: flag(true) }, { stopped: true }),
+      event: ({ params, body }) => ({
+        project: params.name,
+        message: body.stopped ? "project stopped" : "project started",
+      }),
       handle: (request, { leader, userOf }) =>
         leader.call("switchProject", request.params.name, request.body.stopped, userOf(request)),
+    }),
+    route("GET /argosy/v1/projects/:name/rollback", {
+      summary: "Check whether a project's rollback would bring back the old value of a secret",
+      ...reading,
+      response: rollbackPreview,
+      errors: changing.errors,
+      handle: ({ params }, { leader }) => leader.call("previewProjectRollback", params.name),
     }),
     route("POST /argosy/v1/projects/:name/rollback", {
       summary: "Cancel a project's rollouts, or undo its last deploy",
       ...changing,
-      body: closed({ force }, {}),
+      body: closed({ force, keepSecrets }, {}),
+      event: ({ params }) => ({ project: params.name, message: "project rolled back" }),
       handle: (request, { leader, userOf }) =>
-        leader.call("rollbackProject", request.params.name, request.body.force === true, userOf(request)),
+        leader.call(
+          request.body.keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject",
+          request.params.name,
+          request.body.force === true,
+          userOf(request),
+        ),
     }),
     route("DELETE /argosy/v1/projects/:name", {
       summary: "Start removing a project",
@@ -144,6 +162,10 @@ export const projectRoutes = {
         confirm: optional(text("shop", "With `volumes`, it must be the project's name")),
         forget: optional(flag(false, "Leave the directories on hosts that are down")),
       },
+      event: ({ params, query }) => ({
+        project: params.name,
+        message: query.volumes === "true" ? "project removed with its data" : "project removed",
+      }),
       handle(request, { leader, userOf }) {
         const { volumes, confirm, forget } = request.query;
         const options = { volumes: volumes === "true", confirm, forget: forget === "true" };
@@ -153,12 +175,14 @@ export const projectRoutes = {
     route("POST /argosy/v1/projects/:name/stop", {
       summary: "Stop a project's services and scheduled jobs",
       ...stepwise,
+      event: (_request, response) => serviceNotes(response, () => "stopped"),
       handle: ({ params, body }, { leader }) =>
         leader.call("stopProject", params.name, body.inOrder === true),
     }),
     route("POST /argosy/v1/projects/:name/start", {
       summary: "Start a stopped project with its earlier numbers of replicas",
       ...stepwise,
+      event: (_request, response) => serviceNotes(response, () => "started"),
       handle: ({ params, body }, { leader }) =>
         leader.call("startProject", params.name, body.inOrder === true),
     }),

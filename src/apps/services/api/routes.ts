@@ -38,6 +38,7 @@ import type { EventFeed } from "../shell/event-feed.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
 import { serviceErrors } from "./errors.ts";
 import { forwardingRoute } from "./forwarding.ts";
+import { serviceNotes } from "./notes.ts";
 import * as schemas from "./schemas.ts";
 
 interface Modules {
@@ -46,6 +47,7 @@ interface Modules {
   readonly grant?: Grant;
   /** Undefined unless the cluster was created by `agent init`. */
   readonly userOf: (request: FastifyRequest) => string | undefined;
+  readonly isAdmin: (request: FastifyRequest) => boolean;
 }
 
 const route = routesWith<Modules>();
@@ -59,7 +61,9 @@ const changing = { roles: deployers, response: schemas.changed, errors: conflict
 
 /** The page always names the version that the user saw. */
 function namesOneVersion(body: unknown): boolean {
-  const [[key, value] = [], ...others] = Object.entries(body ?? {});
+  const [[key, value] = [], ...others] = Object.entries(body ?? {}).filter(
+    ([name]) => name !== "keepSecrets",
+  );
   return others.length === 0 && (key === "version" || key === "abort") && Number.isInteger(value);
 }
 
@@ -95,6 +99,10 @@ export const serviceRoutes = {
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),
       errors: { 409: conflict[409] },
+      event: (_request, response) =>
+        serviceNotes(response, ({ action, version }) =>
+          action === "scale" ? "scaled in a deploy" : `deploy of version ${version} started`,
+        ),
       handle(request, { leader, userOf }) {
         const { services, dryRun = false, pull = {}, application, force, digests } = request.body;
         const user = userOf(request);
@@ -141,6 +149,7 @@ export const serviceRoutes = {
       roles: deployers,
       response: object({ name }),
       errors: missing,
+      event: (_request, { name }) => ({ service: name, message: "removed" }),
       handle: ({ params }, { leader }) => leader.call("remove", params.name),
     }),
     route("GET /argosy/v1/services/:name/history", {
@@ -173,6 +182,7 @@ export const serviceRoutes = {
         },
         { replicas: 3 },
       ),
+      event: ({ body }, response) => serviceNotes(response, () => `scaled to ${body.replicas}`),
       handle: ({ params, body }, { leader }) => leader.call("scale", params.name, body.replicas),
     }),
     route("POST /argosy/v1/services/:name/restart", {
@@ -180,6 +190,7 @@ export const serviceRoutes = {
       ...changing,
       dashboard: {},
       query: { force },
+      event: (_request, response) => serviceNotes(response, () => "restarted"),
       handle: (request, { leader, userOf }) =>
         leader.call("restart", request.params.name, userOf(request), request.query.force === "true"),
     }),
@@ -189,7 +200,22 @@ export const serviceRoutes = {
       roles: deployers,
       response: object({ name, unit: schemas.unit }),
       errors: conflict,
+      event: (_request, { name, unit }) => ({ service: name, message: `${unit} started` }),
       handle: ({ params }, { leader }) => leader.call("runJob", params.name),
+    }),
+    route("GET /argosy/v1/services/:name/rollback", {
+      summary: "Check whether a rollback would bring back the old value of a secret",
+      ...reading,
+      dashboard: { fields: ["version"] },
+      query: { version: optional(version) },
+      response: schemas.rollbackPreview,
+      errors: conflict,
+      handle: ({ params, query }, { leader }) =>
+        leader.call(
+          "previewRollback",
+          params.name,
+          query.version === undefined ? null : Number(query.version),
+        ),
     }),
     route("POST /argosy/v1/services/:name/rollback", {
       summary: "Return to an earlier version",
@@ -199,12 +225,24 @@ export const serviceRoutes = {
       ...changing,
       dashboard: { accepts: namesOneVersion },
       body: closed(
-        { version: checkedByHandler(optional(nullable(version))), abort: optional(version), force },
+        {
+          version: checkedByHandler(optional(nullable(version))),
+          abort: optional(version),
+          force,
+          keepSecrets: schemas.keepSecrets,
+        },
         { version: 1 },
       ),
+      event: (_request, response) =>
+        serviceNotes(response, ({ version }) => `rollback to version ${version} started`),
       handle: ({ params, body }, { leader }) =>
         body.abort === undefined
-          ? leader.call("rollback", params.name, body.version, body.force)
+          ? leader.call(
+              body.keepSecrets ? "rollbackWithSecrets" : "rollback",
+              params.name,
+              body.version,
+              body.force,
+            )
           : leader.call("abort", params.name, body.abort),
     }),
     route("POST /argosy/v1/rebalance", {
@@ -220,6 +258,8 @@ export const serviceRoutes = {
       ),
       response: schemas.rebalanced,
       errors: missing,
+      event: (_request, { moving }) =>
+        moving.map(({ service, unit }) => ({ service, message: `${unit} rebalanced` })),
       handle: ({ body }, { leader }) => leader.call("rebalance", body.services ?? []),
     }),
     route("GET /argosy/v1/machines/:id/replicas", {
@@ -234,21 +274,32 @@ export const serviceRoutes = {
       roles: operators,
       response: object({ units: list(schemas.unit) }),
       errors: { 409: "The machine is not drained" },
+      event: ({ params }) => `members of databases on the machine ${params.id} stopped`,
       handle: ({ params }, { leader }) => leader.call("stopMembersOn", params.id),
     }),
     route("GET /argosy/v1/events", {
-      summary: "List or wait for recent events, oldest first",
+      summary: "List or wait for events, oldest first",
+      description: "Without `since` or `after`, the response has the routine events and the last 500 others.",
       ...reading,
-      dashboard: { fields: ["after", "service"] },
+      dashboard: { fields: ["after", "service", "project", "since", "until"] },
       query: {
         after: wholeNumber("after", "The `cursor` of the previous response"),
         wait: wholeNumber("wait", "Milliseconds to wait for an event; values above 30000 count as 30000"),
         service: optional(name),
+        project: optional(text("shop")),
+        since: wholeNumber("since", "Milliseconds since 1970"),
+        until: wholeNumber("until", "Milliseconds since 1970"),
       },
       response: schemas.eventPage,
       errors: { 400: "A parameter is malformed", 429: "Too many clients are waiting" },
-      handle: ({ query: { after = 0, wait = 0, service } }, { events, grant }) =>
-        events.page({ after: Number(after), waitMs: Number(wait), service }, grant),
+      handle(request, { events, grant, isAdmin }) {
+        const { after = 0, wait = 0, service, project } = request.query;
+        const [since, until] = [request.query.since, request.query.until].map((time) =>
+          time === undefined ? undefined : Number(time),
+        );
+        const subject = { service: service || undefined, project, isAdmin: isAdmin(request) };
+        return events.page({ after: Number(after), waitMs: Number(wait), since, until, ...subject }, grant);
+      },
     }),
     forwardingRoute("services", {
       bodyLimit,

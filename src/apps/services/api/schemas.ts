@@ -20,6 +20,7 @@ import {
 } from "../../../api/openapi/schema.ts";
 import { operationId } from "../../operations/api/schemas.ts";
 import { requestSpecSchema, type ServiceSpec, storedSpecSchema } from "../../spec/spec.ts";
+import { entryKinds } from "../../timeline/core/entries.ts";
 import type * as views from "../core/views.ts";
 
 export const name = text("web");
@@ -126,6 +127,7 @@ export const status = view<views.ServiceStatus>("Service", {
 });
 
 export const versionView = view<views.VersionView>("ServiceVersion", {
+  replaces: optional(integer(1, "The version that was deployed when this one was created")),
   version,
   createdAt: time,
   cause: text("deploy"),
@@ -195,6 +197,24 @@ export const rebalanced = view<views.RebalanceResponse>("RebalanceResponse", {
 });
 
 export const eventPage = view<views.EventPage>("EventPage", {
-  events: list(object({ time, service: name, message: text("version 2 deployed") })),
+  events: list(
+    object({
+      time,
+      service: text("web.shop", "Empty for an event of a whole project, or of the cluster"),
+      message: text("version 2 deployed"),
+      kind: optional(choice(...entryKinds)),
+      project: optional(text("shop")),
+      user: optional(text("alice", "The caller that made a change")),
+    }),
+    "Those with a `kind` are kept for 30 days",
+  ),
   cursor: integer(960),
+});
+
+export const keepSecrets = optional(
+  flag(false, "Use the current values of secrets, and not those of the earlier version"),
+);
+
+export const rollbackPreview = object({
+  oldSecrets: list(text("db-password.shop"), "The secrets that would return to an earlier value"),
 });

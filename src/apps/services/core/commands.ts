@@ -14,6 +14,7 @@ import {
   type Outcome,
   planCounts,
   scaleDraft,
+  withNewVersion,
   withWarnings,
 } from "./project-plan.ts";
 import { protectionWarnings } from "./protection.ts";
@@ -29,6 +30,7 @@ import {
 } from "./records.ts";
 import { skippedMembers } from "./replica-set.ts";
 import { assertRoutesFree } from "./routes.ts";
+import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
 import { Placement } from "./slots/placement.ts";
 import { assertIdleOrFailing, startingPoint } from "./takeover.ts";
@@ -138,6 +140,7 @@ export function decideRollback(
   serverNames: readonly string[],
   cluster: Cluster,
   force = false,
+  oldSecrets: readonly string[] = [],
 ): Outcome {
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
@@ -155,7 +158,10 @@ export function decideRollback(
     { ...version, spec },
     { placement, specs: [spec], isRollback: true, skipsDownMembers: force },
   );
-  const report = { ...data, warnings: [...data.warnings, ...protectionWarnings(running, version)] };
+  const report = {
+    ...data,
+    warnings: [...data.warnings, ...protectionWarnings(running, version), ...oldSecretWarnings(oldSecrets)],
+  };
   assertRoutesFree([version], cluster.catalog);
   const replaces = !running || unitVersionOf(running) !== unitVersionOf(version);
   const skipped = replaces ? skippedMembers(before, { changed: [name], force }, cluster) : undefined;
@@ -177,7 +183,12 @@ export function decideRollback(
   return {
     edits: [
       ...(cancelled?.edits.filter((edit) => edit.state.name !== name) ?? []),
-      { state, event: withWarnings(`rollback to version ${version.version} requested`, report.warnings) },
+      {
+        ...(before.versions.includes(version.version)
+          ? { state }
+          : withNewVersion(before, state, version, cluster)),
+        event: withWarnings(`rollback to version ${version.version} requested`, report.warnings),
+      },
     ],
     changes: [{ name, action: "update", version: version.version, diff, placement: [], ...report }],
   };

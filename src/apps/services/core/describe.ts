@@ -340,11 +340,12 @@ export function historyOf(
     return failed.includes(version) ? "failed" : "superseded";
   };
   const kept = versions.flatMap((version) => catalog.version(name, version) ?? []).reverse();
-  return kept.map(({ version, createdAt, cause, deployedBy, spec, image }) => ({
+  return kept.map(({ version, createdAt, cause, deployedBy, spec, image, replaces }) => ({
     version,
     createdAt,
     cause,
     ...(deployedBy && { deployedBy }),
+    ...(replaces && { replaces }),
     outcome: outcomeOf(version),
     spec,
     ...(provenance?.id !== undefined && { compose: true }),

@@ -4,9 +4,10 @@ import { parseRecord } from "../../../records/core/record.ts";
 import type { Init, TxnRequest } from "../../../store/kv.ts";
 import type { Registry, StoredRecord } from "../../../units/core/registry.ts";
 import { put, unchanged } from "../../../units/core/registry-writes.ts";
+import { clipped, type TimelineEntry } from "../../timeline/core/entries.ts";
 import { type EventRecord, eventSlots, recordKeys, storeKey } from "./records.ts";
 import { hasOutput, redactedEvent } from "./redact.ts";
-import type { EventPage } from "./views.ts";
+import type { EventPage, ServiceEvent } from "./views.ts";
 
 function ringOf({ records }: Registry): (StoredRecord | undefined)[] {
   return Array.from({ length: eventSlots }, (_, slot) => records.get(recordKeys.events(slot)));
@@ -47,4 +48,27 @@ export function eventRedactions(registry: Registry): Init<TxnRequest>[] {
     const redacted = events.map((event) => ({ revision: orderOf(record), ...redactedEvent(event) }));
     return { compare: [unchanged(key, record.revision)], success: [put(key, JSON.stringify(redacted))] };
   });
+}
+
+/** Both lists keep their order, whatever a clock has done. An event that is in both appears once. */
+export function withTimeline(
+  recent: readonly ServiceEvent[],
+  entries: readonly TimelineEntry[],
+): ServiceEvent[] {
+  const kept = entries.toSorted((a, b) => a.time - b.time).map(eventOfEntry);
+  const idOf = ({ time, service, message }: ServiceEvent): string => `${time} ${service} ${clipped(message)}`;
+  const ids = new Set(kept.map(idOf));
+  const merged: ServiceEvent[] = [];
+  let next = 0;
+  for (const event of recent.filter((each) => !ids.has(idOf(each)))) {
+    while (next < kept.length && kept[next]!.time <= event.time) merged.push(kept[next++]!);
+    merged.push(event);
+  }
+  return [...merged, ...kept.slice(next)];
+}
+
+/** The message has all that a reader needs, because earlier clients show nothing else. */
+function eventOfEntry({ time, kind, message, service = "", project, user }: TimelineEntry): ServiceEvent {
+  const text = kind === "problem" || kind === "resolved" ? `${kind}: ${message}` : message;
+  return { time, service, message: user === undefined ? text : `${text} by ${user}`, kind, project, user };
 }

@@ -34,6 +34,8 @@ export class Plan {
   readonly oneOffs: readonly Replica[];
   readonly actions: Action[] = [];
   readonly events: string[] = [];
+  /** The events that are not routine. */
+  readonly failovers: string[] = [];
   readonly volumes: VolumeRecords;
   readonly placement: Placement;
   /** The other services that must be unchanged when the plan is written. */

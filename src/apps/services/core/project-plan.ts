@@ -338,17 +338,35 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
       state: { ...base, target, rollout, lastTick },
       event: `rollback to version ${version.version} requested`,
     };
-  const versions = keptVersions(base, version, cluster);
-  const failed = (rollout.replaced ? withTargetFailed(base) : base.failed).filter((each) =>
-    versions.includes(each),
-  );
+  const state = { ...base, ...noMoves, target, rollout, lastTick };
+  const remark = rollout.replaced ? `; it replaces the failing version ${rollout.replaced.version}` : "";
+  return {
+    ...withNewVersion(
+      base,
+      { ...state, failed: rollout.replaced ? withTargetFailed(base) : base.failed },
+      version,
+      cluster,
+    ),
+    event: `${cause}: version ${version.version} created${remark}`,
+  };
+}
+
+/** Adds the version to those that are kept. `state` is what a command has made of `before`. */
+export function withNewVersion(
+  before: ServiceState,
+  state: ServiceState,
+  version: Version,
+  cluster: Cluster,
+): Edit {
+  const versions = keptVersions(before, version, cluster);
   const format = formatOf([
     version,
-    ...versions.flatMap((each) => cluster.catalog.version(name, each) ?? []),
+    ...versions.flatMap((each) => cluster.catalog.version(state.name, each) ?? []),
   ]);
-  const state = { ...base, ...noMoves, format, target, rollout, versions, failed, lastTick };
-  const remark = rollout.replaced ? `; it replaces the failing version ${rollout.replaced.version}` : "";
-  return { state, version, event: `${cause}: version ${version.version} created${remark}` };
+  return {
+    state: { ...state, format, versions, failed: state.failed.filter((each) => versions.includes(each)) },
+    version: { ...version, replaces: before.stable?.version },
+  };
 }
 
 /** A new schedule begins now, without the ticks that it would have had. */

@@ -1,7 +1,7 @@
 /** A failed rollout takes back its replicas, but not the passwords and address lists that it has put on routes. */
 import { hostPrefix, isWithin } from "../../../network/core/address.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { isProtected, type Protection, protectionOf, type Route, routeId } from "../../spec/route.ts";
 import { secretNamesOf } from "../../spec/spec.ts";
 import type { Plan } from "./plan.ts";
 import { keptVersions } from "./project-plan.ts";
@@ -35,6 +35,7 @@ export function keepProtection(plan: Plan): void {
     spec,
     secretVersions: Object.fromEntries(pins),
     unitsOf: unitVersionOf(stable),
+    replaces: stable.version,
   };
   const versions = keptVersions(state, version, cluster);
   const { failure } = state.rollout;
@@ -65,17 +66,17 @@ function protectedRoutes(
     const parent = served.find((each) => contains(each, guard));
     if (!parent || isBlock(parent)) return [];
     if (!isProtected(parent) || isBlock(guard)) return guard;
-    const { allow, basicAuth } = strengthened(parent, guard);
-    if (!kept.includes(parent) || (allow === parent.allow && basicAuth === parent.basicAuth)) return [];
-    return { ...guard, ...(allow && { allow }), ...(basicAuth && { basicAuth }) };
+    const protection = protectionOf(strengthened(parent, guard));
+    const isSame = JSON.stringify(protection) === JSON.stringify(protectionOf(parent));
+    return !kept.includes(parent) || isSame ? [] : { ...guard, ...protection };
   });
   return [...kept, ...added];
 }
 
 /** For a rollback that the user has requested. */
 export function protectionWarnings(running: Version | undefined, earlier: Version): string[] {
-  const textOf = ({ allow, basicAuth }: Partial<Route>, { secretVersions }: Version): string =>
-    `${allow} ${basicAuth} ${basicAuth && secretVersions[basicAuth]}`;
+  const textOf = (route: Protection, { secretVersions }: Version): string =>
+    JSON.stringify([protectionOf(route), route.basicAuth && secretVersions[route.basicAuth]]);
   const routes = new Map(earlier.spec.routes?.map((route) => [routeId(route), route]));
   return (running?.spec.routes ?? [])
     .filter(
@@ -86,10 +87,6 @@ export function protectionWarnings(running: Version | undefined, earlier: Versio
       (route) =>
         `${routeId(route)} returns to the passwords and allowed addresses of version ${earlier.version}, if it had any; deploy the file again to keep the present ones`,
     );
-}
-
-function isProtected({ allow, basicAuth }: Route): boolean {
-  return Boolean(allow ?? basicAuth);
 }
 
 /** A route for one path of a host would take all its other paths from a wildcard. */
@@ -105,11 +102,12 @@ function contains(outer: Route, { host, path, exact }: Route): boolean {
 
 function strengthened(route: Route, guard: Route | undefined): Route {
   if (!guard || isBlock(route) || isBlock(guard)) return route;
-  const { allow, basicAuth, partial, stripAuth } = guard;
+  const { allow, basicAuth, forwardAuth, partial, stripAuth } = guard;
   return {
     ...route,
     ...(allow && !admitsAll(allow, route.allow) && { allow }),
     ...(basicAuth && { basicAuth }),
+    ...(forwardAuth && { forwardAuth }),
     ...(partial && { partial }),
     ...(stripAuth && basicAuth !== route.basicAuth && { stripAuth }),
   };

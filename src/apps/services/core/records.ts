@@ -63,6 +63,8 @@ export interface Version extends Writer {
   readonly pull?: "never";
   /** An earlier version that differs only in its routes. Both use its units, so a change of routes restarts nothing. */
   readonly unitsOf?: number;
+  /** The version that was deployed when this one was created. Releases before 0.5.0 do not record it. */
+  readonly replaces?: number | undefined;
   /** The saved copies of the image's VOLUME that its command has named. They are deleted once it is deployed. */
   readonly expires?: readonly string[] | undefined;
 }
@@ -112,6 +114,8 @@ export function hasSource(provenance: Provenance | undefined, source: string | u
 }
 
 export interface ServiceState {
+  /** A secret that was updated during a rollout. The leader rolls its value out afterwards. */
+  readonly pendingSecret?: string | undefined;
   readonly format: (typeof recordFormats)[number];
   readonly name: string;
   /** What the last successful rollout deployed, and the version before that. */

@@ -172,7 +172,7 @@ export function updateEndpoints(plan: Plan): void {
     ...(others.length > 0 && { silent: listOf(others) }),
   };
   if (primary && primary[0].name !== listedPrimary(before))
-    plan.events.push(`${primary[0].name} on ${hostName(primary[1].machine, plan.cluster)} is the primary`);
+    plan.failovers.push(`${primary[0].name} on ${hostName(primary[1].machine, plan.cluster)} is the primary`);
   if (JSON.stringify(after) !== JSON.stringify({ ...before, applyWithinMs: undefined }))
     plan.endpoints = after;
 }

@@ -1,8 +1,10 @@
 /** The JSON bodies of the service routes under /argosy/v1. Times are milliseconds since 1970. */
+
 import type { ReplicaHealth } from "../../../units/core/state.ts";
 import type { Application } from "../../spec/application.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import type { EntryKind } from "../../timeline/core/entries.ts";
 
 /**
  * `waiting` is for the services in `dependsOn`, and `ready` for the others of the same deploy. `deployed`, `rolled-back` and
@@ -130,6 +132,8 @@ export interface VersionView {
   readonly outcome: "current" | "deploying" | "superseded" | "failed";
   readonly spec: ServiceSpec;
   readonly imageDigest?: string | undefined;
+  /** The version that was deployed when this one was created. */
+  readonly replaces?: number | undefined;
 }
 
 /** GET /services/NAME/explain. */
@@ -211,11 +215,16 @@ export interface RebalanceResponse {
 
 export interface ServiceEvent {
   readonly time: number;
+  /** Empty for an event of a whole project, or of the cluster. */
   readonly service: string;
   readonly message: string;
+  /** Absent for a routine event of the service controller. */
+  readonly kind?: EntryKind | undefined;
+  readonly project?: string | undefined;
+  readonly user?: string | undefined;
 }
 
-/** GET /events?after=CURSOR&wait=MS&service=NAME, oldest first. */
+/** GET /events, oldest first. */
 export interface EventPage {
   readonly events: readonly ServiceEvent[];
   readonly cursor: number;

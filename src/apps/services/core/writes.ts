@@ -14,6 +14,8 @@ import {
   writeUnit,
 } from "../../../units/core/registry-writes.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
+import { projectOf } from "../../spec/names.ts";
+import type { EntryKind, TimelineEntry } from "../../timeline/core/entries.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -37,6 +39,8 @@ export class Write extends RecordWrite {
   readonly #catalog: Catalog;
   readonly #time: number;
   readonly events: ServiceEvent[] = [];
+  /** The events that also go to the timeline. */
+  readonly kept: TimelineEntry[] = [];
 
   constructor(catalog: Catalog, time: number) {
     super();
@@ -57,7 +61,9 @@ export class Write extends RecordWrite {
   plan(plan: Plan): this {
     const { state, isFinal, events, actions } = plan;
     const replicas = [...plan.replicas, ...plan.withdrawn, ...plan.pulls, ...plan.oneOffs];
-    this.#putState(state.name, isFinal ? null : state, isFinal ? ["the service is removed"] : events);
+    this.#putState(state.name, isFinal ? null : state, isFinal ? [] : events);
+    if (isFinal) this.event(state.name, "the service is removed", "change");
+    else for (const message of plan.failovers) this.event(state.name, message, "failover");
     if (isFinal) {
       const remains = remainsAt(this.#time, state, this.#catalog);
       this.success.push(put(storeKey(recordKeys.removed(state.name)), JSON.stringify(remains)));
@@ -132,8 +138,11 @@ export class Write extends RecordWrite {
     return this.set(recordIn(this.#catalog.registry.records, key), value);
   }
 
-  event(service: string, message: string): this {
-    this.events.push(redactedEvent({ time: this.#time, service, message }));
+  /** Without a kind, the event is routine. */
+  event(service: string, message: string, kind?: EntryKind): this {
+    const event = redactedEvent({ time: this.#time, service, message });
+    this.events.push(event);
+    if (kind) this.kept.push({ ...event, kind, project: projectOf(service) });
     return this;
   }
 

@@ -19,6 +19,7 @@ import type { EngineCompanion, EngineContext } from "../../../units/shell/engine
 import { OperationRunner } from "../../operations/shell/runner.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
+import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { Catalog } from "../core/catalog.ts";
 import { eventRedactions, nextEventSlot } from "../core/events.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
@@ -31,6 +32,7 @@ export interface ControllerModules {
   readonly kv: KvClient;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly timeline?: Pick<TimelineStore, "add">;
   /** The raft cluster ID, which a restored snapshot does not keep. */
   readonly storeId?: string | undefined;
   /** Whether a server runs a release that would ignore operations as the leader. */
@@ -199,6 +201,7 @@ export class Controller implements EngineCompanion {
     if (!response.succeeded) return false;
     for (const { service, message } of write.events)
       logger.info({ service, event: message }, "service event");
+    this.#modules.timeline?.add(write.kept);
     await view.reached(response.header!.revision);
     return true;
   }

@@ -1,4 +1,4 @@
-/** Serves events from this agent's copy of the registry, and holds a request until there are new ones. */
+/** Serves the recent events and the timeline from this agent's copies, and holds a request until there are new ones. */
 
 import type { Grant } from "../../../api/core/access.ts";
 import { Instant } from "../../../base/ids.ts";
@@ -6,37 +6,51 @@ import type { Clock } from "../../../base/ports.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { hasProject, resolveGranted } from "../../spec/grant.ts";
-import { projectOf } from "../../spec/names.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { timelineHeadKey } from "../../timeline/core/entries.ts";
+import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { serviceNames } from "../core/catalog.ts";
-import { eventsAfter } from "../core/events.ts";
+import { eventsAfter, withTimeline } from "../core/events.ts";
 import type { EventPage } from "../core/views.ts";
 
 const waitMsMax = 30_000;
 const waitersMax = 256;
 
+/** Of the timeline, for a request that names neither a time nor a cursor. */
+const defaultEntries = 500;
+
+export interface EventQuery {
+  readonly after: number;
+  readonly waitMs: number;
+  readonly service?: string | undefined;
+  readonly project?: string | undefined;
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
+  readonly isAdmin?: boolean;
+}
+
 export class EventFeed {
   readonly #view: RegistryView;
+  readonly #timeline: Pick<TimelineStore, "read" | "settle">;
   readonly #clock: Clock;
   readonly #waiters = new Set<() => void>();
 
-  constructor(view: RegistryView, clock: Clock) {
+  constructor(view: RegistryView, timeline: Pick<TimelineStore, "read" | "settle">, clock: Clock) {
     this.#view = view;
+    this.#timeline = timeline;
     this.#clock = clock;
     view.onChange(({ records }) => records.size > 0 && this.release());
   }
 
-  async page(
-    query: { after: number; waitMs: number; service: string | undefined },
-    grant?: Grant,
-  ): Promise<EventPage> {
-    await this.#view.reached(1);
+  async page(query: EventQuery, grant?: Grant): Promise<EventPage> {
+    await this.#view.reached(Math.max(1, await this.#timeline.settle()));
     const service = query.service && resolveGranted(grant, query.service, serviceNames(this.#view.registry));
-    const pageAfter = (after: number): EventPage => {
-      const { events, cursor } = eventsAfter(this.#view.registry, after, service);
-      return { events: events.filter((event) => hasProject(grant, projectOf(event.service))), cursor };
-    };
-    const page = pageAfter(query.after);
+    const pageAfter = (after: number): Promise<EventPage> => this.#read({ ...query, after, service }, grant);
+    const { revision } = this.#view.registry;
+    const page = await pageAfter(query.after);
     if (page.events.length > 0 || query.waitMs === 0) return page;
+    // An event that came during the read would not end the wait.
+    if (this.#view.registry.revision !== revision) return pageAfter(page.cursor);
     if (this.#waiters.size >= waitersMax)
       throw new ServiceError(
         "services.busy",
@@ -49,6 +63,38 @@ export class EventFeed {
     this.#waiters.delete(resolve);
     timer.cancel();
     return pageAfter(page.cursor);
+  }
+
+  async #read(query: EventQuery, grant: Grant | undefined): Promise<EventPage> {
+    const {
+      after,
+      service,
+      project = service && projectOf(service),
+      since = 0,
+      until = Number.POSITIVE_INFINITY,
+    } = query;
+    const { registry } = this.#view;
+    const isShown = (time: number, own: string | undefined): boolean =>
+      time >= since &&
+      time <= until &&
+      (project === undefined || own === project) &&
+      hasProject(grant, own ?? defaultProject);
+    const { events, cursor } = eventsAfter(registry, after, service);
+    const recent = events.filter((event) => isShown(event.time, projectOf(event.service)));
+    const through = registry.records.get(timelineHeadKey)?.revision ?? 0;
+    if (through <= after) return { events: recent, cursor };
+    const entries = await this.#timeline.read(
+      { since, after, through },
+      (entry) =>
+        isShown(entry.time, entry.project) &&
+        (service === undefined || (entry.service ?? service) === service) &&
+        (!entry.adminsOnly || query.isAdmin === true),
+    );
+    const isOpenEnded = after === 0 && query.since === undefined;
+    return {
+      events: withTimeline(recent, isOpenEnded ? entries.slice(-defaultEntries) : entries),
+      cursor: Math.max(cursor, through),
+    };
   }
 
   /** Ends every wait. */

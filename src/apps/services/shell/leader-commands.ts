@@ -65,6 +65,8 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
     "watch",
     "projects",
     "project",
+    "previewRollback",
+    "previewProjectRollback",
   ],
   operations: ["list", "watch"],
   hosts: ["settings"],

@@ -40,6 +40,7 @@ import { emptyProject, prunedIn, putProject, storedProject } from "../core/proje
 import type { ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import { decideRebalance } from "../core/rebalance.ts";
 import { versionsInUse } from "../core/records.ts";
+import { assertDiffers, oldSecretsOf, withCurrentSecrets } from "../core/secret-values.ts";
 import { Timeline } from "../core/timeline.ts";
 import type {
   DeployResponse,
@@ -51,12 +52,13 @@ import type {
   VersionView,
 } from "../core/views.ts";
 import type { Write } from "../core/writes.ts";
-import { type Controller, freesSpace, NotWrittenError, type WriteOptions } from "./controller.ts";
+import { type Controller, freesSpace, type WriteOptions } from "./controller.ts";
 import { Deploys, type OperationPorts, userName } from "./deploys.ts";
 import { Expiry } from "./expiry.ts";
 import { awaitRecords, operationsOn } from "./project-intents.ts";
 import { ProjectProcedures } from "./project-procedures.ts";
 import { assertSecretsKept, Projects, type RemovalOptions } from "./projects.ts";
+import { currentSecrets, SecretRollouts } from "./secret-rollouts.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface SecretUse {
@@ -93,6 +95,10 @@ const deployerCommands = [
   "stopProject",
   "startProject",
   "rollbackProject",
+  "rollbackWithSecrets",
+  "rollbackProjectWithSecrets",
+  "previewRollback",
+  "previewProjectRollback",
 ] as const;
 
 export class Operations {
@@ -103,6 +109,7 @@ export class Operations {
   readonly #grant: Grant | undefined;
   readonly #deploys: Deploys;
   readonly #projects: Projects;
+  readonly #secretRollouts: SecretRollouts;
 
   constructor(controller: Controller, ports: OperationPorts, queue = new SerialQueue(), grant?: Grant) {
     this.#controller = controller;
@@ -111,7 +118,9 @@ export class Operations {
     this.#grant = grant;
     this.#deploys = new Deploys(controller, ports, queue, grant);
     this.#projects = new Projects(controller, ports, grant);
+    this.#secretRollouts = new SecretRollouts(controller, ports, this.#deploys, grant);
     if (grant) return;
+    this.#secretRollouts.start();
     new ProjectProcedures(controller, ports, queue).register();
     new Expiry(controller, ports).start();
   }
@@ -219,7 +228,32 @@ export class Operations {
     return { changes };
   }
 
-  async rollback(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
+  rollback(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
+    return this.#rollback(given, wanted, force, false);
+  }
+
+  /** It has its own name, because an earlier leader would ignore a further argument of `rollback`. */
+  rollbackWithSecrets(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
+    return this.#rollback(given, wanted, force, true);
+  }
+
+  async previewRollback(given: string, wanted: unknown): Promise<{ oldSecrets: string[] }> {
+    const name = this.#resolve(given);
+    const { catalog } = this.#controller.cluster;
+    if ((wanted ?? null) === null && decideCancel(name, catalog)) return { oldSecrets: [] };
+    const [version, running] = [
+      rollbackVersion(name, wanted, catalog),
+      catalog.goalVersion(stateOf(name, catalog)),
+    ];
+    return { oldSecrets: oldSecretsOf(version, running, await currentSecrets([version], this.#ports)) };
+  }
+
+  async #rollback(
+    given: string,
+    wanted: unknown,
+    force: unknown,
+    keepsSecrets: boolean,
+  ): Promise<DeployResponse> {
     const name = this.#resolve(given);
     if (wanted === undefined || wanted === null) {
       const { changes } = await this.#change(
@@ -228,13 +262,30 @@ export class Operations {
       );
       if (changes.length > 0) return { changes };
     }
-    await assertSecretsKept(rollbackVersion(name, wanted, this.#controller.cluster.catalog), this.#ports);
+    const chosen = rollbackVersion(name, wanted, this.#controller.cluster.catalog);
+    const current = await currentSecrets([chosen], this.#ports);
+    await assertSecretsKept(
+      keepsSecrets ? withCurrentSecrets(chosen, current, undefined) : chosen,
+      this.#ports,
+    );
     const { changes } = await this.#change((cluster): Outcome => {
       assertNoneOf(operationsOn(projectOf(name), this.#controller, "remove"));
-      const version = rollbackVersion(name, wanted, cluster.catalog);
+      const [state, earlier] = [
+        stateOf(name, cluster.catalog),
+        rollbackVersion(name, wanted, cluster.catalog),
+      ];
+      const running = cluster.catalog.goalVersion(state);
+      const version = keepsSecrets ? withCurrentSecrets(earlier, current, state) : earlier;
+      assertDiffers(earlier, version, running);
       if (this.#grant) assertClaimsFree(version.spec, this.#grant, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
-      return decideRollback(version, this.#ports.serverNames(), cluster, force === true);
+      return decideRollback(
+        version,
+        this.#ports.serverNames(),
+        cluster,
+        force === true,
+        oldSecretsOf(version, running, current),
+      );
     }, freesSpace);
     return { changes };
   }
@@ -261,7 +312,15 @@ export class Operations {
   }
 
   rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, force, userName(user));
+    return this.#projects.rollback(project, { force, keepsSecrets: false }, userName(user));
+  }
+
+  rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: true }, userName(user));
+  }
+
+  previewProjectRollback(project: string): Promise<{ oldSecrets: string[] }> {
+    return this.#projects.previewRollback(project);
   }
 
   removeProject(project: string, options: RemovalOptions, user?: unknown): Promise<DeployResponse> {
@@ -303,7 +362,8 @@ export class Operations {
     return { name };
   }
 
-  startOneOff(name: string, request: OneOffRequest): Promise<{ unit: string }> {
+  async startOneOff(name: string, request: OneOffRequest): Promise<{ unit: string }> {
+    await this.#secretRollouts.refreshJob(this.#resolve(name));
     return this.#plan(
       this.#resolve(name),
       (plan) => {
@@ -340,7 +400,8 @@ export class Operations {
     return { units };
   }
 
-  runJob(name: string): Promise<{ name: string; unit: string }> {
+  async runJob(name: string): Promise<{ name: string; unit: string }> {
+    await this.#secretRollouts.refreshJob(this.#resolve(name));
     return this.#plan(this.#resolve(name), (plan) => ({ name: plan.state.name, unit: runJobNow(plan) }));
   }
 
@@ -376,29 +437,12 @@ export class Operations {
     });
   }
 
-  /** Each service rolls by itself. One that cannot does not keep the others from it. */
   async rollSecret(secret: string): Promise<DeployResponse> {
-    const changes: DeployResponse["changes"][number][] = [];
-    const problems: string[] = [];
-    for (const { service } of await this.usersOfSecret(secret)) {
-      const { catalog } = this.#controller.cluster;
-      const spec = catalog.version(service, catalog.state(service)?.target.version)?.spec;
-      // A new version would run a finished job again.
-      if (spec?.mode === "job" && spec.schedule === null) continue;
-      await this.#deploys
-        .apply((cluster) => [deployedSpec(service, cluster)], {
-          cause: `secret ${secret} updated`,
-        })
-        .then(
-          (response) => changes.push(...response.changes),
-          (error: unknown) => {
-            if (!(error instanceof ServiceError) || error instanceof NotWrittenError) throw error;
-            problems.push(error.message);
-          },
-        );
-    }
-    if (problems.length > 0) throw new ServiceError("services.conflict", problems.join("; "));
-    return { changes };
+    const users = await this.usersOfSecret(secret);
+    return this.#secretRollouts.roll(
+      secret,
+      users.map(({ service }) => service),
+    );
   }
 
   #resolve(name: string): string {

@@ -32,7 +32,7 @@ import {
   type SwitchRequest,
   type SwitchResult,
 } from "../core/project-operations.ts";
-import { type Outcome, planRollout } from "../core/project-plan.ts";
+import { type Draft, type Outcome, planRollout } from "../core/project-plan.ts";
 import {
   type DeployRecord,
   emptyProject,
@@ -49,6 +49,7 @@ import {
   type ProjectSummary,
 } from "../core/project-status.ts";
 import type { Version } from "../core/records.ts";
+import { draftWithSecrets, oldSecretsOf } from "../core/secret-values.ts";
 import { latestSpecsOf, settingOf } from "../core/standby.ts";
 import { standbyProblems } from "../core/standby-problems.ts";
 import type { DeployResponse, ServiceSummary } from "../core/views.ts";
@@ -56,6 +57,7 @@ import type { Write } from "../core/writes.ts";
 import { type Controller, freesSpace } from "./controller.ts";
 import type { OperationPorts } from "./deploys.ts";
 import { awaitRecords, beginRollout, operationsOn } from "./project-intents.ts";
+import { currentSecrets } from "./secret-rollouts.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface RemovalOptions {
@@ -144,7 +146,11 @@ export class Projects {
     return { changes };
   }
 
-  async rollback(project: string, force: boolean, user: string | undefined): Promise<DeployResponse> {
+  async rollback(
+    project: string,
+    { force, keepsSecrets }: { force: boolean; keepsSecrets: boolean },
+    user: string | undefined,
+  ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
     await this.#prepare(project);
     const cancelled = await writeOutcome(
@@ -154,8 +160,14 @@ export class Projects {
       freesSpace,
     );
     if (cancelled.changes.length > 0) return { changes: cancelled.changes };
-    for (const { version } of earlierProject(project, this.#recordOf(project), controller.cluster).drafts)
-      await assertSecretsKept(version, this.#ports);
+    const earlier = earlierProject(project, this.#recordOf(project), controller.cluster).drafts;
+    const current = await currentSecrets(
+      earlier.map(({ version }) => version),
+      this.#ports,
+    );
+    const withSecrets = (draft: Draft): Draft =>
+      draftWithSecrets(draft, current, keepsSecrets, controller.cluster);
+    for (const { version } of earlier.map(withSecrets)) await assertSecretsKept(version, this.#ports);
     const decide = (cluster: Cluster, write: Write): Outcome & DeployResponse => {
       assertNoneOf(
         operationsOn(project, controller, ...projectKinds).filter(
@@ -174,7 +186,7 @@ export class Projects {
         serverNames: serverNames(),
         skipsDownMembers: force,
       };
-      const outcome = planRollout(drafts, facts, cluster);
+      const outcome = planRollout(drafts.map(withSecrets), facts, cluster);
       const intent = { cause: "rollback", user, grant, pruned: orphans, undoes: { project, deploy: undoes } };
       return { ...outcome, orphans, notes, operation: beginRollout(outcome, intent, write, controller) };
     };
@@ -188,6 +200,22 @@ export class Projects {
     return { changes: changes.filter(({ name }) => !orphans.includes(name)), orphans, notes, operation };
   }
 
+  async previewRollback(project: string): Promise<{ oldSecrets: string[] }> {
+    await this.#prepare(project);
+    const { cluster } = this.#controller;
+    const { catalog } = cluster;
+    if (decideCancelAll(servicesOf(project, catalog), catalog).changes.length > 0) return { oldSecrets: [] };
+    const { drafts } = earlierProject(project, this.#recordOf(project), cluster);
+    const current = await currentSecrets(
+      drafts.map(({ version }) => version),
+      this.#ports,
+    );
+    const names = drafts.flatMap(({ version, before }) =>
+      oldSecretsOf(version, before && catalog.goalVersion(before), current),
+    );
+    return { oldSecrets: [...new Set(names)] };
+  }
+
   /** The removal takes the place of the lifetime, so that a cancelled or failed one is not repeated. */
   async expire(project: string, { user, endsAt }: Lifetime): Promise<void> {
     await this.remove(project, { volumes: true, confirm: project }, user, ({ catalog }, write) => {
@@ -195,7 +223,7 @@ export class Projects {
       if (record.lifetime?.endsAt !== endsAt) throw conflict("it has been deployed again");
       putProject(write, project, { ...record, lifetime: undefined }, catalog);
       for (const name of catalog.inProject(project).slice(0, 1))
-        write.event(name, `the lifetime of ${project} has ended; removing it with its data`);
+        write.event(name, `the lifetime of ${project} has ended; removing it with its data`, "change");
     });
   }
 

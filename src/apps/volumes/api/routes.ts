@@ -15,6 +15,7 @@ import { assertDeletesData, assertProject, hasProject, projectOfVolume } from ".
 import { projectOf } from "../../spec/names.ts";
 import type { VolumeView } from "../core/views.ts";
 import type { VolumeAccess } from "../shell/access.ts";
+import { volumeNote } from "./notes.ts";
 import * as schemas from "./schemas.ts";
 
 interface Modules {
@@ -78,6 +79,7 @@ export const volumeRoutes = {
         },
         { to: "h2" },
       ),
+      event: (_request, { volumes }) => volumeNote("move", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("move", params.id, body, connectionUser(raw.socket)),
     }),
@@ -86,6 +88,7 @@ export const volumeRoutes = {
       description: "The previous data is kept. If its host is down, the replica starts on another.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
+      event: (_request, { volumes }) => volumeNote("reset", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("reset", params.id, body, connectionUser(raw.socket)),
     }),
@@ -98,6 +101,7 @@ export const volumeRoutes = {
         { copy: where(integer(1, "The ID of the kept copy"), { minimum: 1 }), to, dryRun },
         { copy: 1 },
       ),
+      event: (_request, { volumes }) => volumeNote("revert", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("revert", params.id, body.copy, body, connectionUser(raw.socket)),
     }),
@@ -114,6 +118,7 @@ export const volumeRoutes = {
         },
         {},
       ),
+      event: (_request, { volumes }) => volumeNote("promotion", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("promote", params.id, body, connectionUser(raw.socket)),
     }),
@@ -123,6 +128,7 @@ export const volumeRoutes = {
         "Send the archive with PUT /argosy/v1/volume-uploads/TASK within a minute. The previous data is kept.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
+      event: (_request, { volumes }) => volumeNote("import", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("import", params.id, body, connectionUser(raw.socket)),
     }),
@@ -137,6 +143,7 @@ export const volumeRoutes = {
       responseType: tarType,
       errors,
       options: () => ({ exposeHeadRoute: false }),
+      event: ({ params }) => volumeNote("export", [params.id]),
       async handle({ params, query }, { volumes }, reply) {
         const request = { copy: query.copy ? Number(query.copy) : null, stop: query.stop === "true" };
         return sendArchive(reply, await volumes.download(params.id, request));
@@ -153,6 +160,8 @@ export const volumeRoutes = {
           flag(false, "Leave the directories on hosts that are down, and only drop their records"),
         ),
       },
+      event: ({ query }, { volumes }) =>
+        volumeNote(query.copy === undefined ? "removal" : "removal of a kept copy", volumes),
       async handle(request, { volumes }) {
         const { query } = request;
         assertDeletesData(grantOf(request));
@@ -176,6 +185,7 @@ export const volumeRoutes = {
       body: closed({ force }, {}),
       response: object({ operation: operationId }),
       errors,
+      event: ({ params }) => `drain of the machine ${params.id} started`,
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("drain", params.id, body.force === true, connectionUser(raw.socket)),
     }),
@@ -202,6 +212,7 @@ export const uploadRoutes = {
       response: null,
       statuses: [204],
       errors,
+      event: null,
       async handle({ params, body }, { volumes }, reply) {
         await volumes.upload(Number(params.task), (body ?? Readable.from([])) as Readable);
         return reply.code(204).send();

@@ -2,7 +2,6 @@ import { request } from "node:http";
 import fastify from "fastify";
 import { test } from "tap";
 import { routeAccess } from "../../../../src/agent/routes.ts";
-import { silent } from "../../../../src/base/ports.ts";
 import { auditKeys, auditRoutes } from "../../../../src/trust/api/audit.ts";
 import { clusterKeysWritten, isAuditedRoute, routeDetails } from "../../../../src/trust/core/audit.ts";
 import { until } from "../../../support/until.ts";
@@ -11,8 +10,8 @@ test("a change is logged once, also after an error or a disconnect", async (t) =
   const entries = [];
   const app = fastify();
   t.teardown(() => app.close());
-  const logger = { ...silent, info: (entry) => void entries.push(entry) };
-  auditRoutes(app, { accessOf: routeAccess, userOf: () => "alice", logger });
+  const audit = (entry) => void entries.push(entry);
+  auditRoutes(app, { accessOf: routeAccess, userOf: () => "alice", audit });
   app.put("/secrets/:name", async () =>
     Promise.reject(Object.assign(new Error("stored"), { statusCode: 409 })),
   );
@@ -76,8 +75,8 @@ test("writes to the cluster's own keys are found in ranges and nested transactio
 
 test("the deletion of a range is logged with its end", async (t) => {
   const logged = [];
-  const logger = { ...silent, info: ({ details }) => void logged.push(details) };
-  const kv = auditKeys({ deleteRange: async () => ({}) }, () => false, logger);
+  const audit = ({ details }) => void logged.push(details);
+  const kv = auditKeys({ deleteRange: async () => ({}) }, () => false, audit);
   const key = Buffer.from("/_argosy/a");
   await kv.deleteRange({ key });
   await kv.deleteRange({ key, range_end: Buffer.from("/_argosy/b") });

@@ -181,7 +181,7 @@ export class Handover {
       if (last !== null) return;
       const failover = { time: cluster.wallMs, from: volumes[0]!.host, to: hostName(to, cluster), lostSince };
       records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
-      write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`);
+      write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`, "failover");
     });
     for (const machine of [to, from]) await leader.settle(machine, volumes);
   }
