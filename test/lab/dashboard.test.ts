@@ -184,6 +184,9 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await check(t, "project");
       await click("link", "storefront.shop");
       await see("deploy by olga");
+      t.match(await page.locator(".settings").textContent(), "TOKEN=(hidden)");
+      await click("button", "Show passwords");
+      await see("TOKEN=swordfish");
       t.match(
         await page.locator(".settings").textContent(),
         /^storefront:\n {2}image: .*environment:\n {4}- TOKEN=swordfish/s,
@@ -325,6 +328,29 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await see("No line matches");
     },
   );
+
+  step("a week of charts, and the events and logs of a period", { needs: [web] }, async (t) => {
+    await go("Services");
+    await click("link", "web");
+    await page.getByLabel("Time range").selectOption("Last 7 days");
+    const plot = page.locator(".chart", { hasText: "Memory" }).locator(".plot");
+    await plot.locator(".mark.busy").waitFor({ state: "attached" });
+    await plot.scrollIntoViewIfNeeded();
+    const { x, y, width } = await plot.boundingBox();
+    await page.mouse.move(x + width * 0.8, y + 20);
+    await page.mouse.down();
+    await page.mouse.move(x + width + 5, y + 20, { steps: 3 });
+    await page.mouse.up();
+    await page.getByLabel("Events of the period").getByText("deploy of version 1 started by root").waitFor();
+    await page.getByRole("log").locator("time").first().waitFor();
+    await check(t, "period");
+    await page.getByLabel("Search the logs").fill("no such line");
+    await page.keyboard.press("Enter");
+    await see("No lines in this period.");
+    await page.getByLabel("Until").fill("2020-01-01T00:00");
+    await see("No events in this period");
+    await page.getByLabel("Time range").selectOption("Last 1 h");
+  });
 
   step("a job runs on request", async (t) => {
     await deploy(h1, "backup", "[Service]\nExecStart=/bin/true\n[X-Deploy]\nMode=job\n");

@@ -1,7 +1,7 @@
-/** A small line chart over time. It states the latest values, or those under the pointer. */
+/** A small line chart over time. It states the latest values, or those under the pointer. A click or a drag selects a period. */
 import type { JSX, TargetedPointerEvent } from "preact";
 import { useState } from "preact/hooks";
-import { axisTop, pathsOf, type Values } from "../model/chart.ts";
+import { axisTop, type Period, pathsOf, periodOf, positionOf, type Values } from "../model/chart.ts";
 import type { Tone } from "../model/states.ts";
 
 interface Series {
@@ -11,7 +11,15 @@ interface Series {
   readonly tone: Tone;
 }
 
+export interface Mark {
+  readonly time: number;
+  readonly tone: "busy" | "bad";
+}
+
 interface ChartProps {
+  readonly marks: readonly Mark[];
+  readonly selected: Period | null;
+  readonly onSelect: (period: Period) => void;
   readonly title: string;
   readonly times: readonly number[];
   /** The first one is the headline. */
@@ -24,19 +32,32 @@ interface ChartProps {
 }
 
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short", hourCycle: "h23" });
+const calendar = new Intl.DateTimeFormat(undefined, {
+  month: "short",
+  day: "numeric",
+  hour: "2-digit",
+  minute: "2-digit",
+  hourCycle: "h23",
+});
 
-export function Chart({ title, times, series, format, floor, isBinary, limit }: ChartProps): JSX.Element {
+export function Chart(props: ChartProps): JSX.Element {
+  const { title, times, series, format, floor, isBinary, limit, marks, selected, onSelect } = props;
+  const [pressed, setPressed] = useState<number | null>(null);
   const [pointed, setPointed] = useState<number | null>(null);
   const values = series.flatMap(({ values }) => values);
   const round = axisTop(values, floor, isBinary);
   const top = limit && limit < round && values.every((value) => (value ?? 0) <= limit) ? limit : round;
   const last = times.length - 1;
-  const at = pointed ?? last;
+  // A figure that exists only in the history has no current value.
+  const at = pointed ?? (typeof series[0]!.values[last] === "number" ? last : last - 1);
+  const labels = times[last]! - times[0]! > 20 * 3_600_000 ? calendar : clock;
+  const shaded = pressed !== null && pointed !== null ? periodOf(times, pressed, pointed) : selected;
+  const x = (time: number): string => positionOf(time, times).toFixed(1);
   const textAt = ({ values, label = "" }: Series): string => `${format(values[at]!)} ${label}`.trim();
   const [first, ...others] = series.filter(({ values }) => typeof values[at] === "number");
-  const point = ({ currentTarget, clientX }: TargetedPointerEvent<HTMLDivElement>): void => {
+  const indexAt = ({ currentTarget, clientX }: TargetedPointerEvent<HTMLDivElement>): number => {
     const { left, width } = currentTarget.getBoundingClientRect();
-    setPointed(Math.min(last, Math.max(0, Math.round(((clientX - left) / width) * last))));
+    return Math.min(last, Math.max(0, Math.round(((clientX - left) / width) * last)));
   };
   const peak = Math.max(0, ...series[0]!.values.map((value) => value ?? 0));
   return (
@@ -44,7 +65,7 @@ export function Chart({ title, times, series, format, floor, isBinary, limit }: 
       <figcaption>
         <span class="muted">
           {title}
-          {pointed !== null && ` at ${clock.format(times[pointed])}`}
+          {pointed !== null && ` at ${labels.format(times[pointed])}`}
         </span>
         <span>
           <strong>{first ? textAt(first) : "no data"}</strong>
@@ -56,7 +77,23 @@ export function Chart({ title, times, series, format, floor, isBinary, limit }: 
           ))}
         </span>
       </figcaption>
-      <div class="plot" onPointerMove={point} onPointerLeave={() => setPointed(null)}>
+      <div
+        class="plot"
+        onPointerMove={(event) => setPointed(indexAt(event))}
+        onPointerLeave={() => setPointed(null)}
+        onPointerDown={(event) => {
+          event.currentTarget.setPointerCapture(event.pointerId);
+          setPressed(indexAt(event));
+        }}
+        onPointerUp={(event) => {
+          const released = indexAt(event);
+          // A click also takes in the marks on both of its sides.
+          if (pressed !== null)
+            onSelect(periodOf(times, pressed === released ? pressed - 1 : pressed, released));
+          setPressed(null);
+        }}
+        onPointerCancel={() => setPressed(null)}
+      >
         <svg
           viewBox="0 0 100 100"
           preserveAspectRatio="none"
@@ -64,6 +101,19 @@ export function Chart({ title, times, series, format, floor, isBinary, limit }: 
           aria-label={`${title}, with a peak of ${format(peak)}`}
         >
           <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
+          {shaded && (
+            <path class="selection" d={`M${x(shaded.since)} 0H${x(shaded.until)}V100H${x(shaded.since)}z`} />
+          )}
+          {Array.from(
+            Map.groupBy(marks, ({ tone }) => tone),
+            ([tone, own]) => (
+              <path
+                key={tone}
+                class={`mark ${tone}`}
+                d={[...new Set(own.map(({ time }) => `M${x(time)} 0V100`))].join("")}
+              />
+            ),
+          )}
           {series.map(({ label, values, tone }, index) => {
             const { line, area } = pathsOf(values, top);
             return (
@@ -79,7 +129,7 @@ export function Chart({ title, times, series, format, floor, isBinary, limit }: 
         <small>{format(top)}</small>
       </div>
       <div class="axis">
-        <small>{times.length > 0 && clock.format(times[0])}</small>
+        <small>{times.length > 0 && labels.format(times[0])}</small>
         <small>now</small>
       </div>
     </figure>

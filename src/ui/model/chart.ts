@@ -25,3 +25,25 @@ export function pathsOf(values: Values, top: number): { line: string; area: stri
     area: runs.map((run) => `M${run[0]![0]} 100L${points(run)}V100z`).join(""),
   };
 }
+
+export interface Period {
+  readonly since: number;
+  readonly until: number;
+}
+
+/** From 0 to 100. The points are evenly spaced, although the last step is shorter. */
+export function positionOf(time: number, times: readonly number[]): number {
+  const next = times.findIndex((each) => each > time);
+  if (next <= 0) return next === 0 ? 0 : 100;
+  const fraction = (time - times[next - 1]!) / (times[next]! - times[next - 1]!);
+  return (100 * (next - 1 + fraction)) / (times.length - 1);
+}
+
+/** The steps between two points, in either order. */
+export function periodOf(times: readonly number[], one: number, other: number): Period {
+  const last = times.length - 1;
+  return {
+    since: times[Math.max(0, Math.min(one, other, last - 1))]!,
+    until: times[Math.min(last, Math.max(one, other) + 1)]!,
+  };
+}

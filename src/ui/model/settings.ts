@@ -1,23 +1,35 @@
 /** A service's settings and their changes, in the keys of its file. */
+
 import { printSpec } from "../../apps/formats/print.ts";
 import type { VersionView } from "../../apps/services/core/views.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import { lineDiff } from "./line-diff.ts";
+import { hidden, withoutPasswords } from "./passwords.ts";
 
 type Version = Pick<VersionView, "spec" | "compose">;
 
-const hidden = "(hidden)";
+/** `names` hides the values of all variables, and `values` those that look like passwords. */
+export type Shown = "names" | "values" | "passwords";
+
 const contextLines = 2;
 
-export function settingLines({ spec, compose }: Version, showsValues: boolean): string[] {
-  return printSpec(showsValues ? spec : withoutValues(spec), compose ? "compose" : "unit");
+export function settingLines({ spec, compose }: Version, shown: Shown): string[] {
+  const masked = shown === "passwords" ? spec : withoutPasswords(spec);
+  return printSpec(shown === "names" ? withoutValues(masked) : masked, compose ? "compose" : "unit");
+}
+
+/** Releases before 0.5.0 do not record it, and their failed versions were never in its place. */
+export function replacedBy(own: VersionView, versions: readonly VersionView[]): VersionView | undefined {
+  return own.replaces === undefined
+    ? versions.find(({ version, outcome }) => version < own.version && outcome !== "failed")
+    : versions.find(({ version }) => version === own.replaces);
 }
 
 /** Empty if the settings are the same. A variable whose value is hidden still appears as changed. */
-export function settingChanges(before: Version, after: Version, showsValues: boolean): string[] {
+export function settingChanges(before: Version, after: Version, level: Shown): string[] {
   const shown = new Map<string, string>();
   const textOf = (version: Version): string => {
-    const [lines, masked] = [settingLines(version, true), settingLines(version, showsValues)];
+    const [lines, masked] = [settingLines(version, "passwords"), settingLines(version, level)];
     for (const [at, line] of lines.entries()) shown.set(line, masked[at]!);
     return lines.join("\n");
   };

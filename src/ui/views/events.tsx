@@ -1,6 +1,6 @@
-/** What the service controller did recently, for one service or for all. */
+/** The recent events of one service, or of the cluster. */
 import type { JSX } from "preact";
-import type { EventPage } from "../../apps/services/core/views.ts";
+import type { EventPage, ServiceEvent } from "../../apps/services/core/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
 import { Card, Empty, Loaded, Name } from "../components/layout.tsx";
@@ -22,24 +22,42 @@ export function Events({ service }: { service?: string }): JSX.Element {
           events.length === 0 ? (
             <Empty title="No events yet">Deploys and rollouts appear here.</Empty>
           ) : (
-            <ul class="feed">
-              {events.toReversed().map((event, at) => (
-                <li key={at}>
-                  {!service && (
-                    <a href={linkTo("services", event.service)}>
-                      <Name text={event.service} />
-                    </a>
-                  )}
-                  <span>{visible(event.message)}</span>
-                  <time class="muted" title={new Date(event.time).toLocaleString()}>
-                    {ago(event.time, Date.now())}
-                  </time>
-                </li>
-              ))}
-            </ul>
+            <EventList
+              events={events.toReversed()}
+              showsSubject={!service}
+              timeText={(time) => ago(time, Date.now())}
+            />
           )
         }
       </Loaded>
     </Card>
+  );
+}
+
+interface ListProps {
+  readonly events: readonly ServiceEvent[];
+  readonly showsSubject: boolean;
+  readonly timeText: (time: number) => string;
+}
+
+const tones = { change: "busy", problem: "bad", failover: "bad", resolved: "good" } as const;
+
+export function EventList({ events, showsSubject, timeText }: ListProps): JSX.Element {
+  return (
+    <ul class="feed">
+      {events.map(({ time, service, project, message, kind }, at) => (
+        <li key={at} class={kind && `kept ${tones[kind]}`}>
+          {showsSubject && (service || project) && (
+            <a href={service ? linkTo("services", service) : linkTo("projects", project)}>
+              <Name text={service || project!} />
+            </a>
+          )}
+          <span>{visible(message)}</span>
+          <time class="muted" title={new Date(time).toLocaleString()}>
+            {timeText(time)}
+          </time>
+        </li>
+      ))}
+    </ul>
   );
 }

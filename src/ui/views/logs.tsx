@@ -84,11 +84,6 @@ function LogStream({ name }: { name: string }): JSX.Element {
       await sleep(updateMs);
     }
   });
-  const box = useRef<HTMLDivElement>(null);
-  const isAtEnd = useRef(true);
-  useLayoutEffect(() => {
-    if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
-  }, [lines, frozen, filter]);
   const needle = filter.toLowerCase();
   const shown = (frozen ?? lines ?? []).filter(
     ({ text, host, unit }) => needle === "" || `${host} ${unit} ${text}`.toLowerCase().includes(needle),
@@ -119,31 +114,52 @@ function LogStream({ name }: { name: string }): JSX.Element {
             </button>
           </div>
         </div>
-        <div
-          ref={box}
-          class="log"
-          role="log"
-          aria-label="Log lines"
-          aria-live="off"
-          // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable by keyboard
-          tabIndex={0}
-          onScroll={({ currentTarget: { scrollTop, scrollHeight, clientHeight } }) => {
-            isAtEnd.current = scrollHeight - scrollTop - clientHeight < 40;
-          }}
-        >
-          {shown.map(rowOf)}
-          {shown.length === 0 && !error && (
-            <p>
-              {filter
+        <LogLines
+          lines={shown}
+          empty={
+            error
+              ? ""
+              : filter
                 ? "No line matches the filter."
                 : lines
                   ? "No output yet. New lines appear as they are written."
-                  : "Waiting for the log\u2026"}
-            </p>
-          )}
-        </div>
+                  : "Waiting for the log\u2026"
+          }
+        />
       </div>
     </>
+  );
+}
+
+interface LinesProps {
+  readonly lines: readonly Line[];
+  readonly empty: string;
+  readonly isShort?: boolean;
+}
+
+/** It stays scrolled to its end, unless the user has scrolled up. */
+export function LogLines({ lines, empty, isShort }: LinesProps): JSX.Element {
+  const box = useRef<HTMLDivElement>(null);
+  const isAtEnd = useRef(true);
+  useLayoutEffect(() => {
+    if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [lines]);
+  return (
+    <div
+      ref={box}
+      class={isShort ? "log short" : "log"}
+      role="log"
+      aria-label="Log lines"
+      aria-live="off"
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable by keyboard
+      tabIndex={0}
+      onScroll={({ currentTarget: { scrollTop, scrollHeight, clientHeight } }) => {
+        isAtEnd.current = scrollHeight - scrollTop - clientHeight < 40;
+      }}
+    >
+      {lines.map(rowOf)}
+      {lines.length === 0 && empty !== "" && <p>{empty}</p>}
+    </div>
   );
 }
 
@@ -154,7 +170,7 @@ const rows = new WeakMap<Line, JSX.Element>();
 function rowOf(line: Line): JSX.Element {
   const row = rows.get(line) ?? (
     <div key={line.id}>
-      <time>{clock.format(line.time)}</time>{" "}
+      <time title={new Date(line.time).toLocaleString()}>{clock.format(line.time)}</time>{" "}
       <span class="source">{visible(`${line.host} ${line.unit.replace(/\.service$/, "")}`)}</span>{" "}
       {visible(line.text)}
     </div>

@@ -81,7 +81,7 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
           ["Fullest disk", fullestDisk(measured)],
         ]}
       />
-      {host.machine && <UsageCharts of={{ host: id }} usage={usage} />}
+      {host.machine && <UsageCharts of={{ host: id }} usage={usage} mayOperate={cluster.mayOperate} />}
       <Card title="Units and replicas">
         <UnitTable
           {...cluster}

@@ -17,7 +17,7 @@ import { UsageCharts, useUsage } from "./usage.tsx";
 const findingsMax = 8;
 const projectsMax = 12;
 
-export function Overview({ status, services }: Cluster): JSX.Element {
+export function Overview({ status, services, mayOperate }: Cluster): JSX.Element {
   const problems = usePoll("problems", 2000, (signal) => call("GET /argosy/v1/problems", { signal }));
   const routes = useRoutes();
   const summaries = useProjects();
@@ -68,7 +68,7 @@ export function Overview({ status, services }: Cluster): JSX.Element {
           <a href={linkTo("services")}>And {plural(projects.length - projectsMax, "more project")}</a>
         </p>
       )}
-      <UsageCharts title="Usage of all machines" of={{}} usage={usage} />
+      <UsageCharts title="Usage of all machines" of={{}} usage={usage} mayOperate={mayOperate} />
       <Events />
     </Page>
   );

@@ -95,7 +95,7 @@ export function ProjectCard({
   );
 }
 
-export function Project({ name, services }: Cluster & { name: string }): JSX.Element {
+export function Project({ name, services, mayOperate }: Cluster & { name: string }): JSX.Element {
   const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
   const usage = useUsage();
   const summaries = useProjects();
@@ -128,7 +128,7 @@ export function Project({ name, services }: Cluster & { name: string }): JSX.Ele
                 </Card>
               )}
               <HostLossCard project={name} />
-              <UsageCharts of={{ project: name }} usage={usage} />
+              <UsageCharts of={{ project: name }} usage={usage} mayOperate={mayOperate} />
             </>
           ) : (
             <Empty title="This project has no services" />

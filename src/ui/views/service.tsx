@@ -91,7 +91,7 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
               />
             )}
             {service.mode !== "job" && <ServiceRoutes service={name} />}
-            <UsageCharts of={{ service: service.name }} usage={usage} />
+            <UsageCharts of={{ service: service.name }} usage={usage} mayOperate={mayOperate} />
             <VolumesOf includes={({ services }) => services.includes(service.name)} />
             <Versions service={service} mayOperate={mayOperate} />
             <Events service={name} />

@@ -1,4 +1,5 @@
 /** Measured usage: the current figures, and charts for the cluster, a host, a project or a service. */
+
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Figures, Limits, SeriesName, Usage } from "../../apps/usage/core/views.ts";
@@ -7,12 +8,13 @@ import { call } from "../api.ts";
 import { Chart } from "../components/chart.tsx";
 import { Card, Loaded, Meter, Notice } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
-import type { Values } from "../model/chart.ts";
+import type { Period, Values } from "../model/chart.ts";
 import { count, visible } from "../model/text.ts";
 import { currentOf, type Subject } from "../model/usage.ts";
+import { PeriodCard, useMarks } from "./period.tsx";
 
 const periodMs = 5000;
-const ranges = { "10 min": 600, "1 h": 3600, "6 h": 21_600, "24 h": 86_400 } as const;
+const ranges = { "10 min": 600, "1 h": 3600, "6 h": 21_600, "24 h": 86_400, "7 days": 604_800 } as const;
 const rangeKey = "argosy.range";
 
 export const cpuText = (millis: number): string => count(millis / 1000);
@@ -58,14 +60,18 @@ interface ChartsProps {
   /** Empty for the cluster. */
   readonly of: Subject;
   readonly usage: Usage | undefined;
+  readonly mayOperate: boolean;
 }
 
-export function UsageCharts({ title = "Usage", of, usage }: ChartsProps): JSX.Element {
+export function UsageCharts({ title = "Usage", of, usage, mayOperate }: ChartsProps): JSX.Element {
   const [range, setRange] = useState(Number(localStorage.getItem(rangeKey)) || ranges["1 h"]);
-  const query = { ...of, range };
-  const live = usePoll(JSON.stringify(query), periodMs, (signal) =>
+  const [selected, setSelected] = useState<Period | null>(null);
+  const isLong = range > ranges["24 h"];
+  const query = { ...of, range, ...(isLong && { points: 168 }) };
+  const live = usePoll(JSON.stringify(query), isLong ? 12 * periodMs : periodMs, (signal) =>
     call("GET /argosy/v1/usage/history", { query, signal }),
   );
+  const marks = useMarks(of, range);
   const now = usage && currentOf(usage, of);
   const choose = (seconds: number): void => {
     localStorage.setItem(rangeKey, String(seconds));
@@ -85,53 +91,74 @@ export function UsageCharts({ title = "Usage", of, usage }: ChartsProps): JSX.El
     </select>
   );
   return (
-    <Card title={title} actions={choices}>
-      <Loaded live={live}>
-        {({ times: recorded, series, unreachable }) => {
-          // The history ends with the last complete minute.
-          const times = [...recorded, Date.now()];
-          const valuesOf = (name: SeriesName): Values => [...series[name], now?.[name] ?? null];
-          const bytes = { times, format: rateText, floor: 2 ** 14, isBinary: true };
-          return (
-            <>
-              {unreachable.length > 0 && (
-                <Notice
-                  tone="warn"
-                  title={`The charts leave out ${unreachable.map(({ host }) => host).join(", ")}`}
-                >
-                  {visible(unreachable[0]!.problem)}
-                </Notice>
-              )}
-              <div class="charts">
-                <Chart
-                  title="CPUs"
-                  times={times}
-                  series={[{ values: valuesOf("cpuMillis"), tone: "busy" }]}
-                  format={cpuText}
-                  floor={100}
-                  limit={now?.cpuLimitMillis}
-                />
-                <Chart
-                  title="Memory"
-                  times={times}
-                  series={[{ values: valuesOf("memoryBytes"), tone: "busy" }]}
-                  format={sizeText}
-                  floor={2 ** 24}
-                  isBinary
-                  limit={now?.memoryLimitBytes}
-                />
-                {of.host === undefined && valuesOf("requestsPerSecond").some((value) => value !== null) ? (
+    <>
+      <Card title={title} actions={choices}>
+        <Loaded live={live}>
+          {({ times: recorded, series, unreachable }) => {
+            // The history ends with the last complete minute.
+            const times = [...recorded, Date.now()];
+            const valuesOf = (name: SeriesName): Values => [
+              ...(series[name] ?? recorded.map(() => null)),
+              now?.[name] ?? null,
+            ];
+            const common = {
+              times,
+              selected,
+              onSelect: setSelected,
+              marks: marks.filter(({ time }) => time >= times[0]!),
+            };
+            const hasRequests =
+              of.host === undefined && valuesOf("requestsPerSecond").some((value) => value !== null);
+            const bytes = { ...common, format: rateText, floor: 2 ** 14, isBinary: true };
+            return (
+              <>
+                {unreachable.length > 0 && (
+                  <Notice
+                    tone="warn"
+                    title={`The charts leave out ${unreachable.map(({ host }) => host).join(", ")}`}
+                  >
+                    {visible(unreachable[0]!.problem)}
+                  </Notice>
+                )}
+                <div class={hasRequests ? "charts six" : "charts"}>
+                  {hasRequests && (
+                    <>
+                      <Chart
+                        title="Requests per second"
+                        {...common}
+                        series={[
+                          { values: valuesOf("requestsPerSecond"), tone: "busy" },
+                          { label: "errors", values: valuesOf("errorsPerSecond"), tone: "bad" },
+                        ]}
+                        format={count}
+                        floor={1}
+                      />
+                      <Chart
+                        title="Mean latency"
+                        {...common}
+                        series={[{ values: valuesOf("latencyMs"), tone: "busy" }]}
+                        format={(ms) => `${count(Math.round(ms))} ms`}
+                        floor={50}
+                      />
+                    </>
+                  )}
                   <Chart
-                    title="Requests per second"
-                    times={times}
-                    series={[
-                      { values: valuesOf("requestsPerSecond"), tone: "busy" },
-                      { label: "errors", values: valuesOf("errorsPerSecond"), tone: "bad" },
-                    ]}
-                    format={count}
-                    floor={1}
+                    title="CPUs"
+                    {...common}
+                    series={[{ values: valuesOf("cpuMillis"), tone: "busy" }]}
+                    format={cpuText}
+                    floor={100}
+                    limit={now?.cpuLimitMillis}
                   />
-                ) : (
+                  <Chart
+                    title="Memory"
+                    {...common}
+                    series={[{ values: valuesOf("memoryBytes"), tone: "busy" }]}
+                    format={sizeText}
+                    floor={2 ** 24}
+                    isBinary
+                    limit={now?.memoryLimitBytes}
+                  />
                   <Chart
                     title="Disk"
                     series={[
@@ -140,20 +167,41 @@ export function UsageCharts({ title = "Usage", of, usage }: ChartsProps): JSX.El
                     ]}
                     {...bytes}
                   />
-                )}
-                <Chart
-                  title="Network"
-                  series={[
-                    { label: "out", values: valuesOf("sentBytesPerSecond"), tone: "busy" },
-                    { label: "in", values: valuesOf("receivedBytesPerSecond"), tone: "good" },
-                  ]}
-                  {...bytes}
-                />
-              </div>
-            </>
-          );
-        }}
-      </Loaded>
-    </Card>
+                  <Chart
+                    title="Network"
+                    series={[
+                      { label: "out", values: valuesOf("sentBytesPerSecond"), tone: "busy" },
+                      { label: "in", values: valuesOf("receivedBytesPerSecond"), tone: "good" },
+                    ]}
+                    {...bytes}
+                  />
+                </div>
+                <div class="toolbar legend">
+                  <span class="key busy">changes</span>
+                  <span class="key bad">problems and failovers</span>
+                  <div class="actions">
+                    <span class="muted">Drag across a chart, or</span>
+                    <button
+                      type="button"
+                      onClick={() => setSelected({ since: times[0]!, until: Date.now() })}
+                    >
+                      Select a period
+                    </button>
+                  </div>
+                </div>
+              </>
+            );
+          }}
+        </Loaded>
+      </Card>
+      {selected && (
+        <PeriodCard
+          {...{ of, mayOperate }}
+          period={selected}
+          onChange={setSelected}
+          services={usage?.services ?? []}
+        />
+      )}
+    </>
   );
 }

@@ -1,11 +1,12 @@
 /** A service's current settings, and its versions with their changes. */
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import type { ServiceStatus, VersionView } from "../../apps/services/core/views.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
 import { Badge, Card, Diff, Loaded } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
-import { settingChanges, settingLines } from "../model/settings.ts";
+import { replacedBy, type Shown, settingChanges, settingLines } from "../model/settings.ts";
 import { stateOf } from "../model/states.ts";
 import { ago, visible } from "../model/text.ts";
 
@@ -17,6 +18,8 @@ export function Versions({
   mayOperate: boolean;
 }): JSX.Element {
   const params = { name: service.name };
+  const [isRevealed, setRevealed] = useState(false);
+  const shown: Shown = mayOperate ? (isRevealed ? "passwords" : "values") : "names";
   const live = usePoll(service.name, 2000, (signal) =>
     call("GET /argosy/v1/services/:name/history", { params, signal }),
   );
@@ -33,15 +36,27 @@ export function Versions({
         const scaled = isScalable ? withReplicas(current, service.wanted) : current;
         return (
           <div class="columns">
-            <Card title="Settings" actions={<span class="muted">version {current.version}</span>}>
-              <div class="code settings">{visible(settingLines(scaled, mayOperate).join("\n"))}</div>
+            <Card
+              title="Settings"
+              actions={
+                <>
+                  <span class="muted">version {current.version}</span>
+                  {mayOperate && versions.some(hasPasswords) && (
+                    <button type="button" onClick={() => setRevealed(!isRevealed)}>
+                      {isRevealed ? "Hide passwords" : "Show passwords"}
+                    </button>
+                  )}
+                </>
+              }
+            >
+              <div class="code settings">{visible(settingLines(scaled, shown).join("\n"))}</div>
             </Card>
             <Card title="Versions">
               {versions.map((version, at) => (
                 <Version
                   key={version.version}
-                  {...{ version, current, mayOperate }}
-                  earlier={versions[at + 1]}
+                  {...{ version, current, mayOperate, shown }}
+                  earlier={replacedBy(version, versions)}
                   isOpen={at === 0}
                 />
               ))}
@@ -53,6 +68,10 @@ export function Versions({
   );
 }
 
+function hasPasswords(version: VersionView): boolean {
+  return settingLines(version, "values").join("\n") !== settingLines(version, "passwords").join("\n");
+}
+
 function withReplicas(version: VersionView, replicas: VersionView["spec"]["replicas"]): VersionView {
   return { ...version, spec: { ...version.spec, replicas } };
 }
@@ -62,12 +81,13 @@ interface VersionProps {
   readonly earlier: VersionView | undefined;
   readonly current: VersionView;
   readonly isOpen: boolean;
+  readonly shown: Shown;
   readonly mayOperate: boolean;
 }
 
-function Version({ version: own, earlier, current, isOpen, mayOperate }: VersionProps): JSX.Element {
+function Version({ version: own, earlier, current, isOpen, shown, mayOperate }: VersionProps): JSX.Element {
   const { version, cause, deployedBy, createdAt, outcome, spec, imageDigest } = own;
-  const changes = earlier ? settingChanges(earlier, own, mayOperate) : [];
+  const changes = earlier ? settingChanges(earlier, own, shown) : [];
   const hasNewImage = earlier?.imageDigest && imageDigest && earlier.imageDigest !== imageDigest;
   return (
     <div class="version">
@@ -83,15 +103,16 @@ function Version({ version: own, earlier, current, isOpen, mayOperate }: Version
               label="Roll back"
               question={`Roll ${spec.name} back to version ${version}?`}
               look="danger"
-              run={() =>
+              run={(form) =>
                 call("POST /argosy/v1/services/:name/rollback", {
                   params: { name: spec.name },
-                  body: { version },
+                  body: { version, ...(form.has("keepSecrets") && { keepSecrets: true }) },
                 })
               }
             >
               <p>All replicas are replaced. The number of replicas stays as it is.</p>
-              <Diff lines={settingChanges(current, withReplicas(own, current.spec.replicas), true)} />
+              <Diff lines={settingChanges(current, withReplicas(own, current.spec.replicas), shown)} />
+              <OldSecrets name={spec.name} version={version} />
             </Action>
           </div>
         )}
@@ -104,5 +125,21 @@ function Version({ version: own, earlier, current, isOpen, mayOperate }: Version
         </details>
       )}
     </div>
+  );
+}
+
+function OldSecrets({ name, version }: { name: string; version: number }): JSX.Element | null {
+  const { data } = usePoll(`${name}/${version}`, 10_000, (signal) =>
+    call("GET /argosy/v1/services/:name/rollback", { params: { name }, query: { version }, signal }),
+  );
+  if (!data?.oldSecrets.length) return null;
+  return (
+    <>
+      <p>This version has an old value of {visible(data.oldSecrets.join(", "))}.</p>
+      <label class="check">
+        <input type="checkbox" name="keepSecrets" defaultChecked />
+        Keep the current secrets
+      </label>
+    </>
   );
 }

@@ -9,7 +9,7 @@ import { failureOf } from "../../../../src/ui/model/failure.ts";
 import { bytesOf, entryOf, keyText, prefixEnd, showValue } from "../../../../src/ui/model/keys.ts";
 import { lineDiff } from "../../../../src/ui/model/line-diff.ts";
 import { ratesOf, requestCounts } from "../../../../src/ui/model/metrics.ts";
-import { settingChanges } from "../../../../src/ui/model/settings.ts";
+import { replacedBy, settingChanges, settingLines } from "../../../../src/ui/model/settings.ts";
 import { unitState } from "../../../../src/ui/model/states.ts";
 import { duration } from "../../../../src/ui/model/text.ts";
 import { tunnelsOf } from "../../../../src/ui/model/tunnels.ts";
@@ -219,11 +219,54 @@ test("a viewer sees that a variable changed, but not its values", async (t) => {
     compose: true,
     spec: readSpec({ name: "web", container: { image: "app", environment: [{ name: "A", value }] } }, "web"),
   });
-  const changes = (showsValues: boolean) =>
-    settingChanges(version("old"), version("new\nline"), showsValues).slice(-2);
-  t.same(changes(true), ["-     - A=old", '+     - "A=new\\nline"']);
-  t.same(changes(false), ['-     - "A=(hidden)"', '+     - "A=(hidden)"']);
-  t.same(settingChanges(version("a"), version("a"), true), []);
+  const changes = (shown) => settingChanges(version("old"), version("new\nline"), shown).slice(-2);
+  t.same(changes("values"), ["-     - A=old", '+     - "A=new\\nline"']);
+  t.same(changes("names"), ['-     - "A=(hidden)"', '+     - "A=(hidden)"']);
+  t.same(settingChanges(version("a"), version("a"), "values"), []);
+});
+
+test("values that look like passwords are masked, and others are not", async (t) => {
+  const variables = `DB_PASSWORD=s3 MYSQL_PWD=s3 APP_KEY=s3 JWT_SECRET=s3 apiToken=s3 DATABASE_URL=postgres://shop:s3@db/shop
+    JDBC=jdbc:x://db?user=a&password=s3&ssl=1 POSTGRES_PASSWORD_FILE=/x/open KEYCLOAK_HOST=open AUTHOR=open USE_AUTH=true`;
+  const environment = variables
+    .split(/\s+/)
+    .map((each) => each.split(/=(.*)/))
+    .map(([name, value]) => ({ name, value }));
+  const command = [
+    "redis",
+    "--requirepass",
+    "s3",
+    "--token=s3 s3",
+    "--port",
+    "open",
+    "sh -c 'x --password s3 && y'",
+  ];
+  const unit = [
+    { section: "Service", name: "Environment", value: '"A_SECRET=s3 s3" B=open C_TOKEN="s3 s3"' },
+  ];
+  for (const [given, open] of [
+    [{ container: { image: "app", environment, command } }, 4],
+    [{ unit: [...unit, { section: "Service", name: "ExecStart", value: "/bin/x" }] }, 1],
+  ]) {
+    const version = { spec: readSpec({ name: "web", ...given }, "web") };
+    const text = settingLines(version, "values").join("\n");
+    t.same([text.match(/s3/g), text.match(/open/g).length], [null, open], text);
+    t.match(settingLines(version, "passwords").join(), "s3");
+  }
+});
+
+test("a version is compared with the one that it replaced", async (t) => {
+  const versions = [
+    { version: 5, replaces: 1 },
+    { version: 4 },
+    { version: 3, outcome: "failed" },
+    { version: 2 },
+    { version: 1 },
+  ];
+  t.same(
+    versions.map((each) => replacedBy(each, versions)?.version),
+    [1, 2, 2, 1, undefined],
+  );
 });
 
 test("a chart has a round axis, and gaps where values are missing", async (t) => {

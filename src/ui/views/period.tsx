@@ -1,0 +1,174 @@
+/** What happened in a period that is selected in the charts: its events, and its logs. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { LogRecord } from "../../apps/logs/core/records.ts";
+import type { ServiceEvent } from "../../apps/services/core/views.ts";
+import { defaultProject, exactName } from "../../apps/spec/names.ts";
+import { call, stream } from "../api.ts";
+import type { Mark } from "../components/chart.tsx";
+import { Card, Empty, Loaded, Notice } from "../components/layout.tsx";
+import { usePoll } from "../live.ts";
+import type { Period } from "../model/chart.ts";
+import { sentence } from "../model/text.ts";
+import type { Subject } from "../model/usage.ts";
+import { EventList } from "./events.tsx";
+import { LogLines } from "./logs.tsx";
+
+const eventsMax = 200;
+const linesMax = 500;
+const marksMax = 5000;
+/** A period in the past does not change. */
+const reloadMs = 3_600_000;
+
+export function useMarks({ project, service }: Subject, rangeSeconds: number): readonly Mark[] {
+  const query = { project, service: service && exactName(service), since: Date.now() - 1000 * rangeSeconds };
+  const key = JSON.stringify([project, service, rangeSeconds]);
+  const { data } = usePoll<{ marks: Mark[]; cursor: number }>(key, 5000, async (signal, previous) => {
+    const page = await call("GET /argosy/v1/events", {
+      query: { ...query, after: previous?.cursor ?? 0 },
+      signal,
+    });
+    const added = page.events.flatMap(({ time, kind }): Mark | [] =>
+      kind === undefined || kind === "resolved" ? [] : { time, tone: kind === "change" ? "busy" : "bad" },
+    );
+    return { marks: [...(previous?.marks ?? []), ...added].slice(-marksMax), cursor: page.cursor };
+  });
+  return data?.marks ?? [];
+}
+
+interface PeriodProps {
+  readonly of: Subject;
+  readonly period: Period;
+  readonly services: readonly { readonly name: string; readonly project: string }[];
+  readonly mayOperate: boolean;
+  /** Null closes it. */
+  readonly onChange: (period: Period | null) => void;
+}
+
+export function PeriodCard({ of, period, services, mayOperate, onChange }: PeriodProps): JSX.Element {
+  const query = { ...period, project: of.project, service: of.service && exactName(of.service) };
+  const live = usePoll(JSON.stringify(query), reloadMs, (signal) =>
+    call("GET /argosy/v1/events", { query, signal }),
+  );
+  const field = (label: string, name: keyof Period): JSX.Element => (
+    <input
+      type="datetime-local"
+      aria-label={label}
+      value={localText(period[name])}
+      onChange={({ currentTarget: { value } }) =>
+        Date.parse(value) >= 0 && onChange({ ...period, [name]: Date.parse(value) })
+      }
+    />
+  );
+  const own = services.filter(
+    ({ name, project }) => name === (of.service ?? name) && project === (of.project ?? project),
+  );
+  const projects = of.service
+    ? []
+    : [...new Set(own.map(({ project }) => project))].filter((each) => each !== defaultProject);
+  const sources = [...projects.map((project) => `project:${project}`), ...own.map(({ name }) => name)];
+  return (
+    <Card
+      title="Selected period"
+      actions={
+        <>
+          {field("From", "since")}
+          {field("Until", "until")}
+          <button type="button" onClick={() => onChange(null)}>
+            Close
+          </button>
+        </>
+      }
+    >
+      <Loaded live={live}>
+        {({ events }) => <PeriodEvents events={events} showsSubject={!of.service} />}
+      </Loaded>
+      {mayOperate && sources.length > 0 && <PeriodLogs period={period} sources={sources} />}
+    </Card>
+  );
+}
+
+function PeriodEvents({
+  events,
+  showsSubject,
+}: {
+  events: readonly ServiceEvent[];
+  showsSubject: boolean;
+}): JSX.Element {
+  if (events.length === 0) return <Empty title="No events in this period" />;
+  const shown = (events.length > eventsMax ? events.filter(({ kind }) => kind) : events).slice(-eventsMax);
+  return (
+    <>
+      {shown.length < events.length && (
+        <Notice
+          tone="warn"
+          title={`${events.length - shown.length} routine or older events are left out. Select a shorter period.`}
+        />
+      )}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable by keyboard */}
+      <section class="period-events" aria-label="Events of the period" tabIndex={0}>
+        <EventList
+          events={shown}
+          showsSubject={showsSubject}
+          timeText={(time) => new Date(time).toLocaleString(undefined, timeStyle)}
+        />
+      </section>
+    </>
+  );
+}
+
+function PeriodLogs({ period, sources }: { period: Period; sources: readonly string[] }): JSX.Element {
+  const [chosen, setChosen] = useState("");
+  const [grep, setGrep] = useState("");
+  const name = sources.includes(chosen) ? chosen : sources[0]!;
+  const input = { params: { name }, query: { ...period, lines: linesMax, ...(grep && { grep }) } };
+  const live = usePoll(JSON.stringify(input), reloadMs, async (signal) => {
+    const records: LogRecord[] = [];
+    for await (const batch of stream("GET /argosy/v1/logs/:name", { ...input, signal }))
+      records.push(...batch);
+    return {
+      warning: records.find((record) => "warning" in record)?.warning,
+      lines: records.flatMap((record, id) => ("text" in record ? { ...record, id } : [])),
+    };
+  });
+  return (
+    <>
+      <div class="toolbar period-logs">
+        <select
+          aria-label="Logs of"
+          value={name}
+          onChange={({ currentTarget }) => setChosen(currentTarget.value)}
+        >
+          {sources.map((source) => (
+            <option key={source} value={source}>
+              {source.replace(/^project:/, "All of ")}
+            </option>
+          ))}
+        </select>
+        <input
+          type="search"
+          aria-label="Search the logs"
+          placeholder="Search, and press Enter"
+          maxLength={256}
+          onChange={({ currentTarget }) => setGrep(currentTarget.value)}
+        />
+        {live.data?.lines.length === linesMax && <span class="muted">The last {linesMax} lines</span>}
+      </div>
+      <Loaded live={live}>
+        {({ warning, lines }) => (
+          <>
+            {warning && <Notice tone="warn" title={sentence(warning)} />}
+            <LogLines lines={lines} isShort empty="No lines in this period." />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+const timeStyle = { dateStyle: "short", timeStyle: "medium", hourCycle: "h23" } as const;
+
+/** As the value of a datetime-local field. */
+function localText(time: number): string {
+  return new Date(time - 60_000 * new Date(time).getTimezoneOffset()).toISOString().slice(0, 16);
+}
