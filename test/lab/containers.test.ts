@@ -1,5 +1,5 @@
 /**
- * Containers on two hosts of an overlay, as docs/guide/containers.md sets them up: Debian's podman and containerd call our plugin, and the agent does the rest.
+ * Containers on two hosts of an overlay, as docs/guide/compat/containers.md sets them up: Debian's podman and containerd call our plugin, and the agent does the rest.
  */
 import tap, { test } from "tap";
 import { Cluster, skipReason } from "./cluster.ts";

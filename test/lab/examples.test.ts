@@ -28,7 +28,7 @@ const ciSetup = scripts.find((text) => text.includes("--role deployer"))!;
 test("every example is covered", async (t) => {
   t.same(
     [...new Set(globSync("*/*", { cwd: dirname(page) }).map(dirname))].sort(),
-    [...examples, ...clustered, "ci"].sort(),
+    [...examples, ...clustered, "ci", "ship-logs"].sort(),
   );
   t.same(scripts, [...examples.map(scriptOf), ciSetup]);
 });

@@ -69,7 +69,7 @@ export async function startDocker(host: Host, images: readonly string[] = []): P
   for (const image of images) await host.must(["sh", "-c", 'podman save "$0" | docker load', image]);
 }
 
-/** What docs/guide/containers.md says, and podman told to use it. */
+/** What docs/guide/compat/containers.md says, and podman told to use it. */
 export async function preparePodman(cluster: Cluster, host: Host): Promise<void> {
   await cluster.agent(host, "net", "cni", "install", "/usr/lib/cni");
   host.write("/etc/cni/net.d/10-argosy.conflist", await cluster.agent(host, "net", "cni", "config"));
