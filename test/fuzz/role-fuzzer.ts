@@ -5,14 +5,17 @@
  * - `read`: a response has the name or value of a key that the role may not read.
  * - `accepted`: a successful request names such keys. This covers counts and comparisons, which return no key.
  */
+
 import { connect } from "node:http2";
 import { setTimeout } from "node:timers/promises";
+import { timelineHeadKey, timelinePrefix } from "../../src/apps/timeline/core/entries.ts";
 import { prefixEnd } from "../../src/base/bytes.ts";
 import { silent } from "../../src/base/ports.ts";
 import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
 import * as wire from "../../src/store/wire/messages.ts";
+import { recordsPrefix } from "../../src/units/core/registry.ts";
 import { until } from "../support/until.ts";
 import { clusterRpcs, keyRpcs, randomRequest } from "./grpc-requests.ts";
 
@@ -117,7 +120,7 @@ export async function roleFuzzer(t, role, cluster) {
     if (session.destroyed) throw new Error("the server closed the connection");
     const after = await revisions(root);
     for (const key of new Set([...before.keys(), ...after.keys()])) {
-      if (before.get(key) === after.get(key)) continue;
+      if (before.get(key) === after.get(key) || isTimelineKey(key)) continue;
       counts.changes++;
       if (!covers(may.write, key)) findings.push({ kind: "changed", detail: JSON.stringify(key) });
     }
@@ -160,6 +163,11 @@ async function certificateOf(role, { must, read, enter }) {
   await must(`credentials create eve-${role} --role ${role}${role === "deployer" ? " --project shop" : ""}`);
   const pem = read(`eve-${role}.credentials`);
   return { cert: pem, key: pem };
+}
+
+/** The agent writes these in the background, as a record of what `reset` has changed. */
+function isTimelineKey(key) {
+  return key.startsWith(timelinePrefix) || key === recordsPrefix + timelineHeadKey;
 }
 
 async function revisions(root) {
