@@ -160,7 +160,11 @@ export function decideRollback(
   );
   const report = {
     ...data,
-    warnings: [...data.warnings, ...protectionWarnings(running, version), ...oldSecretWarnings(oldSecrets)],
+    warnings: [
+      ...data.warnings,
+      ...protectionWarnings(running, version),
+      ...oldSecretWarnings(oldSecrets, name),
+    ],
   };
   assertRoutesFree([version], cluster.catalog);
   const replaces = !running || unitVersionOf(running) !== unitVersionOf(version);

@@ -340,9 +340,9 @@ export function historyOf(
     return failed.includes(version) ? "failed" : "superseded";
   };
   const kept = versions.flatMap((version) => catalog.version(name, version) ?? []).reverse();
-  return kept.map(({ version, createdAt, cause, deployedBy, spec, image, replaces }) => ({
+  return kept.map(({ version, createdAt, copiedAt, cause, deployedBy, spec, image, replaces }) => ({
     version,
-    createdAt,
+    createdAt: copiedAt ?? createdAt,
     cause,
     ...(deployedBy && { deployedBy }),
     ...(replaces && { replaces }),

@@ -38,6 +38,8 @@ export function storeKey(recordKey: string): string {
 export interface Version extends Writer {
   readonly version: number;
   readonly createdAt: number;
+  /** A copy with the current secrets has the `createdAt` of its original. The history shows this time instead. */
+  readonly copiedAt?: number;
   readonly cause: string;
   /** The user whose command created it. Only clusters created by `agent init` record it. */
   readonly deployedBy?: string;

@@ -19,29 +19,35 @@ export function oldSecretsOf(
     .map(([name]) => name);
 }
 
-export function oldSecretWarnings(names: readonly string[]): string[] {
+export function oldSecretWarnings(names: readonly string[], service: string): string[] {
   return names.map(
     (name) =>
-      `the secret ${name} returns to an old value; to apply the current one, run agent service restart`,
+      `the secret ${name} returns to an old value; to apply the current one, run agent service restart ${service}`,
   );
 }
 
 /**
  * A copy under a free number, or `version` itself if it has no old value. The copy keeps the time, which says with which other versions
- * it may share a volume.
+ * it may share a volume. Like any new version, it inherits the limits of the last deployer.
  */
 export function withCurrentSecrets(
   version: Version,
   current: CurrentSecrets,
-  state: ServiceState | undefined,
+  { catalog, wallMs }: Cluster,
 ): Version {
   if (oldSecretsOf(version, undefined, current).length === 0) return version;
-  const { unitsOf: _unitsOf, expires: _expires, ...rest } = version;
+  const { unitsOf: _unitsOf, expires: _expires, restrictions: _restrictions, ...rest } = version;
+  const state = catalog.state(version.spec.name);
+  const kept = state?.versions.flatMap((each) => catalog.version(state.name, each) ?? []) ?? [];
+  const { restrictions } = kept.at(-1) ?? version;
   const pins = Object.entries(version.secretVersions).map(([name, pin]) => [name, current.get(name) ?? pin]);
   return {
     ...rest,
     version: Math.max(version.version, (state?.versions.at(-1) ?? 0) + 1),
+    copiedAt: wallMs,
     cause: `version ${version.version} with the current secrets`,
+    ...(restrictions && { restrictions }),
+    ...(kept.some(({ confined }) => confined) && { confined: true }),
     secretVersions: Object.fromEntries(pins),
   };
 }
@@ -61,17 +67,17 @@ export function draftWithSecrets(
   draft: Draft,
   current: CurrentSecrets,
   keeps: boolean,
-  { catalog }: Cluster,
+  cluster: Cluster,
 ): Draft {
   const { before, version, action, diff, warnings } = draft;
   if (action !== "update" && action !== "create") return draft;
   if (!keeps) {
-    const old = oldSecretsOf(version, before && catalog.goalVersion(before), current);
-    return { ...draft, warnings: [...warnings, ...oldSecretWarnings(old)] };
+    const old = oldSecretsOf(version, before && cluster.catalog.goalVersion(before), current);
+    return { ...draft, warnings: [...warnings, ...oldSecretWarnings(old, version.spec.name)] };
   }
   return {
     ...draft,
-    version: withCurrentSecrets(version, current, before),
+    version: withCurrentSecrets(version, current, cluster),
     diff: diff.filter((line) => !line.startsWith("+ secret: ")),
   };
 }
@@ -82,7 +88,7 @@ export function decideJobSecrets(state: ServiceState, current: CurrentSecrets, c
   const deployed = cluster.catalog.version(state.name, stable?.version);
   if (deployed?.spec.mode !== "job" || removing || isInProgress(rollout.phase) || rollout.phase === "paused")
     return [];
-  const version = withCurrentSecrets(deployed, current, state);
+  const version = withCurrentSecrets(deployed, current, cluster);
   if (version === deployed) return [];
   const moved = { ...stable!, version: version.version };
   const next = { ...state, stable: moved, target: target.version === deployed.version ? moved : target };

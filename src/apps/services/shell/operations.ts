@@ -265,17 +265,14 @@ export class Operations {
     const chosen = rollbackVersion(name, wanted, this.#controller.cluster.catalog);
     const current = await currentSecrets([chosen], this.#ports);
     await assertSecretsKept(
-      keepsSecrets ? withCurrentSecrets(chosen, current, undefined) : chosen,
+      keepsSecrets ? withCurrentSecrets(chosen, current, this.#controller.cluster) : chosen,
       this.#ports,
     );
     const { changes } = await this.#change((cluster): Outcome => {
       assertNoneOf(operationsOn(projectOf(name), this.#controller, "remove"));
-      const [state, earlier] = [
-        stateOf(name, cluster.catalog),
-        rollbackVersion(name, wanted, cluster.catalog),
-      ];
-      const running = cluster.catalog.goalVersion(state);
-      const version = keepsSecrets ? withCurrentSecrets(earlier, current, state) : earlier;
+      const running = cluster.catalog.goalVersion(stateOf(name, cluster.catalog));
+      const earlier = rollbackVersion(name, wanted, cluster.catalog);
+      const version = keepsSecrets ? withCurrentSecrets(earlier, current, cluster) : earlier;
       assertDiffers(earlier, version, running);
       if (this.#grant) assertClaimsFree(version.spec, this.#grant, cluster.catalog);
       assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);

@@ -89,17 +89,25 @@ function impliedCommonMounts(
   );
 }
 
-export function assertMembersApart({ version }: Version, comparison: Comparison, command: Command): void {
+export function assertMembersApart(
+  { version, createdAt }: Version,
+  comparison: Comparison,
+  command: Command,
+): void {
   const { after } = comparison;
   const { placement, onlyScales, isRollback } = command;
   // binding.ts has checked the host paths of a version that was deployed with several members.
-  const deployed = placement.cluster.catalog.version(after.name, version)?.spec.replicas;
+  const { catalog } = placement.cluster;
+  const kept = catalog.state(after.name)?.versions.map((each) => catalog.version(after.name, each)) ?? [];
+  // A copy with the current secrets is not stored yet, and has the time of its original.
+  const stored = catalog.version(after.name, version) ?? kept.find((each) => each?.createdAt === createdAt);
+  const deployed = stored?.spec.replicas;
   const wasSingle = Boolean(onlyScales || isRollback) && Number(deployed) <= 1;
   const [mount] = isReplicated(after) ? impliedCommonMounts(comparison, command, wasSingle) : [];
   if (mount) throw commonDirectoryError(after, mount);
   const path = commonPlainPath(after);
   const { before } = comparison;
-  const replicas = before?.replicas || placement.cluster.catalog.state(after.name)?.stoppedFrom || 0;
+  const replicas = before?.replicas || catalog.state(after.name)?.stoppedFrom || 0;
   if (path && !(before && commonPlainPath({ ...before, replicas })))
     throw invalid(
       after,

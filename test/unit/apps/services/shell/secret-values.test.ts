@@ -2,6 +2,8 @@
 
 import { test } from "tap";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
+import { databaseWorld, db } from "../../../../support/database-world.ts";
+import { deployerWorld, service } from "../../../../support/deployer-world.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 const secrets = [{ name: "key", target: "key" }];
@@ -92,4 +94,47 @@ test("a service in a rollout gets the new value afterwards, from any leader", as
   await world.pass(90_000, 500);
   t.equal(deployed(world, "web"), "/good 1 9");
   t.equal(world.cluster().catalog.state("web").pendingSecret, undefined);
+});
+
+test("a rollback that keeps the secrets keeps the limits of the last deployer", async (t) => {
+  const grant = { projects: ["shop"] };
+  const { world, as, ci, deploy } = await deployerWorld(t, grant);
+  const strict = as({ ...grant, blocksLinkLocal: true });
+  const site = (word) =>
+    service("web", {
+      secrets: [{ name: "key.shop", target: "key" }],
+      container: { image: "public", command: [word] },
+    });
+  world.secrets.set("key.shop", 7);
+  await deploy(ci, "shop", [site("1")]);
+  await deploy(strict, "shop", [site("2")]);
+  world.secrets.set("key.shop", 9);
+  await world.call("rollSecret", "key.shop");
+  await world.pass();
+  await strict("rollbackWithSecrets", "web.shop", 1);
+  await world.pass();
+  t.equal(world.cluster().catalog.membership("web.shop").replicas.at(-1).blocksLinkLocal, true);
+});
+
+test("a rollback that keeps the secrets does not put the members of a database in one directory", async (t) => {
+  const world = await databaseWorld(t);
+  world.secrets.set("key", 7);
+  for (const [replicas, source, sharing] of [
+    [1, "/srv/one", "shared"],
+    [3, "/srv/three", "per-replica"],
+  ]) {
+    const volumes = [{ source, target: source, readOnly: false, sharing }];
+    await world.call(
+      "deploy",
+      [db(`good ${replicas}`, { secrets, replicas, volumes })],
+      false,
+      {},
+      { project: "default", startEmpty: true, replace: true },
+    );
+    await world.run(8000);
+  }
+  world.secrets.set("key", 9);
+  await world.call("rollSecret", "key");
+  await world.run(12_000);
+  await t.rejects(world.call("rollbackWithSecrets", "db", 1, true), /one directory/);
 });
