@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
 import { ServiceError } from "../spec/errors.ts";
 import { type Field, Input } from "../spec/field.ts";
-import { ipNetwork, type Route, routeHost } from "../spec/route.ts";
+import { identityHeader, ipNetwork, type Route, routeHost } from "../spec/route.ts";
 import type { SpecWriter } from "./draft.ts";
 import { entryOf, reject, suggestion } from "./problems.ts";
 import { bytes, choice, duration, expected, wholeNumber, words } from "./values.ts";
@@ -37,9 +37,15 @@ const settings: Readonly<Record<string, (value: string, earlier: Options) => Opt
   redirect: (value) => ({ redirect: redirectOf(value) }),
   header: (value, { headers = [] }) => ({ headers: [...headers, headerOf(value)] }),
   "rate-limit": (value) => ({ rateLimit: rateOf(value) }),
-  burst: (value) => ({ burst: wholeNumber(value) }),
+  burst: (value) => ({ burst: wholeNumber(value) || reject("burst must be at least 1") }),
   "forward-auth": (value) => ({ forwardAuth: forwardAuthOf(value) }),
-  "auth-headers": (value) => ({ authHeaders: value.match(/[^\s,]+/g) ?? [] }),
+  "auth-headers": (value) => ({
+    authHeaders: (value.match(/[^\s,]+/g) ?? []).map((name) =>
+      fits(identityHeader, name)
+        ? name
+        : expected("in auth-headers a header name that does not control the connection", name),
+    ),
+  }),
 };
 
 /** `secretOf` gives the cluster's name for a secret that the file names. */
@@ -188,7 +194,9 @@ function rateOf(text: string): NonNullable<Route["rateLimit"]> {
   const [, requests, count, unit] =
     /^([1-9]\d*)r?\/(\d*)(s|sec|seconds?|m|min|minutes?|h|hr|hours?|d|days?)$/i.exec(text) ??
     expected("requests per period, such as 20/m or 100/10s", text);
-  return { requests: Number(requests), periodMs: duration(`${count || 1}${unit![0]!.toLowerCase()}`) };
+  const periodMs = duration(`${count || 1}${unit![0]!.toLowerCase()}`);
+  if (periodMs === 0 || periodMs > duration("24h")) reject("the period of rate-limit must be from 1s to 24h");
+  return { requests: Number(requests), periodMs };
 }
 
 export function forwardAuthOf(text: string): NonNullable<Route["forwardAuth"]> {

@@ -1,8 +1,19 @@
 /** An HTTP route: the requests that the ingress sends to a service, and how. Its texts end up in HAProxy's configuration. */
 import { addressBytes, prefixParts } from "../../network/core/address.ts";
 import { ServiceError } from "./errors.ts";
-import { choice, duration, flag, Input, integer, list, object, text, type ValueOf } from "./field.ts";
-import { labelPattern, secretName } from "./names.ts";
+import {
+  choice,
+  duration,
+  type Field,
+  flag,
+  Input,
+  integer,
+  list,
+  object,
+  text,
+  type ValueOf,
+} from "./field.ts";
+import { fullName, labelPattern, localName, projectOf, secretName } from "./names.ts";
 
 export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
 
@@ -47,6 +58,12 @@ const rateLimit = object({
     .describe("The requests that a client may send at once. Default: `requests`."),
 });
 
+export const identityHeader: Field<string> = text(
+  /^(?!(?:content-length|transfer-encoding|connection|upgrade|host)$)[a-z][a-z0-9-]{0,63}$/i,
+  "a header name that does not control the connection",
+  "Remote-User",
+);
+
 const forwardAuth = object({
   service: text(
     new RegExp(`^${labelPattern}(?:\\.${labelPattern})?$`),
@@ -55,14 +72,7 @@ const forwardAuth = object({
   ).describe("A name without a project is in that of the route"),
   port: integer(1, 65_535).example(4180).describe("The service must have a route to this port"),
   path: text(/^\/[!"$-~]{0,1023}$/, "a path with an optional query, in ASCII", "/oauth2/auth").default("/"),
-  headers: list(
-    text(
-      /^(?!(?:content-length|transfer-encoding|connection|upgrade|host)$)[a-z][a-z0-9-]{0,63}$/i,
-      "a header name that does not control the connection",
-      "Remote-User",
-    ),
-    routeLimits.headers,
-  )
+  headers: list(identityHeader, routeLimits.headers)
     .optional()
     .describe("Copied from its response to the request. Default: those of oauth2-proxy and Authelia."),
 });
@@ -119,6 +129,14 @@ export const route = object(
 export type Route = ValueOf<typeof route>;
 
 /** The options that turn clients away. */
+/** The full name of the service that approves the requests to a route of `service`. */
+export function loginServiceOf(
+  service: string,
+  { service: name }: NonNullable<Route["forwardAuth"]>,
+): string {
+  return fullName(localName(name), projectOf(name.includes(".") ? name : service));
+}
+
 export type Protection = Pick<Route, "allow" | "basicAuth" | "forwardAuth">;
 
 export function protectionOf({ allow, basicAuth, forwardAuth }: Protection): Protection {

@@ -10,7 +10,7 @@ import { goalOf } from "../../services/core/records.ts";
 import { trafficReports } from "../../services/core/requests.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { projectOf } from "../../spec/names.ts";
-import { routeId } from "../../spec/route.ts";
+import { loginServiceOf, routeId } from "../../spec/route.ts";
 import type { Finding } from "./findings.ts";
 
 const failingMsMin = 20_000;
@@ -65,11 +65,17 @@ export function* routeFindings(
     const reports = traffic.get(subject) ?? [];
     const share = failedShare(reports);
     const failingMs = Math.max(0, ...reports.map((each) => each.failingMs));
+    const login = route.forwardAuth && loginServiceOf(service, route.forwardAuth);
+    const isLoginDown = routes.some(
+      (each) =>
+        each.service === login && each.route.port === route.forwardAuth?.port && each.targets.length === 0,
+    );
+    const missing = isLoginDown ? login : targets.length === 0 && service;
     if (share >= failingShare.start && failingMs >= failingMsMin)
       yield {
         ...common,
-        message: `${share === 1 ? "all" : "many"} recent requests to ${subject} have failed${targets.length > 0 ? " with a server error or got no response" : `, because ${service} has no healthy replica`}`,
-        command: targets.length > 0 ? `agent logs ${service}` : `agent service status ${service}`,
+        message: `${share === 1 ? "all" : "many"} recent requests to ${subject} have failed${missing ? `, because ${isLoginDown ? "its login service " : ""}${missing} has no healthy replica` : " with a server error or got no response"}`,
+        command: missing ? `agent service status ${missing}` : `agent logs ${service}`,
         since: wallMs - failingMs,
         holdMs: holdMs.requests,
       };

@@ -38,7 +38,7 @@ const middlewares: Readonly<Record<string, Middleware>> = {
   compress: {
     keys: /^/,
     apply({ route }, options) {
-      if (boolean(labelValue(options, "") || "true")) route.compress = true;
+      if (!/^(false|f|0)$/i.test(labelValue(options, "") ?? "")) route.compress = true;
     },
   },
   ratelimit: {

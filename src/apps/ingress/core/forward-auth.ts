@@ -2,8 +2,7 @@
  * Asks a login service about each request, as Traefik's forwardAuth does. A Lua action sends the check through a Unix socket to the backend of
  * one of that service's routes, so it gets that route's balancing and draining. Only the action sets the variable that admits a request.
  */
-import { fullName, localName, projectOf } from "../../spec/names.ts";
-import type { Route } from "../../spec/route.ts";
+import { loginServiceOf, type Route } from "../../spec/route.ts";
 import { ifHasLua } from "./lua.ts";
 import { backendName, proxyFiles, quoted } from "./names.ts";
 import type { ProxyRoute } from "./state.ts";
@@ -43,9 +42,8 @@ export function planLogins(routes: readonly ProxyRoute[]): Map<Route, LoginPlan>
     const identityHeaders = [...names].filter((name) => !credentialHeaders.includes(name));
     for (const { route } of own) add(route, { identityHeaders });
     for (const route of checked) {
-      const { service: name, port } = route.forwardAuth!;
-      const login = fullName(localName(name), projectOf(name.includes(".") ? name : service));
-      const checker = byService.get(login)?.find((each) => each.route.port === port)?.route;
+      const login = byService.get(loginServiceOf(service, route.forwardAuth!));
+      const checker = login?.find((each) => each.route.port === route.forwardAuth!.port)?.route;
       if (!checker) continue;
       add(route, { checkedBy: backendName(checker) });
       add(checker, { isChecker: true });
@@ -84,6 +82,8 @@ export function forwardAuthRules(route: Route, { checkedBy }: LoginPlan): string
     ".else",
     '.alert "forward-auth needs HAProxy 2.6.12 or later with Lua"',
     ".endif",
+    // The client has left during the check, which is no error of the service.
+    "http-request deny deny_status 400 if { var(txn.checking) -m found }",
     "http-request deny deny_status 503 unless { var(txn.approved) -m found }",
     ...Array.from(
       { length: cookiesMax },
@@ -98,7 +98,7 @@ export function forwardAuthRules(route: Route, { checkedBy }: LoginPlan): string
  * proxy may pass on what its client has sent. A rejection must fit in HAProxy's buffer.
  */
 export function forwardAuthScript(directory: string): string {
-  return String.raw`local timeout_seconds, body_bytes_max, headers_max = 10, 16384, 256
+  return String.raw`local timeout_seconds, bytes_max, lines_max = 10, 16384, 256
 local function set_of(text)
   local set = {}
   for name in text:gmatch("[^,]+") do set[name] = true end
@@ -128,33 +128,42 @@ end
 local function exchange(socket, check)
   socket:settimeout(timeout_seconds)
   if not socket:connect("unix@${directory}/${proxyFiles.sockets}/Login") or not socket:send(check) then return end
-  local status = tonumber((socket:receive("*l") or ""):match("^HTTP/%S+ ([2-5]%d%d)"))
-  local headers = {}
-  for _ = 1, status and headers_max or 0 do
+  local status, headers, room
+  for _ = 1, lines_max do
     local line = socket:receive("*l")
-    if line == "" then
-      local body = status >= 300 and socket:receive(body_bytes_max + 1) or ""
-      return { status = status, headers = headers, body = #body <= body_bytes_max and body or "" }
-    end
-    local name, value = (line or ""):match("^([^:]+): ?(.*)$")
-    if not name then return end
-    name = name:lower()
-    if not not_relayed[name] then
-      headers[name] = headers[name] or {}
-      table.insert(headers[name], value)
+    if not line then return end
+    if not status then
+      status, headers, room = tonumber(line:match("^HTTP/%S+ ([1-5]%d%d)") or ""), {}, bytes_max
+      if not status then return end
+    elseif line ~= "" then
+      local name, value = line:match("^([^:]+): ?(.*)$")
+      if not name then return end
+      name, room = name:lower(), room - #line
+      if not not_relayed[name] then
+        headers[name] = headers[name] or {}
+        table.insert(headers[name], value)
+      end
+    elseif status < 200 then
+      status = nil
+    else
+      local body = status >= 300 and socket:receive(bytes_max + 1) or ""
+      return { status = status, headers = headers, body = #body <= room and body or "" }
     end
   end
 end
 
 core.register_action("forward_auth", { "http-req" }, function(txn, backend, path, copied)
   local socket = core.tcp()
+  txn:set_var("txn.checking", 1)
   local response = exchange(socket, check_of(txn, backend, path))
+  txn:unset_var("txn.checking")
   socket:close()
   if not response then return end
   if response.status >= 300 then return txn:done(response) end
   for name in pairs(set_of(copied)) do
     if name ~= "cookie" or response.headers[name] then txn.http:req_del_header(name) end
     for _, value in ipairs(response.headers[name] or {}) do txn.http:req_add_header(name, value) end
+    if txn.f:req_fhdr_cnt(name) < #(response.headers[name] or {}) then return txn:done({ status = 431 }) end
   end
   for index, cookie in ipairs(response.headers["set-cookie"] or {}) do
     if index <= ${cookiesMax} then txn:set_var("txn.cookie" .. index, cookie) end

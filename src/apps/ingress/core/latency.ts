@@ -3,12 +3,7 @@
  * A map has MILLISECONDS/REQUESTS for each backend. A busy one samples its requests, because a change of a map takes a lock.
  */
 import { digest, proxyFiles } from "./names.ts";
-
-export interface ResponseTimes {
-  readonly waitedMs: number;
-  /** The requests that `waitedMs` is the sum over. */
-  readonly timed: number;
-}
+import type { ResponseTimes } from "./state.ts";
 
 const exactPerSecond = 20;
 const sampleWeight = 64;

@@ -4,7 +4,6 @@ import type { RequestCounts } from "../../../units/core/report.ts";
 import type { ServedCertificate } from "../../certificates/core/served.ts";
 import type { IngressSettings } from "../../spec/ingress.ts";
 import type { ServedRoute } from "../../spec/route.ts";
-import type { ResponseTimes } from "./latency.ts";
 
 /** One version of a secret. Its value never changes. */
 export interface SecretRef {
@@ -49,6 +48,12 @@ export interface RouteCounts {
   readonly serverErrors: number;
   /** The mean time until the response's headers, over the recent requests. */
   readonly latencyMs: number;
+}
+
+export interface ResponseTimes {
+  readonly waitedMs: number;
+  /** The requests that `waitedMs` is the sum over. */
+  readonly timed: number;
 }
 
 /** As the proxy's own host has them. */

@@ -38,7 +38,7 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
-import { assertRoutesFree } from "./routes.ts";
+import { assertLoginsRouted, assertRoutesFree } from "./routes.ts";
 import type { Files } from "./slots/binding.ts";
 import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
@@ -106,6 +106,14 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   assertStandbyPossible(specs, pruned ?? [], cluster.catalog);
   assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
   assertRoutesFree(versions, cluster.catalog, pruned);
+  const deployed = changed.filter(({ action, version }) => action !== "scale" && version.cause === "deploy");
+  if (!facts.isRollback)
+    assertLoginsRouted(
+      deployed.map(({ version }) => version.spec),
+      specs,
+      cluster.catalog,
+      pruned,
+    );
   // A stored version does not say which of its networks were declared external.
   const claiming = facts.isRollback ? [] : versions.map(({ spec }) => spec);
   assertNetworksFree(claiming, facts.application?.sharedNetworks ?? [], cluster.catalog);

@@ -1,16 +1,19 @@
 /** Decides which routes a service serves, and whether a deploy may claim them. */
+
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
 import { blockOf, isBlock } from "../../spec/proxy-labels.ts";
 import {
   ingressPorts,
   isProtected,
+  loginServiceOf,
   protectionOf,
   routeId,
   routeLimits,
   type ServedRoute,
   upstreamOf,
 } from "../../spec/route.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
 import { goalOf, isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
@@ -109,6 +112,35 @@ export function assertRoutesFree(
       "publish",
       `${publisher.spec.name} cannot use port ${ingressPortOf(publisher)}: it serves routes, such as ${id} of ${owner}; use Route= or another port, or remove all routes (for those from labels, run agent ingress set --ignore-labels and deploy again)`,
     );
+}
+
+/** A route without its login service would reject every request. `specs` are all services of the deploy. */
+export function assertLoginsRouted(
+  changed: readonly ServiceSpec[],
+  specs: readonly ServiceSpec[],
+  catalog: Catalog,
+  leaving: readonly string[] = [],
+): void {
+  for (const spec of changed)
+    for (const [index, { forwardAuth, port }] of (spec.routes ?? []).entries()) {
+      if (!forwardAuth) continue;
+      const name = loginServiceOf(spec.name, forwardAuth);
+      const refuse = (cause: string): Error =>
+        invalid(spec, `routes.${index}`, `the login service of ${spec.name} ${cause}`);
+      const state = leaving.includes(name) ? undefined : catalog.state(name);
+      const login = specs.find((each) => each.name === name) ?? (state && catalog.goalVersion(state)?.spec);
+      if (!login)
+        throw refuse(`is ${name}, which does not exist; correct forward-auth=, or deploy that service first`);
+      const routed = login.routes?.find((route) => route.port)?.port;
+      if (!login.routes?.some((route) => route.port === forwardAuth.port))
+        throw refuse(
+          `has no route to port ${forwardAuth.port}; ${routed ? `write forward-auth=${forwardAuth.service}:${routed}/PATH` : `give ${name} a Route to that port`}`,
+        );
+      if (name === spec.name && port === forwardAuth.port && forwardAuth.path === "/")
+        throw refuse(
+          "is its own home page, which would admit everyone; name another service, or the path that checks a login",
+        );
+    }
 }
 
 export function otherVersions(except: readonly string[], catalog: Catalog): Version[] {

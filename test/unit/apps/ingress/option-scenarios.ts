@@ -127,7 +127,10 @@ test("forward-auth passes only what the login service approves", async (t) => {
     else if (headers.cookie === "large") response.writeHead(403).end("x".repeat(100_000));
     else if (headers.cookie === "ann")
       response.writeHead(200, { "x-user": "ann", "x-other": "1", "set-cookie": ["a=1", "b=2"] }).end("ok");
-    else if (headers.cookie !== "hang")
+    else if (headers.cookie === "hints") {
+      response.writeEarlyHints({ link: "</a.css>; rel=preload" });
+      response.end();
+    } else if (headers.cookie !== "hang")
       response.writeHead(302, { location: "/login", "set-cookie": ["c=3", "d=4"] }).end("log in");
   });
   const forwardAuth = { service: "login", port: 8080, path: "/check?a='%$x", headers: ["X-User", "X-Role"] };
@@ -190,6 +193,8 @@ test("forward-auth passes only what the login service approves", async (t) => {
     [[["x-user", "ann"]], 1e6, ["a=1", "b=2"]],
   );
   t.same(identity(await request("https://a.test/public", { headers: forged })), [], "its open route");
+
+  t.equal(await status("https://a.test/", { headers: { cookie: "hints" } }), 200, "an interim response");
 
   const session = connectH2();
   t.teardown(() => session.destroy());
