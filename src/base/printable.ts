@@ -26,3 +26,9 @@ export function printableLines(text: string): string {
 export function escaping(literals: TemplateStringsArray, ...values: readonly (string | number)[]): string {
   return literals.reduce((text, literal, at) => text + printable(String(values[at - 1])) + literal);
 }
+
+/** Removes the codes with which a program sets colours in a terminal. */
+export function withoutColors(text: string): string {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the codes start with ESC.
+  return text.replace(/\x1b\[[\d;]*m/g, "");
+}

@@ -284,7 +284,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     { needs: [web] },
     async (t) => {
       await deploy(h1, "huge", webService("Memory=4000G"), "--detach");
-      const failing = `[Service]\nExecStart=/bin/sh -c 'while :; do printf "${markup} \\\\033[31m%%s\\\\n" $(date +%%s); sleep 0.3; done'\n`;
+      const failing = `[Service]\nExecStart=/bin/sh -c 'while :; do printf "${markup} \\\\033[31m\\\\033[2J%%s\\\\n" $(date +%%s); sleep 0.3; done'\n`;
       await deploy(
         h1,
         "broken",
@@ -317,7 +317,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
         .click();
       const lines = page.getByRole("log", { name: "Log lines", exact: true }).locator("div");
       await lines
-        .filter({ hasText: `${markup} \\u001b[31m` })
+        .filter({ hasText: `${markup} \\u001b[2J` })
         .first()
         .waitFor();
       await lines.nth((await lines.count()) + 1).waitFor();

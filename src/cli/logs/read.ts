@@ -8,7 +8,7 @@ import {
   searchHeader,
 } from "../../apps/logs/core/records.ts";
 import { AgentError } from "../../base/errors.ts";
-import { printable } from "../../base/printable.ts";
+import { printable, withoutColors } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
 
@@ -52,5 +52,5 @@ export async function* readLogs(
 
 /** Keeps tabs, which indent stack traces. */
 export function printableLogText(text: string): string {
-  return text.replace(/\r$/, "").split("\t").map(printable).join("\t");
+  return withoutColors(text).replace(/\r$/, "").split("\t").map(printable).join("\t");
 }

@@ -1,7 +1,9 @@
 /** The live log of a service, a replica or a unit, merged from all hosts. */
+
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../apps/logs/core/records.ts";
+import { withoutColors } from "../../base/printable.ts";
 import { stream } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Empty, Name, Notice, Page } from "../components/layout.tsx";
@@ -86,7 +88,8 @@ function LogStream({ name }: { name: string }): JSX.Element {
   });
   const needle = filter.toLowerCase();
   const shown = (frozen ?? lines ?? []).filter(
-    ({ text, host, unit }) => needle === "" || `${host} ${unit} ${text}`.toLowerCase().includes(needle),
+    ({ text, host, unit }) =>
+      needle === "" || `${host} ${unit} ${withoutColors(text)}`.toLowerCase().includes(needle),
   );
   return (
     <>
@@ -172,7 +175,7 @@ function rowOf(line: Line): JSX.Element {
     <div key={line.id}>
       <time title={new Date(line.time).toLocaleString()}>{clock.format(line.time)}</time>{" "}
       <span class="source">{visible(`${line.host} ${line.unit.replace(/\.service$/, "")}`)}</span>{" "}
-      {visible(line.text)}
+      {visible(withoutColors(line.text))}
     </div>
   );
   rows.set(line, row);

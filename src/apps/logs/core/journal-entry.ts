@@ -57,11 +57,11 @@ function textOf(value: unknown): string {
   return typeof value[0] === "number" ? Buffer.from(value).toString("utf8") : value.map(textOf).join("\n");
 }
 
-/** For `journalctl --grep`, which matches bytes with PCRE2 and knows the case only of ASCII letters. */
+/** For `journalctl --grep`, which matches bytes with PCRE2 and knows the case only of ASCII letters. Colour codes may interrupt the text. */
 export function journalPattern(text: string): string {
   const bytesOf = (part: string): string => Buffer.from(part).toString("hex").replace(/../g, "\\x$&");
   return Array.from(text, (char) => {
     const forms = new Set(char < "\x80" ? char : [char, char.toLowerCase(), char.toUpperCase()]);
     return forms.size > 1 ? `(?:${[...forms].map(bytesOf).join("|")})` : bytesOf(char);
-  }).join("");
+  }).join(String.raw`(?:\x1b\[[\d;]*m)*`);
 }

@@ -1,5 +1,7 @@
 /** The log routes respond with one JSON record per line. An empty line is a heartbeat. */
+
 import { parseLimitedJson } from "../../../base/json.ts";
+import { withoutColors } from "../../../base/printable.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 
 export const logLimits = {
@@ -71,7 +73,7 @@ export function matcherOf({
   return ({ time, text }) =>
     time >= since &&
     Math.floor(time) <= until &&
-    (needle === undefined || text.toLowerCase().includes(needle));
+    (needle === undefined || withoutColors(text).toLowerCase().includes(needle));
 }
 
 /** Throws ServiceError. */

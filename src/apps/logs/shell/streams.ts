@@ -218,7 +218,7 @@ function grantedName(typed: string, grant: Grant, all: ReadonlySet<string>): str
   if (hasProject(project, services)) return `project:${project}`;
   throw new ServiceError(
     "services.not-found",
-    `service ${JSON.stringify(typed.slice(0, 256))} not found in ${grant.projects.join(", ")}; run agent service list`,
+    `${project === typed ? "service" : "project"} ${JSON.stringify(project.slice(0, 256))} not found in ${grant.projects.join(", ")}; run agent service list`,
   );
 }
 

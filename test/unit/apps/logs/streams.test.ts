@@ -5,10 +5,12 @@ import { text } from "node:stream/consumers";
 import fastify from "fastify";
 import { type Test, test } from "tap";
 import { serveRoutes } from "../../../../src/api/serve-routes.ts";
+import { journalPattern } from "../../../../src/apps/logs/core/journal-entry.ts";
 import {
   LineSplitter,
   type LogLine,
   logLimits,
+  matcherOf,
   parseHostRecord,
 } from "../../../../src/apps/logs/core/records.ts";
 import { Tail } from "../../../../src/apps/logs/core/tail.ts";
@@ -228,4 +230,10 @@ test("a host that sends more than a request may return is cut off", async (t) =>
     "no logs from b: it sent more lines than a request may return",
     "a 2",
   ]);
+});
+
+test("colour codes do not hide a line from a search", async (t) => {
+  const text = "\x1b[1;31mERROR\x1b[0m: disk";
+  t.ok(matcherOf({ since: 0, grep: "error: d" })({ time: 1, text }));
+  t.match(text, new RegExp(journalPattern("error: d"), "i"));
 });
