@@ -260,6 +260,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   // A log route responds with 404 for an unknown unit, like a missing route, but with 400 for a bad query.
   const pathOf = (route) =>
     route
+      .replace("projects/:name/rollback", "projects/pr-0/rollback")
       .replace("volumes/:id", "volumes/db.shop%2Fdata")
       .replace(":id", worker.machineId)
       .replace(/:name|\*/, "none.service") + (route.includes("logs/") ? "?lines=x" : "");
@@ -530,6 +531,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       [403, ci, "POST", "/argosy/v1/projects/blog/stop", {}],
       [403, ci, "PUT", "/argosy/v1/projects/blog/state", { stopped: true }],
       [403, ci, "DELETE", "/argosy/v1/projects/blog"],
+      [403, ci, "GET", "/argosy/v1/projects/blog/rollback"],
       [403, ci, "POST", "/argosy/v1/projects/blog/backup", {}],
       [404, ci, "GET", "/argosy/v1/logs/argosy-ingress"],
       [403, ci, "DELETE", "/argosy/v1/images/blog-web"],

@@ -212,7 +212,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
     const needsInit =
       ["Security", "Upgrades", "Volumes", "Images"].includes(tags[0]) ||
       /secrets|certificates\/ca|rotate-keys/.test(path);
-    if (method !== "GET" || isInternal || needsInit) continue;
+    if (method !== "GET" || isInternal || needsInit || path.endsWith("/rollback")) continue;
     const filled = key.replace(/(\w+)\/\{\w+\}/, (_, kind) => `${kind}/${values[kind]}`);
     await call(
       filled + (queries[path] ?? ""),
@@ -221,6 +221,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
     );
   }
 
+  await call(`GET ${v1}/services/web/rollback?version=1`);
   await call(`POST ${v1}/services/web/rollback`, { version: 1 });
   await deployed();
   await call(`POST ${v1}/rebalance`);
@@ -231,6 +232,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/deploys`, {
     services: [service("tool.shop", { project: "shop", rollout: { healthyForMs: 60_000 } })],
   });
+  await call(`GET ${v1}/projects/shop/rollback`);
   await call(`POST ${v1}/projects/shop/rollback`);
   await until(
     "it is rolled back",

@@ -98,6 +98,8 @@ export interface Described {
   readonly event?: ((request: never, response: never) => ChangeNotes) | null;
   /** A response with status 409 does not mean that nothing was changed. */
   readonly changesOnConflict?: true;
+  /** A request whose body has `dryRun` changes nothing. */
+  readonly hasDryRun?: true;
 }
 
 /** By the URL pattern that the router matched, never by the text of the request. Undefined for an undeclared route. */

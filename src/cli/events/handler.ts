@@ -1,11 +1,12 @@
 /** `agent events`: long-polls for the events after a cursor. */
 
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
-import { localName, projectOf } from "../../apps/spec/names.ts";
+import { defaultProject, localName, projectOf } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
+import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { timeText, wantsJson } from "../output.ts";
 import { periodOf } from "../period.ts";
 import { throughOutage } from "../response-errors.ts";
@@ -29,8 +30,12 @@ export const handleEvents: Handler = async (given, terminal) => {
       ? `${JSON.stringify(event)}\n`
       : escaping`${timeText(event.time)}  ${event.service || (event.project ?? "cluster")}  ${event.message}\n`;
   let page = await client.call("GET /argosy/v1/events", { query: filter });
-  if (service !== undefined && page.events.length === 0 && !given.flag("follow"))
-    await client.call("GET /argosy/v1/services/:name", ofService(service));
+  if (page.events.length === 0 && !given.flag("follow")) {
+    // These fail for a wrong name.
+    if (service !== undefined) await client.call("GET /argosy/v1/services/:name", ofService(service));
+    else if (project !== undefined && project !== defaultProject)
+      await unlessTooOld(client.call("GET /argosy/v1/projects/:name", { params: { name: project } }));
+  }
   for (;;) {
     terminal.out(page.events.filter(isWanted).map(lineOf).join(""));
     if (!given.flag("follow")) return 0;

@@ -89,15 +89,19 @@ export function changeNotes(
   { result, status = 200, hasFailed = false }: { result?: unknown; status?: number; hasFailed?: boolean },
 ): readonly ChangeNote[] {
   if (!access?.event) return [];
-  const request = { params, query, body: parsed(body) };
-  if (fieldsOf(request.body).dryRun === true) return [];
-  if (hasFailed || status >= 500 || (status === 409 && access.changesOnConflict)) {
-    const message = `${action}, which failed but may have taken effect, sent`;
-    return [{ message, ...(!access.roles.includes("operator") && { adminsOnly: true }) }];
+  if (access.hasDryRun && fieldsOf(body).dryRun === true) return [];
+  const adminsOnly = !access.roles.includes("operator") && { adminsOnly: true as const };
+  if (hasFailed || status >= 500)
+    return [{ message: `${action}, which failed but may have taken effect, sent`, ...adminsOnly }];
+  if (status >= 300 && !(status === 409 && access.changesOnConflict)) return [];
+  try {
+    const notes = access.event({ params, query, body } as never, parsed(result) as never);
+    const all = typeof notes === "string" ? [{ message: notes }] : [notes].flat();
+    return status < 300 ? all : all.map((note) => ({ ...note, message: `${note.message}, with an error,` }));
+  } catch {
+    // The change has been made, so the response and the audit log must not depend on its description.
+    return [{ message: `${action} sent`, ...adminsOnly }];
   }
-  if (status >= 300) return [];
-  const notes = access.event(request as never, parsed(result) as never);
-  return typeof notes === "string" ? [{ message: notes }] : [notes].flat();
 }
 
 function fieldsOf(value: unknown): Fields {

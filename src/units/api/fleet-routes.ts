@@ -14,7 +14,9 @@ import {
 } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { drainingKey } from "../core/report.ts";
+import { firstJson, lowerCased, textOf } from "./json-body.ts";
 import { pageSize } from "./page.ts";
+import { readPatch } from "./patch-machines.ts";
 import { machine, options, state, unit, unitName, unitState } from "./schemas.ts";
 
 /** Matches the routes of the API under both of its prefixes. */
@@ -62,7 +64,8 @@ export const fleetRoutes = {
       body: object({ name: optional(unitName), desiredState: optional(state), options }),
       response: null,
       statuses: [201, 204],
-      event: ({ params, body }) => `unit ${params.name} set to ${body.desiredState ?? "inactive"}`,
+      event: ({ params, body }) =>
+        `unit ${params.name} set to ${textOf(lowerCased(firstJson(String(body)), "unit"), "desiredstate") || "inactive"}`,
       errors: {
         409: "The request conflicts with the stored unit",
         415: "The content type is not application/json",
@@ -95,12 +98,9 @@ export const fleetRoutes = {
       response: null,
       statuses: [204],
       event: ({ body }) =>
-        [body ?? []].flat().map(({ op, path }) => {
-          const [, machine, , key] = path.split("/");
-          return {
-            message: `metadata ${key} of the machine ${machine} ${op === "remove" ? "removed" : "set"}`,
-          };
-        }),
+        readPatch(String(body)).map(({ machine, key, value }) => ({
+          message: `metadata ${key} of the machine ${machine} ${value === "" ? "removed" : "set"}`,
+        })),
     }),
     route("GET /fleet/v1/state", {
       summary: "List the systemd states of units",

@@ -21,7 +21,7 @@ export async function patchMachines(
 }
 
 /** All operations, or an Error with the text of a 400 for the first one that is none. */
-function readPatch(text: string): MetadataChange[] {
+export function readPatch(text: string): MetadataChange[] {
   const value = firstJson(text);
   if (value === null) return [];
   if (!Array.isArray(value)) throw new Error("request body must be a list of operations");

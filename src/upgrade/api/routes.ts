@@ -52,6 +52,7 @@ export const upgradeRoutes = {
       bodyLimit,
       body: schemas.startRequest,
       response: schemas.upgrade,
+      hasDryRun: true,
       event: () => "upgrade started",
       async handle(request, { operations }) {
         const { skip = [], timeoutMs = schemas.timeoutDefaultMs, dryRun = false } = request.body;

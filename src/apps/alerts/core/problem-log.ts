@@ -39,9 +39,10 @@ export class ProblemLog {
       const { id, since } = problem;
       if (!holds.has(id) || !this.#isNews(problem)) continue;
       const at = foundAt.get(id) ?? now;
-      const hasWorsened = this.#open.has(id) && problem.kind !== "rollout-failed";
+      // A failed rollout is dated by its start.
+      const isDatedEarlier = this.#open.has(id) || problem.kind === "rollout-failed";
       if (now - at < holds.get(id)!) this.#foundAt.set(id, at);
-      else entries.push(entryOf(problem, hasWorsened ? wallMs : since));
+      else entries.push(entryOf(problem, isDatedEarlier ? Math.max(since, wallMs) : since));
     }
     for (const [id, entry] of this.#open) {
       if (holds.has(id) || undecided.has(id)) continue;
@@ -61,7 +62,7 @@ export class ProblemLog {
     if (kind === "standby-failover") return false;
     if (!open) return true;
     return kind === "rollout-failed"
-      ? since !== open.time
+      ? since > open.time
       : severity === "critical" && open.problem!.severity !== severity;
   }
 

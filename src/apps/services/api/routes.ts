@@ -99,6 +99,7 @@ export const serviceRoutes = {
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),
       errors: { 409: conflict[409] },
+      hasDryRun: true,
       event: (_request, response) =>
         serviceNotes(response, ({ action, version }) =>
           action === "scale" ? "scaled in a deploy" : `deploy of version ${version} started`,

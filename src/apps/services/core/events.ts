@@ -50,13 +50,18 @@ export function eventRedactions(registry: Registry): Init<TxnRequest>[] {
   });
 }
 
-/** Both lists keep their order, whatever a clock has done. An event that is in both appears once. */
+/** Both lists keep their order, whatever a clock has done. An event that is in both appears once, and none of `sent` again. */
 export function withTimeline(
   recent: readonly ServiceEvent[],
   entries: readonly TimelineEntry[],
+  sent: readonly ServiceEvent[] = [],
 ): ServiceEvent[] {
-  const kept = entries.toSorted((a, b) => a.time - b.time).map(eventOfEntry);
   const idOf = ({ time, service, message }: ServiceEvent): string => `${time} ${service} ${clipped(message)}`;
+  const sentIds = new Set(sent.map(idOf));
+  const kept = entries
+    .toSorted((a, b) => a.time - b.time)
+    .map(eventOfEntry)
+    .filter((each) => !sentIds.has(idOf(each)));
   const ids = new Set(kept.map(idOf));
   const merged: ServiceEvent[] = [];
   let next = 0;

@@ -90,9 +90,22 @@ export class EventFeed {
         (service === undefined || (entry.service ?? service) === service) &&
         (!entry.adminsOnly || query.isAdmin === true),
     );
+    const all = eventsAfter(registry, 0, service).events;
+    // Without this, a misspelt name would get the events of its project instead of an error.
+    const isKnown =
+      service === undefined ||
+      all.length > 0 ||
+      serviceNames(registry).has(service) ||
+      entries.some((entry) => entry.service === service);
     const isOpenEnded = after === 0 && query.since === undefined;
     return {
-      events: withTimeline(recent, isOpenEnded ? entries.slice(-defaultEntries) : entries),
+      events: isKnown
+        ? withTimeline(
+            recent,
+            isOpenEnded ? entries.slice(-defaultEntries) : entries,
+            all.slice(0, all.length - events.length),
+          )
+        : [],
       cursor: Math.max(cursor, through),
     };
   }

@@ -51,6 +51,8 @@ export class TimelineStore {
   readonly #queue: { readonly key: string; readonly value: string }[] = [];
   readonly #writes = new SharedRun(() => this.#write());
   #loop: TaskLoop | null = null;
+  /** Clients read the whole timeline one at a time, which bounds the memory. */
+  #scans: Promise<void> = Promise.resolve();
   #added = 0;
   #pruned = { added: 0, at: Number.NEGATIVE_INFINITY };
   #revision = 0;
@@ -99,7 +101,14 @@ export class TimelineStore {
   }
 
   /** In the order in which they were written. By default it needs no quorum. Rejects with KvError. */
-  async read(
+  read(selection: Selection, accepts: (entry: TimelineEntry) => boolean): Promise<TimelineEntry[]> {
+    if (selection.after || selection.isLinearizable) return this.#read(selection, accepts);
+    const result = this.#scans.then(() => this.#read(selection, accepts));
+    this.#scans = Promise.allSettled([result]).then(() => {});
+    return result;
+  }
+
+  async #read(
     { since = 0, after = 0, through = 0, isLinearizable = false }: Selection,
     accepts: (entry: TimelineEntry) => boolean,
   ): Promise<TimelineEntry[]> {

@@ -79,6 +79,7 @@ export const volumeRoutes = {
         },
         { to: "h2" },
       ),
+      hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("move", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("move", params.id, body, connectionUser(raw.socket)),
@@ -88,6 +89,7 @@ export const volumeRoutes = {
       description: "The previous data is kept. If its host is down, the replica starts on another.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
+      hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("reset", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("reset", params.id, body, connectionUser(raw.socket)),
@@ -101,6 +103,7 @@ export const volumeRoutes = {
         { copy: where(integer(1, "The ID of the kept copy"), { minimum: 1 }), to, dryRun },
         { copy: 1 },
       ),
+      hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("revert", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("revert", params.id, body.copy, body, connectionUser(raw.socket)),
@@ -118,6 +121,7 @@ export const volumeRoutes = {
         },
         {},
       ),
+      hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("promotion", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("promote", params.id, body, connectionUser(raw.socket)),
@@ -128,6 +132,7 @@ export const volumeRoutes = {
         "Send the archive with PUT /argosy/v1/volume-uploads/TASK within a minute. The previous data is kept.",
       ...starting,
       body: closed({ to, dryRun }, { to: "h2" }),
+      hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("import", volumes),
       handle: ({ params, body, raw }, { volumes }) =>
         volumes.leader.call("import", params.id, body, connectionUser(raw.socket)),

@@ -1,9 +1,11 @@
 import { test } from "tap";
 import { routeGroups } from "../../../../src/agent/routes.ts";
+import { withTimeline } from "../../../../src/apps/services/core/events.ts";
 import { EventFeed } from "../../../../src/apps/services/shell/event-feed.ts";
 import { expiredKeys, keyOf, timelineLimits } from "../../../../src/apps/timeline/core/entries.ts";
 import { TimelineStore } from "../../../../src/apps/timeline/shell/store.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { changeNotes } from "../../../../src/trust/core/audit.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
 import { servicesWorld } from "../../../support/services-world.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
@@ -86,7 +88,7 @@ test("the feed shows each role and each filter its own part", async (t) => {
     ["service project", {}, { projects: ["sh*"] }],
     ["", { project: "blog" }, { projects: ["shop"] }],
     ["service project", { service: "web.shop" }],
-    ["project", { service: "db.shop" }],
+    ["", { service: "typo.shop" }],
     ["project cluster", { since: 2, until: 4 }],
   ])
     t.equal((await page(query, grant)).events.map(({ user }) => user).join(" "), expected);
@@ -94,4 +96,30 @@ test("the feed shows each role and each filter its own part", async (t) => {
   timeline.add([change(0, "late")]);
   await timeline.settle();
   t.match((await next).events, [{ service: "", message: "changed by late", kind: "change" }]);
+});
+
+test("a follower gets an event once, although the timeline has it later than the recent events", async (t) => {
+  const event = { time: 1, service: "web", message: "removed" };
+  t.same(withTimeline([], [{ ...event, kind: "change" }], [event]), []);
+});
+
+test("no body hides a change, or fails its request", async (t) => {
+  const routes = routeGroups.flatMap((group) => group.routes);
+  const notes = (key, body, status = 200) =>
+    changeNotes(
+      routes.find((route) => route.key === key),
+      key,
+      { params: { name: "a" }, query: {}, body },
+      { status },
+    ).map(({ message }) => message);
+  t.same(notes("PUT /fleet/v1/units/:name", '{"DesiredState": "launched", "dryRun": true} x'), [
+    "unit a set to launched",
+  ]);
+  t.same(notes("PATCH /fleet/v1/machines", '[{"Op": "remove", "PATH": "/m/metadata/k"}]'), [
+    "metadata k of the machine m removed",
+  ]);
+  t.same(notes("PUT /argosy/v1/secrets/:name", { dryRun: true }), ["secret a updated"]);
+  t.same(notes("PUT /argosy/v1/secrets/:name", {}, 409), ["secret a updated, with an error,"]);
+  t.same(notes("POST /argosy/v1/deploys", { dryRun: true }), []);
+  t.same(notes("POST /argosy/v1/deploys", {}), ["POST /argosy/v1/deploys sent"]);
 });
