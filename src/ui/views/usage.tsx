@@ -183,6 +183,7 @@ export function UsageCharts({ title = "Usage", of, usage, mayOperate }: ChartsPr
                     <span class="muted">Drag across a chart, or</span>
                     <button
                       type="button"
+                      aria-expanded={selected !== null}
                       onClick={() => setSelected({ since: times[0]!, until: Date.now() })}
                     >
                       Select a period
