@@ -15,10 +15,10 @@ test("ipip", { timeout: 0 }, async (t) => {
   const cluster = await Cluster.boot(t);
   const { overlay } = cluster;
   const [h1, h2] = cluster.hosts;
-  const configure = (options: object) =>
+  const configure = (options: object, more = {}) =>
     cluster.agent(
       "net config set -",
-      JSON.stringify({ Network: network, Backend: { Type: "ipip", ...options } }),
+      JSON.stringify({ Network: network, Backend: { Type: "ipip", ...options }, ...more }),
     );
   const routesUse = (name: string) =>
     eventually(`all routes use ${name}`, async () => {
@@ -52,7 +52,9 @@ test("ipip", { timeout: 0 }, async (t) => {
   await cluster.step("control: the checks for plaintext find it", async (t) => {
     const [first, second] = cluster.pods;
     t.same(await capturePing(h1, "pod", second.inside), { replied: true, plaintext: true }, "in the tunnel");
-    t.ok(await plainPingArrives(second), "inbound, from outside the overlay");
+    t.notOk(await plainPingArrives(second), "the ingress filter drops packets from outside the overlay");
+    await configure({}, { AllowFrom: ["0.0.0.0/0"] });
+    await eventually("they arrive with AllowFrom", () => plainPingArrives(second));
     t.ok(await plainPingArrives(second, first.inside), "inbound, with a container's source address");
     await withoutDevice(h2, device, async () => {
       for (const source of ["pod", "host"] as const)
