@@ -17,7 +17,14 @@ import {
 import { type Route, routeId, routeProblem } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Cluster } from "./observe.ts";
-import { ingressPortOf, otherVersions, ownersOf, type Placed, routesFeature } from "./routes.ts";
+import {
+  ingressPortOf,
+  loginProblem,
+  otherVersions,
+  ownersOf,
+  type Placed,
+  routesFeature,
+} from "./routes.ts";
 
 interface Routed {
   readonly specs: readonly ServiceSpec[];
@@ -137,5 +144,26 @@ function addRoutes(
     ([reason, group]) =>
       `the proxy labels of ${group.map(({ name }) => name).join(", ")} are not used: ${reason}`,
   );
-  return { specs: routed, notes: [...causes, ...notes] };
+  return blockFailedLogins(
+    { specs: routed, notes: [...causes, ...notes] },
+    new Set([...labelled.values()].flat()),
+  );
+}
+
+/** Labels name a login service of the same files, whose own routes may not have been used. */
+function blockFailedLogins({ specs, notes }: Routed, fromLabels: ReadonlySet<Route>): Routed {
+  const added: string[] = [];
+  const checked = specs.map((spec) => {
+    const routes = spec.routes?.map((route) => {
+      const problem =
+        fromLabels.has(route) &&
+        loginProblem(spec.name, route, (name) => specs.find((each) => each.name === name));
+      if (problem) added.push(`${routeId(route)} is blocked, because its login service ${problem}`);
+      return problem ? blockOf(route) : route;
+    });
+    return routes ? { ...spec, routes } : spec;
+  });
+  if (added.length === 0) return { specs, notes };
+  // A blocked route may have led to another login service.
+  return blockFailedLogins({ specs: checked, notes: [...notes, ...added] }, fromLabels);
 }

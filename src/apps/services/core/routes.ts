@@ -8,6 +8,7 @@ import {
   isProtected,
   loginServiceOf,
   protectionOf,
+  type Route,
   routeId,
   routeLimits,
   type ServedRoute,
@@ -122,25 +123,31 @@ export function assertLoginsRouted(
   leaving: readonly string[] = [],
 ): void {
   for (const spec of changed)
-    for (const [index, { forwardAuth, port }] of (spec.routes ?? []).entries()) {
-      if (!forwardAuth) continue;
-      const name = loginServiceOf(spec.name, forwardAuth);
-      const refuse = (cause: string): Error =>
-        invalid(spec, `routes.${index}`, `the login service of ${spec.name} ${cause}`);
-      const state = leaving.includes(name) ? undefined : catalog.state(name);
-      const login = specs.find((each) => each.name === name) ?? (state && catalog.goalVersion(state)?.spec);
-      if (!login)
-        throw refuse(`is ${name}, which does not exist; correct forward-auth=, or deploy that service first`);
-      const routed = login.routes?.find((route) => route.port)?.port;
-      if (!login.routes?.some((route) => route.port === forwardAuth.port))
-        throw refuse(
-          `has no route to port ${forwardAuth.port}; ${routed ? `write forward-auth=${forwardAuth.service}:${routed}/PATH` : `give ${name} a Route to that port`}`,
-        );
-      if (name === spec.name && port === forwardAuth.port && forwardAuth.path === "/")
-        throw refuse(
-          "is its own home page, which would admit everyone; name another service, or the path that checks a login",
-        );
+    for (const [index, route] of (spec.routes ?? []).entries()) {
+      const problem = loginProblem(spec.name, route, (name) => {
+        const state = leaving.includes(name) ? undefined : catalog.state(name);
+        return specs.find((each) => each.name === name) ?? (state && catalog.goalVersion(state)?.spec);
+      });
+      if (problem) throw invalid(spec, `routes.${index}`, `the login service of ${spec.name} ${problem}`);
     }
+}
+
+/** Completes "the login service ...". */
+export function loginProblem(
+  service: string,
+  { forwardAuth, port }: Route,
+  specOf: (name: string) => ServiceSpec | undefined,
+): string | undefined {
+  if (!forwardAuth) return undefined;
+  const name = loginServiceOf(service, forwardAuth);
+  const login = specOf(name);
+  if (!login) return `is ${name}, which does not exist; correct forward-auth=, or deploy that service first`;
+  const routed = login.routes?.find((route) => route.port)?.port;
+  if (!login.routes?.some((route) => route.port === forwardAuth.port))
+    return `has no route to port ${forwardAuth.port}; ${routed ? `write forward-auth=${forwardAuth.service}:${routed}/PATH` : `give ${name} a Route to that port`}`;
+  if (name === service && port === forwardAuth.port && forwardAuth.path === "/")
+    return "is its own home page, which would admit everyone; name another service, or the path that checks a login";
+  return undefined;
 }
 
 export function otherVersions(except: readonly string[], catalog: Catalog): Version[] {

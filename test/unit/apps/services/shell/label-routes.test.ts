@@ -112,3 +112,17 @@ test("passwords leave the labels, and change without a restart", async (t) => {
   );
   t.match(JSON.stringify(world.cluster().catalog.version("web", 3).spec), "HASH2");
 });
+
+test("labels whose login service has lost its route are blocked, and the deploy goes on", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  const guarded = { ...route("/admin"), forwardAuth: { service: "login", port: 8080, path: "/" } };
+  const labelRoutes = [
+    { service: "web", routes: [guarded] },
+    { service: "login", routes: [route("/")] },
+  ];
+  const specs = [spec("front", "good", { routes: [route("/")] }), spec("login"), spec("web")];
+  const { notes } = await world.call("deploy", specs, false, {}, { replace: true, labelRoutes });
+  await world.pass();
+  t.same(world.endpoints("web").routes, [block]);
+  t.match(notes.join("\n"), /a.test\/admin is blocked, because its login service has no route/);
+});
