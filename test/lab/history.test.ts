@@ -130,7 +130,7 @@ test("last night", { skip }, async (t) => {
     const before = new Date().toISOString();
     await deployAs(
       "ann",
-      'echo "FATAL: Über-table is missing on $$(hostname)"; test "$$(hostname)" != h2 || seq 12000',
+      'echo "FATAL: Über-table is missing on $$(hostname)"; test "$$(hostname)" != h2 || { seq 11999; echo "\\x1b[31mred\\x1b[0m alert"; }',
     );
     const shipped = () => attempt(outside, search.replace("shop@", "blog@"));
     await until("h3's line has been shipped", async () => (await shipped()).stdout.includes("missing on h3"));
@@ -156,6 +156,7 @@ test("last night", { skip }, async (t) => {
     const lines = await as("bob", `logs -p blog ${period} --grep 'fatal: über'`);
     t.same(lines.match(/missing on h\d/g).sort(), ["missing on h1", "missing on h2"]);
     t.equal(await as("bob", `logs site.blog ${period}`).then((text) => text.split("\n").length), 12_002);
+    t.match(await as("bob", "logs site.blog --grep 'red alert'"), /h2 \| red alert$/m, "a line with colours");
     t.match((await shipped()).stdout, "missing on h3", "the lost host's line");
 
     t.match(

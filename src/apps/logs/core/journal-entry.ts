@@ -1,4 +1,4 @@
-/** Reads one line of `journalctl --output json` (https://systemd.io/JOURNAL_EXPORT_FORMATS/). */
+/** Turns an entry of the journal into log lines (https://systemd.io/JOURNAL_EXPORT_FORMATS/). */
 import { jsonObjectOf, type LogLine, shortened } from "./records.ts";
 import { covers, type LogTarget } from "./target.ts";
 
@@ -26,23 +26,37 @@ export interface JournalEntry {
   readonly lines: readonly LogLine[];
 }
 
-/** Without `system`, the routine messages of systemd and podman are left out. */
+export type JournalFields = Readonly<Record<string, unknown>>;
+
+/** Reads one line of `journalctl --output json`. */
 export function parseJournalEntry(json: string, target: LogTarget, system: boolean): JournalEntry | null {
   const fields = jsonObjectOf(json);
-  const { __CURSOR: cursor, MESSAGE: message } = fields;
-  const time = Number(fields.__REALTIME_TIMESTAMP) / 1000;
+  const [cursor, time] = [fields.__CURSOR, timeOf(fields)];
   if (typeof cursor !== "string" || Number.isNaN(time)) return null;
+  return { cursor, time, lines: linesOf(fields, target, system) };
+}
+
+function timeOf(fields: JournalFields): number {
+  return Number(fields.__REALTIME_TIMESTAMP) / 1000;
+}
+
+/** Without `system`, the routine messages of systemd and podman are left out. */
+export function linesOf(fields: JournalFields, target: LogTarget, system: boolean): LogLine[] {
+  const time = timeOf(fields);
   const unit = unitFields
     .map((field) => fields[field])
     .find((name): name is string => typeof name === "string" && covers(target, name));
-  if (unit === undefined || (!system && isRoutine(fields))) return { cursor, time, lines: [] };
+  if (unit === undefined || Number.isNaN(time) || (!system && isRoutine(fields))) return [];
   const dropped = Number(fields.N_DROPPED);
-  const loss = `[${dropped} lines were dropped by journald's rate limit; raise LogRateLimitBurst= in [Service]]`;
-  const texts = (dropped > 0 ? loss : textOf(message)).replace(/\n$/, "").split("\n", 1000);
-  return { cursor, time, lines: texts.map((text) => ({ time, unit, text: shortened(text) })) };
+  const message =
+    dropped > 0
+      ? `[${dropped} lines were dropped by journald's rate limit; raise LogRateLimitBurst= in [Service]]`
+      : textOf(fields.MESSAGE);
+  const texts = message.includes("\n") ? message.replace(/\n$/, "").split("\n", 1000) : [message];
+  return texts.map((text) => ({ time, unit, text: shortened(text) }));
 }
 
-function isRoutine(fields: Readonly<Record<string, unknown>>): boolean {
+function isRoutine(fields: JournalFields): boolean {
   if (fields.PODMAN_EVENT !== undefined) return true;
   return (
     (fields._PID === "1" || fields.SYSLOG_IDENTIFIER === "conmon") &&

@@ -2,6 +2,7 @@
  * Reads the journal. A scan returns the newest entries after the cursor, and `journalctl --follow` continues from there. That expands a
  * unit pattern only once and cannot skip a flood, so it is replaced after another scan if the units change or its output is too much.
  */
+
 import { existsSync } from "node:fs";
 import type { Clock } from "../../../base/ports.ts";
 import type { Steps } from "../../../base/steps.ts";
@@ -13,8 +14,10 @@ import {
   type JournalEntry,
   journalFields,
   journalPattern,
+  linesOf,
   parseJournalEntry,
 } from "../core/journal-entry.ts";
+import { ExportParser } from "../core/journal-export.ts";
 import { journalBehindWarning, journalWaitMs, type LogLine, type LogQuery } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
 import { JournalFollower } from "./journal-follower.ts";
@@ -35,8 +38,6 @@ interface Scan extends LogBatch {
 const timeoutMs = 30_000;
 /** ENODATA, for a pattern that matches no unit. */
 const noUnit = "No data available";
-/** A search leaves out a larger entry. journald splits the output of a unit at 48 KiB. */
-const entryCharactersMax = 1024 * 1024;
 /** Room for the entries of a few starts and stops. */
 const spareEntries = 100;
 /** An entry has the time at which journald stored it, so a log whose newest entry is older than this has no queue. */
@@ -86,7 +87,7 @@ export class JournalReader implements LogReader {
   async *search({ until, grep }: LogQuery, signal: AbortSignal): AsyncGenerator<readonly LogLine[]> {
     const isRecent = until === undefined || this.#modules.clock.wallMs() - until < activeMs;
     const isBehind = isRecent && !(await this.#sync());
-    const flags = [...this.#selection(), ...this.#sinceFlags()];
+    const flags = [...this.#selection("export"), ...this.#sinceFlags()];
     if (until !== undefined) flags.push(`--until=@${((until + 1) / 1000).toFixed(6)}`);
     const filter = grep ? [`--grep=${journalPattern(grep)}`, "--case-sensitive=false"] : [];
     let problem = yield* this.#stream([...flags, ...filter], signal);
@@ -103,16 +104,14 @@ export class JournalReader implements LogReader {
       signal: AbortSignal.any([signal, stop.signal]),
     });
     const isOwn = this.#ownUnits();
-    let rest = "";
+    const parser = new ExportParser();
     try {
-      for await (const chunk of program.stdout.setEncoding("utf8")) {
-        const entries = `${rest}${chunk}`.split("\n");
-        rest = entries.pop()!;
-        if (rest.length > entryCharactersMax) rest = "";
-        const lines = entries.flatMap(
-          (json) => parseJournalEntry(json, this.#target, this.#system)?.lines ?? [],
-        );
-        yield lines.filter(({ unit }) => isOwn(unit));
+      for await (const chunk of program.stdout) {
+        const lines: LogLine[] = [];
+        for (const fields of parser.push(chunk))
+          for (const line of linesOf(fields, this.#target, this.#system))
+            if (isOwn(line.unit)) lines.push(line);
+        yield lines;
       }
       const { status, errors } = await program.ended;
       if (status === null) return "it was killed";
@@ -161,10 +160,10 @@ export class JournalReader implements LogReader {
     await follower?.start({ flags, charactersMax: 2 * bytes, signal }, commands);
   }
 
-  #selection(): string[] {
+  #selection(format: "json" | "export" = "json"): string[] {
     const target = this.#target;
     return [
-      ...["--quiet", "--all", "--output=json", `--output-fields=${journalFields.join()}`],
+      ...["--quiet", "--all", `--output=${format}`, `--output-fields=${journalFields.join()}`],
       `--unit=${"unit" in target ? target.unit : `${"project" in target ? `*.${target.project}` : target.service}@[0-9]*.service`}`,
     ];
   }
