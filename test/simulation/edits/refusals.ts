@@ -40,6 +40,13 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
     ({ command, model }) =>
       moves(command) && sourcesOf(model.files.flatMap(({ services }) => services)).some(isPath),
   ],
+  "volumes from different backups": [
+    /no backup has all of/,
+    ({ command, model }) =>
+      command.type === "restore" &&
+      model.files.length > 1 &&
+      model.files.some(({ services }) => services.some(({ mounts }) => mounts.length > 1)),
+  ],
   "reader on a lost host": [
     /because of the read-only mounts/,
     ({ command, hasFault }) => command.type === "restore" && hasFault,
