@@ -44,6 +44,15 @@ export function operationsOn(
   return operations.active(...kinds).filter((each) => each.project === project);
 }
 
+/** The deploys and rollbacks that still wait for the rollouts of this service and its siblings. */
+export function deploysOf(service: string, { operations }: Controller): Operation[] {
+  return operations
+    .active<RolloutRequest, RolloutResult>("deploy", "rollback")
+    .filter(
+      ({ request, result }) => !result.isRecorded && request.targets.some(({ name }) => name === service),
+    );
+}
+
 /** A client may see that rollouts have ended, and send its next command, a moment before their operation records it. */
 export async function awaitRecords(controller: Controller): Promise<void> {
   const { operations, cluster } = controller;

@@ -4,12 +4,16 @@ import type { Grant } from "../../../api/core/access.ts";
 import { silent } from "../../../base/ports.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { ServiceError } from "../../spec/errors.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
 import { deployedSpec, stateOf } from "../core/commands.ts";
+import type { Cluster } from "../core/observe.ts";
+import { assertNoneOf } from "../core/project-operations.ts";
 import { isInProgress, recordKeys, type ServiceState, type Version } from "../core/records.ts";
 import { type CurrentSecrets, decideJobSecrets } from "../core/secret-values.ts";
 import type { DeployResponse, ServiceChange } from "../core/views.ts";
 import { type Controller, NotWrittenError } from "./controller.ts";
 import type { Deploys, OperationPorts } from "./deploys.ts";
+import { awaitRecords, deploysOf } from "./project-intents.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 /** What else keeps a service from a rollout, such as a move of its volume, does not change its state. */
@@ -54,6 +58,7 @@ export class SecretRollouts {
   async roll(secret: string, services: readonly string[]): Promise<DeployResponse> {
     const changes: ServiceChange[] = [];
     const problems: string[] = [];
+    await awaitRecords(this.#controller);
     for (const service of services) {
       const { catalog } = this.#controller.cluster;
       const spec = catalog.version(service, catalog.state(service)?.target.version)?.spec;
@@ -94,8 +99,12 @@ export class SecretRollouts {
   /** A string says why the service cannot roll now. */
   async #apply(service: string, secret: string): Promise<readonly ServiceChange[] | string> {
     try {
-      const how = { cause: `secret ${secret} updated` };
-      return (await this.#deploys.apply((cluster) => [deployedSpec(service, cluster)], how)).changes;
+      const specsOf = (cluster: Cluster): ServiceSpec[] => {
+        // A deploy fails if one of its services gets another version before the others have finished.
+        assertNoneOf(deploysOf(service, this.#controller));
+        return [deployedSpec(service, cluster)];
+      };
+      return (await this.#deploys.apply(specsOf, { cause: `secret ${secret} updated` })).changes;
     } catch (error) {
       if (!(error instanceof ServiceError) || error instanceof NotWrittenError) throw error;
       return error.message;
