@@ -154,6 +154,13 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy(db),
     deploy(service("db", ["/srv/db:/a", "uploads:/b"], { replicas: 2 }), { ...cron, dependsOn: ["db"] }),
   ],
+  "a new secret does not fail the deploy that renames its user": [
+    deploy({ ...web, hasSecret: true }),
+    {
+      command: deploy({ ...cron, hasSecret: true }),
+      interruption: { afterMs: 400, next: "update the secret" },
+    },
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

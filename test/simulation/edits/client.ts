@@ -13,11 +13,13 @@ import { drainingKey } from "../../../src/units/core/report.ts";
 import type { Result } from "./events.ts";
 import { allFeatures } from "./generator.ts";
 import type { Driver } from "./sequence.ts";
-import { type Command, composeText, exact, type Interruption, type Program } from "./steps.ts";
+import { type Command, composeText, exact, type Interruption, type Program, secretName } from "./steps.ts";
 import { World } from "./world.ts";
 
 const pollMs = 500;
 const convergeMsMax = 120_000;
+/** Longer than the leader waits before it tries again to roll out a secret. */
+const secretRetryMs = 11_000;
 
 const program: Program = {
   keys: ({ release, isBroken, isOneShot, hasImageVolume }) =>
@@ -41,7 +43,7 @@ export async function simulatedDriver(root: string): Promise<Driver> {
     async perform(command, interruption) {
       try {
         const files = command.type === "deploy" ? await read(command.file, root) : null;
-        return await world.run(send(command, files, world, interruption).finally(() => world.settled()));
+        return await world.run(send(command, files, world, interruption).finally(() => settle(world)));
       } catch (error) {
         if (!(error instanceof ServiceError || error instanceof ServiceFileError)) throw error;
         return { outcome: "refused", problem: error.message };
@@ -60,13 +62,31 @@ export async function simulatedDriver(root: string): Promise<Driver> {
           ({ name }) => catalog.endpoints(name)?.published.map(({ hostPort }) => `${hostPort} ${name}`) ?? [],
         );
     },
+    secret() {
+      const { catalog } = world.controller.cluster;
+      const states = catalog.states();
+      const rolled = states.filter(({ name, stable }) =>
+        catalog.version(name, stable?.version)?.cause.startsWith("secret "),
+      );
+      return {
+        current: world.secretVersion,
+        rolled: new Map(rolled.map(({ name, stable }) => [name, stable.version])),
+      };
+    },
     faults: {
       isActive: () => clock.now() < world.recoveredAt,
       inject: (fault) => world.run(world.inject(fault)),
       awaitEnd: () =>
-        world.run(sleep(clock, Math.max(0, world.recoveredAt - clock.now())).then(() => world.settled())),
+        world.run(sleep(clock, Math.max(0, world.recoveredAt - clock.now())).then(() => settle(world))),
     },
   };
+}
+
+async function settle(world: World): Promise<void> {
+  await world.settled();
+  if (!world.controller.cluster.catalog.states().some(({ pendingSecret }) => pendingSecret)) return;
+  await sleep(world.clock, secretRetryMs);
+  await world.settled();
 }
 
 function read(file, root: string) {
@@ -78,17 +98,20 @@ function read(file, root: string) {
 
 /** The client only watches after its request, so its loss matters through what the user does next. */
 async function send(command: Command, files, world: World, interruption?: Interruption): Promise<Result> {
-  const submit = async (): Promise<Partial<DeployResponse>> => {
+  const submit = async (what = command): Promise<Partial<DeployResponse>> => {
     await world.controller.ready;
     world.requests++;
-    return request(command, files, world).finally(() => world.requests--);
+    return request(what, files, world).finally(() => world.requests--);
   };
   const { changes, notes, orphans, operation: id } = await submit();
   const { type } = command;
   const isNeverUndone = ["project stop", "project start", "project remove"].includes(type);
   const repeat = async (): Promise<Operation | undefined> =>
     awaitEnd((await submit().catch(ignoreRefusal))?.operation, world);
-  if (id && interruption?.next) {
+  if (id && interruption?.next === "update the secret") {
+    await sleep(world.clock, interruption.afterMs);
+    await submit({ type: "secret update" }).catch(ignoreRefusal);
+  } else if (id && interruption?.next) {
     await sleep(world.clock, interruption.afterMs);
     const { operations } = world.controller;
     if (interruption.next === "cancel") await operations.cancel(id).catch(ignoreRefusal);
@@ -134,7 +157,13 @@ async function request(command: Command, files, world: World): Promise<Partial<D
       return services.scale(exact(command.service), command.replicas);
     case "rollback":
     case "restart":
-      return services[command.type](exact(command.service), undefined);
+      return services[command.keepsSecrets ? "rollbackWithSecrets" : command.type](
+        exact(command.service),
+        undefined,
+      );
+    case "secret update":
+      world.secretVersion++;
+      return services.rollSecret(secretName);
     case "remove":
       await Promise.all(command.services.map((name) => services.remove(exact(name))));
       while (command.services.some((name) => world.controller.cluster.catalog.state(name)))
@@ -144,7 +173,10 @@ async function request(command: Command, files, world: World): Promise<Partial<D
     case "project start":
       return services.switchProject(command.project, command.type === "project stop");
     case "project rollback":
-      return services.rollbackProject(command.project, false);
+      return services[command.keepsSecrets ? "rollbackProjectWithSecrets" : "rollbackProject"](
+        command.project,
+        false,
+      );
     case "project remove":
       return services.removeProject(command.project, {
         volumes: command.deletesVolumes,

@@ -11,6 +11,8 @@ export interface Start {
   readonly isMember?: boolean;
   /** The tokens in the image's VOLUME, or those that the volume on that path has from there. */
   readonly imageData?: { readonly found: readonly string[]; readonly isMounted: boolean };
+  /** The version of the secret's value. */
+  readonly secret?: number | undefined;
   readonly mounts: readonly (Mount & { readonly found: readonly string[] })[];
 }
 
@@ -33,6 +35,13 @@ export interface Result {
   readonly removed?: readonly string[];
   /** The IDs of the volumes that a task has changed. */
   readonly volumes?: readonly string[];
+}
+
+/** What `agent secret list` and `agent service history` show. */
+export interface SecretStatus {
+  readonly current: number;
+  /** The deployed versions that an update of the secret has made, by service. */
+  readonly rolled: ReadonlyMap<string, number>;
 }
 
 export class Violation extends Error {

@@ -35,6 +35,7 @@ export const allFeatures = [
   "backups",
   "drains",
   "interruptions",
+  "secrets",
 ] as const;
 export type Feature = (typeof allFeatures)[number];
 
@@ -110,6 +111,7 @@ const featureEdits: Partial<Record<Feature, (draft: Draft) => ComposeFile | unde
     service.hasImageVolume
       ? withMount(file, service, { source: random.pick(sources), target: imageVolumePath, readOnly: false })
       : changed(file, service, { hasImageVolume: true, mounts: random.pick([service.mounts, []]) }),
+  secrets: ({ file, service }) => changed(file, service, { hasSecret: !service.hasSecret }),
   ports: ({ file, service, random }) => changed(file, service, { port: random.pick(ports) }),
 };
 
@@ -216,6 +218,7 @@ function isValid(file: ComposeFile): boolean {
     areDistinct(service.mounts.flatMap(({ source, target }) => [source, target])) &&
     (!service.isJob ||
       (service.replicas === 1 && !service.hasPrimary && !service.port && !service.hasImageVolume)) &&
+    !(service.hasSecret && service.hasImageVolume) &&
     services.every(
       ({ name, profile }) => !profile || profile === service.profile || !service.dependsOn.includes(name),
     ) &&
@@ -288,6 +291,10 @@ function deploy(situation: Situation, random: SeededRandom): Command {
 function featureCommands(feature: Feature, situation: Situation, random: SeededRandom): Command[] {
   const { services, stoppedProjects, updatedProjects, drained } = situation;
   const volumes = situation.volumes.filter(({ name }) => !isPath(name));
+  if (feature === "secrets")
+    return Array(services.values().some(({ hasSecret }) => hasSecret) ? 6 : 0).fill({
+      type: "secret update",
+    });
   if (feature === "projects") {
     const project = projectOf(random.pick([...services.keys()]));
     const verbs = stoppedProjects.includes(project)
@@ -317,6 +324,12 @@ function featureCommands(feature: Feature, situation: Situation, random: SeededR
 }
 
 export function nextCommand(situation: Situation, random: SeededRandom): Command {
+  const command = anyCommand(situation, random);
+  const mayKeep = command.type.endsWith("rollback") && situation.features.includes("secrets");
+  return mayKeep ? { ...command, keepsSecrets: random.chance(0.6) } : command;
+}
+
+function anyCommand(situation: Situation, random: SeededRandom): Command {
   const { services, updated, volumes, hosts, drained } = situation;
   const special =
     services.size > 0
@@ -351,9 +364,12 @@ export function nextCommand(situation: Situation, random: SeededRandom): Command
   return random.pick(choices);
 }
 
-export function nextInterruption(random: SeededRandom): Interruption {
+export function nextInterruption({ features }: Situation, random: SeededRandom): Interruption {
+  const updatesSecret = features.includes("secrets") && random.chance(0.5);
   return {
-    next: random.pick([undefined, "repeat", "cancel", "cancel"] as const),
+    next: updatesSecret
+      ? "update the secret"
+      : random.pick([undefined, "repeat", "cancel", "cancel"] as const),
     afterMs: Math.round(random.fraction() * random.pick([100, 500, 1500])),
   };
 }

@@ -188,6 +188,7 @@ export class Host {
       host: this.name,
       mounts,
       isMember: Boolean(settings.primary),
+      secret: settings.secrets[0]?.version,
       imageData: { found: [...(own ?? seeded ?? [])], isMounted: !own },
     });
     own?.push(id);

@@ -3,10 +3,11 @@
  * the tokens that each process found in its directories. A process appends its ID to each writable mount when it starts, and `ID.end`
  * when it stops. All exceptions to the promises are in exemptions.ts.
  */
-import { type ProcessEvent, type Result, type Start, Violation } from "./events.ts";
+import { type ProcessEvent, type Result, type SecretStatus, type Start, Violation } from "./events.ts";
 import { exemptions } from "./exemptions.ts";
 import { ImageModel } from "./image-model.ts";
 import { ProjectModel } from "./project-model.ts";
+import { SecretModel } from "./secret-model.ts";
 import {
   activePart,
   type Command,
@@ -72,6 +73,7 @@ export class Model {
   readonly services = new Map<string, Service>();
   readonly previous = new Map<string, Service>();
   readonly projects = new ProjectModel(this.services);
+  readonly secrets = new SecretModel();
   drained: string | null = null;
   /** A lost host has left a restore or a removal unfinished, and the user has to act. */
   needsUser = false;
@@ -118,6 +120,17 @@ export class Model {
     }
     if (command.type === "project remove" && command.deletesVolumes)
       this.#deleteVolumes(command.project, result);
+  }
+
+  /** A new value makes new versions, which may come long after the command. */
+  observeSecret(status: SecretStatus | undefined): void {
+    if (!status) return;
+    this.secrets.current = status.current;
+    for (const [name, version] of status.rolled) {
+      if (!this.services.has(name) || version === this.#versions.get(name)) continue;
+      this.previous.set(name, this.services.get(name)!);
+      this.#versions.set(name, version);
+    }
   }
 
   #deleteVolumes(project: string, { outcome }: Result): void {
@@ -215,6 +228,7 @@ export class Model {
     const published = [...this.services].flatMap(([name, { port }]) => (port ? `${port} ${name}` : []));
     if (!isSame(published, ports))
       throw new Violation("wrong ports", `wanted [${published}]; found [${ports}]`);
+    for (const start of this.#running.values()) this.secrets.check(start, this.drained !== null);
     const text = (name: string, slot: number, mounts: readonly Mount[]): string =>
       `${name} #${slot} [${mounts.map(mountText).sort()}]`;
     const wanted = [...this.services].flatMap(([name, { isJob, replicas, mounts }]) =>

@@ -1,10 +1,12 @@
 /** The reasons for which a command may be refused or fail. Each needs its message, and a situation in which that can be true. */
+import { isDeepStrictEqual } from "node:util";
 import type { Result } from "./events.ts";
 import { exemptions } from "./exemptions.ts";
 import { kindIn, type Model } from "./model.ts";
 import {
   activePart,
   type Command,
+  type Interruption,
   imageVolumePath,
   isPath,
   type Service,
@@ -62,6 +64,15 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "member down": [
     /cannot stop a healthy replica/,
     ({ model, hasFault }) => hasFault || model.drained !== null,
+  ],
+  "only the secret differs": [
+    /only in its secrets/,
+    ({ command, model, goals }) =>
+      command.type === "rollback" &&
+      Boolean(command.keepsSecrets) &&
+      (["release", "mounts"] as const).every((key) =>
+        isDeepStrictEqual(goals[0]![key], model.services.get(command.service)![key]),
+      ),
   ],
   "nothing to undo": [
     /no earlier version is recorded/,
@@ -175,11 +186,17 @@ export function reasonFor(
   { outcome, problem = "", isCancelled }: Result,
   model: Model,
   hasFault: boolean,
+  interruption?: Interruption,
 ): string | null {
   const goals = [...model.goalsOf(command).values()];
   if (isCancelled) return "cancelled";
   if (outcome === "failed" && goals.some(({ isBroken }) => isBroken)) return "broken program";
   if (outcome === "failed" && hasFault) return "fault";
+  // A drained member delays the rollout of a secret until a later command.
+  const mayRoll =
+    interruption?.next === "update the secret" || (model.drained !== null && model.secrets.current > 1);
+  if (mayRoll && /has a rollout in progress|superseded by a rollout/.test(problem))
+    return "rollout of a secret";
   // These two check their request while they run.
   if (outcome === "failed" && command.type !== "drain" && command.type !== "restore") return null;
   const given = { command, model, goals, hasFault };

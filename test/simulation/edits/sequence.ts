@@ -1,6 +1,6 @@
 /** Takes steps on a simulated or a real cluster, and has the model check each one. */
 import { seededRandom } from "../../support/random.ts";
-import { type ProcessEvent, type Result, Violation } from "./events.ts";
+import { type ProcessEvent, type Result, type SecretStatus, Violation } from "./events.ts";
 import {
   type Feature,
   type ListedVolume,
@@ -35,6 +35,7 @@ export interface Driver {
   tokens(): Promise<string[]>;
   /** Each published port, as `PORT SERVICE`. */
   ports?(): string[];
+  secret?(): SecretStatus;
   readonly faults?: {
     readonly isActive: () => boolean;
     /** Resolves when the command should begin. */
@@ -88,7 +89,7 @@ export class Sequence {
       const isDropped = (): boolean => features.includes("interruptions") && random.chance(0.35);
       await this.#take({
         command,
-        ...(isDropped() && { interruption: nextInterruption(random) }),
+        ...(isDropped() && { interruption: nextInterruption(situation, random) }),
         ...(isDropped() && { fault: nextLeaderChange(situation, random) }),
         ...(hasFault && { fault: nextFault(situation, random) }),
       });
@@ -140,6 +141,7 @@ export class Sequence {
     if (command.type === "deploy")
       this.#log.push(() => [composeText(command.file, driver.program).trimEnd().replace(/^/gm, "  | ")]);
     const hasFault = driver.faults?.isActive() ?? false;
+    model.observeSecret(driver.secret?.());
     const result = await driver.perform(command, interruption);
     const { outcome, problem = "", changes = [], notes = [] } = result;
     this.#log.push(() =>
@@ -147,8 +149,11 @@ export class Sequence {
         (line) => `  ${line}`,
       ),
     );
-    const reason = outcome === "done" ? outcome : reasonFor(command, result, model, hasFault);
+    const reason = outcome === "done" ? outcome : reasonFor(command, result, model, hasFault, interruption);
     model.apply(command, result, await this.#events(), hasFault);
+    model.observeSecret(driver.secret?.());
+    model.secrets.recordWarnings(result);
+    if (hasFault) model.secrets.recordFault(model.services.keys());
     if (reason === null) throw new Violation(`safe ${command.type} ${outcome}`, problem);
     this.outcomes.push(`${command.type}: ${reason}`);
     if (!hasFault) model.checkRunning(driver.ports?.());
@@ -160,6 +165,7 @@ export class Sequence {
     await this.#driver.faults?.awaitEnd();
     this.#log.push(() => ["# all hosts are up"]);
     this.#model.observe(await this.#events(), hasFault);
+    this.#model.observeSecret(this.#driver.secret?.());
     if (!this.#model.needsUser) this.#model.checkRunning(this.#driver.ports?.());
     this.#model.checkNothingDeleted(await this.#driver.tokens());
   }
@@ -174,5 +180,5 @@ export class Sequence {
 function eventText(event: ProcessEvent): string {
   if (event.type !== "start") return `${event.type} ${event.id}`;
   const mounts = event.mounts.map(({ source, found }) => ` ${source}=${found.length}`);
-  return `start ${event.id} #${event.slot} ${event.host}${mounts.join("")}`;
+  return `start ${event.id} #${event.slot} ${event.host}${mounts.join("")}${event.secret ? ` secret ${event.secret}` : ""}`;
 }

@@ -74,6 +74,7 @@ function* simplifications(steps: readonly Step[]): Generator<Step[]> {
     { profile: undefined },
     { port: undefined },
     { hasPrimary: undefined },
+    { hasSecret: undefined },
     { hasImageVolume: undefined },
   ])
     yield inServices(() => plain);

@@ -27,6 +27,8 @@ export interface Service {
   readonly hasImageVolume?: boolean;
   /** The host port that it publishes. */
   readonly port?: number;
+  /** It mounts the cluster's only secret. */
+  readonly hasSecret?: boolean;
 }
 
 export interface ComposeFile {
@@ -42,7 +44,8 @@ export interface ComposeFile {
 export type Command =
   | { readonly type: "deploy"; readonly file: ComposeFile; readonly prune: boolean }
   | { readonly type: "scale"; readonly service: string; readonly replicas: number }
-  | { readonly type: "rollback" | "restart"; readonly service: string }
+  | { readonly type: "rollback" | "restart"; readonly service: string; readonly keepsSecrets?: boolean }
+  | { readonly type: "secret update" }
   | { readonly type: "remove"; readonly services: readonly string[] }
   | { readonly type: "move"; readonly volume: string; readonly to?: string }
   | { readonly type: "restore"; readonly volume: string; readonly copy: number | "backup" | null }
@@ -51,6 +54,7 @@ export type Command =
       readonly type: `project ${"stop" | "start" | "rollback" | "remove"}`;
       readonly project: string;
       readonly deletesVolumes?: boolean;
+      readonly keepsSecrets?: boolean;
     }
   | { readonly type: "drain" | "undrain"; readonly host: string; readonly movesVolumes?: boolean };
 
@@ -67,7 +71,7 @@ export interface Fault {
 /** The client is killed while it follows the command. */
 export interface Interruption {
   /** What the user does at that moment. A stop, a start or a removal is also repeated after its cancellation. */
-  readonly next?: "repeat" | "cancel";
+  readonly next?: "repeat" | "cancel" | "update the secret";
   readonly afterMs: number;
 }
 
@@ -78,6 +82,7 @@ export interface Step {
 }
 
 export const imageVolumePath = "/b";
+export const secretName = "key";
 
 export const projectOf = (service: string): string => service.split(".")[1] ?? "default";
 
@@ -116,6 +121,7 @@ export function composeText({ project, services, sharing }: ComposeFile, program
     if (dependsOn.length > 0) keys.push(`depends_on: [${dependsOn.join(", ")}]`);
     if (profile) keys.push(`profiles: [${profile}]`);
     if (port) keys.push(`ports: ["${port}:80"]`);
+    if (service.hasSecret) keys.push(`secrets: [${secretName}]`);
     if (settings.length > 0) keys.push(`x-argosy: {${settings.join(", ")}}`);
     lines.push(`  ${name}: {${keys.join(", ")}}`);
   }
@@ -123,6 +129,7 @@ export function composeText({ project, services, sharing }: ComposeFile, program
     .filter((source) => !isPath(source))
     .map((name) => `${name}: {${sharing[name] ? `x-argosy: {Sharing: ${sharing[name]}}` : ""}}`);
   if (volumes.length > 0) lines.push(`volumes: {${volumes.join(", ")}}`);
+  if (services.some(({ hasSecret }) => hasSecret)) lines.push(`secrets: {${secretName}: {external: true}}`);
   return `${lines.join("\n")}\n`;
 }
 
@@ -141,14 +148,17 @@ export function withoutService(file: ComposeFile, name: string): ComposeFile {
 export const exact = (name: string): string => name.replace(/^[^./:]+(?=$|[/:])/, "$&.default");
 
 export function commandLine(command: Command): string {
+  const keep = "keepsSecrets" in command && command.keepsSecrets ? " --keep-secrets" : "";
   switch (command.type) {
+    case "secret update":
+      return `agent secret update ${secretName}`;
     case "deploy":
       return `agent deploy ${command.file.directory}/compose.yaml${command.prune ? " --prune" : ""}${command.file.profile ? ` --profile ${command.file.profile}` : ""}`;
     case "scale":
       return `agent service scale ${exact(command.service)} ${command.replicas}`;
     case "rollback":
     case "restart":
-      return `agent service ${command.type} ${exact(command.service)}`;
+      return `agent service ${command.type} ${exact(command.service)}${keep}`;
     case "remove":
       return `agent service remove ${command.services.map(exact).join(" ")}`;
     case "move":
@@ -162,6 +172,6 @@ export function commandLine(command: Command): string {
     case "undrain":
       return `agent machine ${command.type} ${command.host}${command.movesVolumes ? " --move-volumes" : ""}`;
     default:
-      return `agent ${command.type} ${command.project}${command.deletesVolumes ? " --volumes" : ""}`;
+      return `agent ${command.type} ${command.project}${command.deletesVolumes ? " --volumes" : ""}${keep}`;
   }
 }

@@ -14,7 +14,7 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 import { FakeRestic } from "./backups.ts";
 import { type ProcessEvent, Violation } from "./events.ts";
 import { Host, ttlMs } from "./host.ts";
-import type { Fault } from "./steps.ts";
+import { type Fault, secretName } from "./steps.ts";
 import { Store } from "./store.ts";
 
 const callMs = 20;
@@ -65,6 +65,7 @@ export class World {
   /** The number of requests that wait for their response. */
   requests = 0;
   processes = 0;
+  secretVersion = 1;
   /** The time of the last write, or of the last event on a host. */
   changedAt = 0;
   recoveredAt = 0;
@@ -205,6 +206,8 @@ export class World {
       serverNames,
       agentPorts: [2379],
       secrets: { currentVersions: async () => new Map(), list: async () => [] },
+      secretVersions: async () => new Map([[secretName, this.secretVersion]]),
+      hasSecret: async () => true,
       removeVolume: volumes.removeFor,
       saveImageData: (machine) => on(machine, () => this.host(machine).collectImageVolumes()),
       prepareStandby: (specs, isDryRun) => volumes.standbys.beforeDeploy(specs, isDryRun),
