@@ -161,6 +161,11 @@ const regressions: Record<string, (Command | Step)[]> = {
       interruption: { afterMs: 400, next: "update the secret" },
     },
   ],
+  "a service that has never run gets the volume of its successor": [
+    deploy({ ...web, replicas: 0 }),
+    deployAs({}, cron),
+    deploy(web),
+  ],
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

@@ -161,8 +161,15 @@ function bindNames(
     const claimants = groups.filter(
       (each) => each[0]!.mount.source === mount.source && ownersOf(each).length === 0,
     );
+    // A service without replicas names a volume that does not exist yet. Its successor may have created one of that name since.
+    const isOnlyNamed = (owner: string): boolean =>
+      application?.compose === true &&
+      catalog.state(owner)?.provenance?.id !== undefined &&
+      !catalog.volumes(owner)?.volumes.some(({ name }) => name === mount.source) &&
+      claimants.length === 0 &&
+      free.some(({ hasData }) => hasData);
     const owner =
-      ownersOf(group).find((each) => !isKeptByOwner(each)) ??
+      ownersOf(group).find((each) => !isKeptByOwner(each) && !isOnlyNamed(each)) ??
       onlyOwnerOf(free, claimants.length, spec, catalog) ??
       (isMember(mount.owner) ? mount.owner! : spec.name);
     assertNotTakenOver({ uses: group, owner }, files, catalog);
