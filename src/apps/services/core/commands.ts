@@ -156,7 +156,7 @@ export function decideRollback(
   assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
   const data = compareData(
     { ...version, spec },
-    { placement, specs: [spec], isRollback: true, skipsDownMembers: force },
+    { placement, specs: [spec], isRollback: true, stoppedFrom: before.stoppedFrom, skipsDownMembers: force },
   );
   const report = {
     ...data,

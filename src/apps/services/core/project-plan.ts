@@ -219,8 +219,8 @@ export function withWarnings(event: string, warnings: readonly string[]): string
 }
 
 function compared(draft: Draft, command: Command): ServiceChange {
-  const { version, action, diff } = draft;
-  const report = compareData(goalOfDraft(draft), command);
+  const { version, action, diff, stoppedFrom } = draft;
+  const report = compareData(goalOfDraft(draft), { ...command, stoppedFrom });
   const warnings = [...draft.warnings, ...report.warnings];
   return {
     name: version.spec.name,

@@ -16,6 +16,8 @@ export interface Command extends Files {
   readonly grant?: Grant | undefined;
   /** It deploys a stored version, with the volumes that were bound back then. */
   readonly isRollback?: boolean;
+  /** For a stopped service, the number of replicas that a start gives it after this command. */
+  readonly stoppedFrom?: ServiceSpec["replicas"] | undefined;
   /** The user's --force. */
   readonly skipsDownMembers?: boolean;
   readonly dryRun?: boolean;

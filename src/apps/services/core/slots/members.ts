@@ -94,8 +94,9 @@ export function assertMembersApart(
   comparison: Comparison,
   command: Command,
 ): void {
-  const { after } = comparison;
   const { placement, onlyScales, isRollback } = command;
+  // A start accepts whatever has shared a directory before the stop, so a stopped service is checked now.
+  const after = { ...comparison.after, replicas: comparison.after.replicas || (command.stoppedFrom ?? 0) };
   // binding.ts has checked the host paths of a version that was deployed with several members.
   const { catalog } = placement.cluster;
   const kept = catalog.state(after.name)?.versions.map((each) => catalog.version(after.name, each)) ?? [];
@@ -103,7 +104,9 @@ export function assertMembersApart(
   const stored = catalog.version(after.name, version) ?? kept.find((each) => each?.createdAt === createdAt);
   const deployed = stored?.spec.replicas;
   const wasSingle = Boolean(onlyScales || isRollback) && Number(deployed) <= 1;
-  const [mount] = isReplicated(after) ? impliedCommonMounts(comparison, command, wasSingle) : [];
+  const [mount] = isReplicated(after)
+    ? impliedCommonMounts({ ...comparison, after }, command, wasSingle)
+    : [];
   if (mount) throw commonDirectoryError(after, mount);
   const path = commonPlainPath(after);
   const { before } = comparison;
