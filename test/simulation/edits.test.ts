@@ -85,6 +85,13 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy({ ...db, replicas: 0, hasPrimary: true }, migrate),
     scale("db", 2),
   ],
+  "a rollback while they are stopped does not make members share a host path": [
+    deploy({ ...db, hasPrimary: true }, migrate),
+    deploy({ ...db, replicas: 3 }, migrate),
+    project("stop"),
+    { type: "rollback", service: "db.shop" },
+    project("start"),
+  ],
   "a member avoids the host path of slot 1": [
     deploy({ ...db, replicas: 2, hasPrimary: true }),
     { type: "drain", host: "h2" },

@@ -86,7 +86,11 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   ],
   "members on a shared volume": [
     /would all write to one directory/,
-    ({ goals }) => goals.some(({ hasPrimary, replicas }) => hasPrimary && replicas > 1),
+    ({ goals, model: { projects } }) =>
+      goals.some(
+        ({ hasPrimary, replicas }) =>
+          hasPrimary && (replicas > 1 || (replicas === 0 && projects.stoppedFrom.size > 0)),
+      ),
   ],
   "primary in a dropped slot": [
     /may lack data of the primary/,
