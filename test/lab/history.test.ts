@@ -165,6 +165,7 @@ test("last night", { skip }, async (t) => {
     );
     t.notMatch(await as("vera", "events --since 1h"), "credentials", "a viewer sees no admin's entries");
     t.equal(await as("ci", "events --since 1h"), "", "a deployer sees only its projects");
+    t.match(await attempt(h1, "agent events -p blgo"), { code: /^[1-9]/, stderr: "blgo" }, "a wrong name");
     await as("ann", "project remove blog");
     t.match(await as("bob", "logs site --grep FATAL"), "missing on h2", "a removed service");
   });

@@ -89,3 +89,34 @@ test("an announced route fails until requests succeed", async (t) => {
   ])
     t.strictSame(changes(traffic, { ...options, isAnnounced: true }), expected, name);
 });
+
+test("a route whose login service has no replica names that service", async (t) => {
+  const forwardAuth = { service: "login", port: 4180 };
+  const routes = [
+    {
+      service: "tool.shop",
+      route: { host: "a.test", path: "/", forwardAuth },
+      targets: [{ unit: "tool@1" }],
+    },
+    { service: "login.shop", route: { host: "login.test", path: "/", port: 4180 }, targets: [] },
+  ];
+  const log = new TrafficLog();
+  const added = new Map([["a.test", { requests: 9, failures: 9, distinctFailures: 9, definiteFailures: 9 }]]);
+  const traffic = Array.from({ length: 30 }, (_, second) => log.update(added, routes, second * 1000)).at(-1);
+  const cluster = {
+    table: {
+      machines: new Map([[0, { report: { machine: { ingress: { traffic } } } }]]),
+      conditionOf: () => "live",
+    },
+    catalog: { registry: { records: new Map() }, state: () => ({ rollout: {}, target: { replicas: 1 } }) },
+  };
+  t.match(
+    [...routeFindings(routes, new Set(), cluster)],
+    [
+      {
+        message: /because its login service login.shop has no healthy replica/,
+        command: "agent service status login.shop",
+      },
+    ],
+  );
+});

@@ -127,6 +127,7 @@ test("forward-auth passes only what the login service approves", async (t) => {
     else if (headers.cookie === "large") response.writeHead(403).end("x".repeat(100_000));
     else if (headers.cookie === "ann")
       response.writeHead(200, { "x-user": "ann", "x-other": "1", "set-cookie": ["a=1", "b=2"] }).end("ok");
+    else if (headers.cookie === "groups") response.writeHead(200, { "x-role": "x".repeat(15_000) }).end();
     else if (headers.cookie === "hints") {
       response.writeEarlyHints({ link: "</a.css>; rel=preload" });
       response.end();
@@ -179,6 +180,23 @@ test("forward-auth passes only what the login service approves", async (t) => {
   t.equal(await status("https://a.test/foreign", { headers: { cookie: "ann" } }), 503, "another project");
   t.match(world.proxy.status.routeProblems.get("a.test/foreign"), /login has no route to port 8080/);
   t.equal((await hanging).status, 503);
+  const crowded = { cookie: "groups", "x-padding": "x".repeat(9000) };
+  t.equal(await status("https://a.test/", { headers: crowded }), 431, "no room for the identity");
+  const counts = async () => (await world.proxy.counts()).get("a.test");
+  const [before, checked] = [await counts(), checks.length];
+  const leaving = connectH2();
+  leaving
+    .request({ ":authority": "a.test", cookie: "hang" })
+    .on("error", () => {})
+    .end();
+  await until("its check has arrived", () => checks.length > checked);
+  leaving.destroy();
+  await until("the request is counted", async () => (await counts()).requests > before.requests);
+  t.equal(
+    (await counts()).serverErrors,
+    before.serverErrors,
+    "a client that leaves is no error of the route",
+  );
   t.same(one.urls, []);
 
   const identity = ({ seen }) =>
