@@ -44,11 +44,11 @@ export function operationsOn(
   return operations.active(...kinds).filter((each) => each.project === project);
 }
 
-/** The deploys and rollbacks that still wait for the rollouts of this service and its siblings. */
-export function deploysOf(service: string, { operations }: Controller): Operation[] {
+/** True while a deploy or rollback waits for the rollouts of this service and its siblings. */
+export function isInDeploy(service: string, { operations }: Controller): boolean {
   return operations
     .active<RolloutRequest, RolloutResult>("deploy", "rollback")
-    .filter(
+    .some(
       ({ request, result }) => !result.isRecorded && request.targets.some(({ name }) => name === service),
     );
 }

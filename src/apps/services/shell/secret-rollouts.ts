@@ -3,17 +3,16 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { silent } from "../../../base/ports.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { deployedSpec, stateOf } from "../core/commands.ts";
 import type { Cluster } from "../core/observe.ts";
-import { assertNoneOf } from "../core/project-operations.ts";
 import { isInProgress, recordKeys, type ServiceState, type Version } from "../core/records.ts";
 import { type CurrentSecrets, decideJobSecrets } from "../core/secret-values.ts";
 import type { DeployResponse, ServiceChange } from "../core/views.ts";
 import { type Controller, NotWrittenError } from "./controller.ts";
 import type { Deploys, OperationPorts } from "./deploys.ts";
-import { awaitRecords, deploysOf } from "./project-intents.ts";
+import { awaitRecords, isInDeploy } from "./project-intents.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 /** What else keeps a service from a rollout, such as a move of its volume, does not change its state. */
@@ -66,7 +65,7 @@ export class SecretRollouts {
       const result = await this.#apply(service, secret);
       if (typeof result !== "string") changes.push(...result);
       else {
-        problems.push(result);
+        problems.push(`${service} gets it as soon as it can roll: ${result}`);
         await this.#setPending(service, () => secret);
       }
     }
@@ -101,7 +100,8 @@ export class SecretRollouts {
     try {
       const specsOf = (cluster: Cluster): ServiceSpec[] => {
         // A deploy fails if one of its services gets another version before the others have finished.
-        assertNoneOf(deploysOf(service, this.#controller));
+        if (isInDeploy(service, this.#controller))
+          throw conflict(`${service} is part of a deploy in progress`);
         return [deployedSpec(service, cluster)];
       };
       return (await this.#deploys.apply(specsOf, { cause: `secret ${secret} updated` })).changes;

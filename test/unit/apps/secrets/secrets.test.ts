@@ -114,7 +114,7 @@ test("an update during a rollout says that the value was stored", async (t) => {
   await secrets.create("db", bytes("one"));
   t.match(
     await send("PUT", "/secrets/db", { value: "eA==" }),
-    /^409 .*was stored.*web is being deployed.*as soon as they can roll/,
+    /^409 .*was stored.*web is being deployed.*agent service restart NAME/,
   );
   t.same(await secrets.read("db", 2), bytes("x"));
 });

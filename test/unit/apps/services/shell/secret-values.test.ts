@@ -89,7 +89,7 @@ test("a service in a rollout gets the new value afterwards, from any leader", as
   world.secrets.set("key", 7);
   await world.deploy(web("good 1"));
   await world.deploy(web("hang", { rollout: { deadlineMs: 20_000 } }));
-  await t.rejects(update(world, 9), { code: "services.conflict" });
+  await t.rejects(update(world, 9), { code: "services.conflict", message: /^web gets it as soon as/ });
   await world.replaceLeader();
   await world.pass(90_000, 500);
   t.equal(deployed(world, "web"), "/good 1 9");
