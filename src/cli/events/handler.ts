@@ -30,6 +30,10 @@ export const handleEvents: Handler = async (given, terminal) => {
       ? `${JSON.stringify(event)}\n`
       : escaping`${timeText(event.time)}  ${event.service || (event.project ?? "cluster")}  ${event.message}\n`;
   let page = await client.call("GET /argosy/v1/events", { query: filter });
+  if (!page.hasTimeline && (since ?? until) !== undefined)
+    terminal.complain(
+      `agent: warning: ${client.endpoint} has only the recent events; upgrade it, or use another server`,
+    );
   if (page.events.length === 0 && !given.flag("follow")) {
     // These fail for a wrong name.
     if (service !== undefined) await client.call("GET /argosy/v1/services/:name", ofService(service));

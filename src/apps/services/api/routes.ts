@@ -293,13 +293,14 @@ export const serviceRoutes = {
       },
       response: schemas.eventPage,
       errors: { 400: "A parameter is malformed", 429: "Too many clients are waiting" },
-      handle(request, { events, grant, isAdmin }) {
+      async handle(request, { events, grant, isAdmin }) {
         const { after = 0, wait = 0, service, project } = request.query;
         const [since, until] = [request.query.since, request.query.until].map((time) =>
           time === undefined ? undefined : Number(time),
         );
         const subject = { service: service || undefined, project, isAdmin: isAdmin(request) };
-        return events.page({ after: Number(after), waitMs: Number(wait), since, until, ...subject }, grant);
+        const query = { after: Number(after), waitMs: Number(wait), since, until, ...subject };
+        return { ...(await events.page(query, grant)), hasTimeline: true };
       },
     }),
     forwardingRoute("services", {

@@ -209,6 +209,9 @@ export const eventPage = view<views.EventPage>("EventPage", {
     "Those with a `kind` are kept for 30 days",
   ),
   cursor: integer(960),
+  hasTimeline: optional(
+    flag(true, "Absent if the agent runs 0.4.0 or earlier, and has only the recent events"),
+  ),
 });
 
 export const keepSecrets = optional(

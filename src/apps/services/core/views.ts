@@ -228,6 +228,8 @@ export interface ServiceEvent {
 export interface EventPage {
   readonly events: readonly ServiceEvent[];
   readonly cursor: number;
+  /** Absent in release 0.4.0, which has only the recent events. */
+  readonly hasTimeline?: boolean;
 }
 
 /** GET /machines/ID/replicas returns `{ replicas: MachineReplica[] }`. */
