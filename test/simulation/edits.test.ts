@@ -168,11 +168,17 @@ const regressions: Record<string, (Command | Step)[]> = {
       interruption: { afterMs: 400, next: "update the secret" },
     },
   ],
-  "a service that has never run gets the volume of its successor": [
-    deploy({ ...web, replicas: 0 }),
-    deployAs({}, cron),
-    deploy(web),
-  ],
+  ...Object.fromEntries(
+    Object.entries({
+      "a deploy": [deploy(web)],
+      "a deploy of both": [deploy(web, cron)],
+      scaling: [scale("web", 1)],
+      "a rollback": [deploy(web), project("rollback"), scale("web", 1)],
+    }).map(([how, commands]) => [
+      `a service that has never run shares the volume of its successor, after ${how}`,
+      [deploy({ ...web, replicas: 0 }), deployAs({}, cron), ...commands],
+    ]),
+  ),
   "scaling announces an empty volume": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],

@@ -161,19 +161,27 @@ function bindNames(
     const claimants = groups.filter(
       (each) => each[0]!.mount.source === mount.source && ownersOf(each).length === 0,
     );
-    // A service without replicas names a volume that does not exist yet. Its successor may have created one of that name since.
-    const isOnlyNamed = (owner: string): boolean =>
-      application?.compose === true &&
-      catalog.state(owner)?.provenance?.id !== undefined &&
-      !catalog.volumes(owner)?.volumes.some(({ name }) => name === mount.source) &&
-      claimants.length === 0 &&
-      free.some(({ hasData }) => hasData);
+    const namedBy = claimants.length === 1 ? orphansWithoutDirectory(mount.source, files, catalog) : [];
     const owner =
-      ownersOf(group).find((each) => !isKeptByOwner(each) && !isOnlyNamed(each)) ??
+      ownersOf(group).find((each) => !isKeptByOwner(each)) ??
       onlyOwnerOf(free, claimants.length, spec, catalog) ??
+      namedBy.find((owner) => !taken.has(volumeId({ owner, name: mount.source }))) ??
       (isMember(mount.owner) ? mount.owner! : spec.name);
     assertNotTakenOver({ uses: group, owner }, files, catalog);
     return { uses: group, owner };
+  });
+}
+
+/** A service that has never had a replica names its volume before it exists. A successor must create that one, or the project has two. */
+function orphansWithoutDirectory(
+  source: string,
+  { application, orphans = [] }: Files,
+  catalog: Catalog,
+): string[] {
+  return (application?.compose ? orphans : []).filter((orphan) => {
+    const mount = presentMount(orphan, source, catalog);
+    const exists = catalog.volumes(orphan)?.volumes.some(({ name }) => name === source);
+    return mount && nameOfMount(orphan, mount).owner === orphan && !exists;
   });
 }
 
