@@ -17,8 +17,8 @@ import { LogLines } from "./logs.tsx";
 const eventsMax = 200;
 const linesMax = 500;
 const marksMax = 5000;
-/** A period in the past does not change. */
-const reloadMs = 3_600_000;
+/** A period may end in the future, and a host may have been unreachable. */
+const reloadMs = 60_000;
 
 export function useMarks({ project, service }: Subject, rangeSeconds: number): readonly Mark[] {
   const query = { project, service: service && exactName(service), since: Date.now() - 1000 * rangeSeconds };
@@ -69,7 +69,7 @@ export function PeriodCard({ of, period, services, mayOperate, onChange }: Perio
   const sources = [...projects.map((project) => `project:${project}`), ...own.map(({ name }) => name)];
   return (
     <Card
-      title="Selected period"
+      title={of.host ? "Selected period, on all machines" : "Selected period"}
       actions={
         <>
           {field("From", "since")}
@@ -80,6 +80,9 @@ export function PeriodCard({ of, period, services, mayOperate, onChange }: Perio
         </>
       }
     >
+      {period.since > period.until && (
+        <Notice tone="bad" title="From is later than Until. Change one of them." />
+      )}
       <Loaded live={live}>
         {({ events }) => <PeriodEvents events={events} showsSubject={!of.service} />}
       </Loaded>
@@ -127,7 +130,7 @@ function PeriodLogs({ period, sources }: { period: Period; sources: readonly str
     for await (const batch of stream("GET /argosy/v1/logs/:name", { ...input, signal }))
       records.push(...batch);
     return {
-      warning: records.find((record) => "warning" in record)?.warning,
+      warnings: [...new Set(records.flatMap((record) => ("warning" in record ? record.warning : [])))],
       lines: records.flatMap((record, id) => ("text" in record ? { ...record, id } : [])),
     };
   });
@@ -155,9 +158,11 @@ function PeriodLogs({ period, sources }: { period: Period; sources: readonly str
         {live.data?.lines.length === linesMax && <span class="muted">The last {linesMax} lines</span>}
       </div>
       <Loaded live={live}>
-        {({ warning, lines }) => (
+        {({ warnings, lines }) => (
           <>
-            {warning && <Notice tone="warn" title={sentence(warning)} />}
+            {warnings.map((warning) => (
+              <Notice key={warning} tone="warn" title={sentence(warning)} />
+            ))}
             <LogLines lines={lines} isShort empty="No lines in this period." />
           </>
         )}

@@ -1,4 +1,5 @@
 /** The dashboard's decisions that need no browser. */
+
 import fc from "fast-check";
 import { test } from "tap";
 import { readSpec } from "../../../../src/apps/spec/spec.ts";
@@ -9,6 +10,7 @@ import { failureOf } from "../../../../src/ui/model/failure.ts";
 import { bytesOf, entryOf, keyText, prefixEnd, showValue } from "../../../../src/ui/model/keys.ts";
 import { lineDiff } from "../../../../src/ui/model/line-diff.ts";
 import { ratesOf, requestCounts } from "../../../../src/ui/model/metrics.ts";
+import { withoutPasswords } from "../../../../src/ui/model/passwords.ts";
 import { replacedBy, settingChanges, settingLines } from "../../../../src/ui/model/settings.ts";
 import { unitState } from "../../../../src/ui/model/states.ts";
 import { duration } from "../../../../src/ui/model/text.ts";
@@ -294,4 +296,44 @@ test("current usage", async (t) => {
     const { cpuMillis, cpuLimitMillis, requestsPerSecond } = currentOf({ hosts, services }, subject);
     t.strictSame([cpuMillis, cpuLimitMillis, requestsPerSecond], expected);
   }
+});
+
+test("a password is masked whole, wherever people put it", async (t) => {
+  const spec = (more) => ({ unit: [], container: { environment: [], ...more } });
+  const forms = {
+    variable: (text) =>
+      spec({ environment: [{ name: text.split("=")[0], value: text.replace(/^\w+=/, "") }] }),
+    unit: (value) => ({ unit: [{ name: "Environment", value }] }),
+    shell: (text) => spec({ command: ["sh", "-c", text] }),
+    words: (text) => spec({ command: text.split(" ") }),
+  };
+  const commands = [
+    "redis-cli -h open -a s3 open",
+    "mysqladmin open -ps3",
+    "curl -f -u open:s3 open",
+    "mkdir -p open -a open",
+  ];
+  const cases = {
+    variable: [
+      "URL=postgres://open:s3/s3@open/open",
+      "URL=http://open:80/open@open",
+      "URL=https://s3s3s3s3s3s3s3s3s3s3s3@open",
+      "DB_PASSWORD=$s3",
+      "DB=Server=open;Pwd=s3",
+      "DB=open:s3@tcp(open)/open",
+      'CONFIG={"password": "s3 s3", "user": "open"}',
+      "AUTHORIZATION=Bearer s3",
+      "APP_KEYS=s3,s3",
+    ],
+    unit: ["PASSWORD=s3&s3;s3 B=open", 'PASSWORD=s3\\ s3\\"s3 B=open', '"PASSWORD=no s3" B=open'],
+    shell: [...commands, "redis-cli -a $open", "x --password $open"],
+    words: commands,
+  };
+  for (const [form, texts] of Object.entries(cases))
+    for (const text of texts)
+      t.same(
+        JSON.stringify(withoutPasswords(forms[form](text))).match(/s3|open/g),
+        text.match(/open/g),
+        `${form}: ${text}`,
+      );
 });
