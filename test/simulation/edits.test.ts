@@ -92,6 +92,13 @@ const regressions: Record<string, (Command | Step)[]> = {
     { type: "rollback", service: "db.shop" },
     project("start"),
   ],
+  "the only replica that remains keeps the host path of slot 1": [
+    deploy({ ...db, mounts: [] }),
+    deploy({ ...db, replicas: 2, hasPrimary: true }),
+    { type: "rollback", service: "db.shop" },
+    { type: "rollback", service: "db.shop" },
+    deploy(db),
+  ],
   "a member avoids the host path of slot 1": [
     deploy({ ...db, replicas: 2, hasPrimary: true }),
     { type: "drain", host: "h2" },

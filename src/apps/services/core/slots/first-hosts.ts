@@ -69,7 +69,8 @@ export function recordFirstHosts(
     const [withImageData] = mounts.flatMap((mount) =>
       isHostPath(mount) ? [] : (hostOfImageData(spec.name, mount, cluster) ?? []),
     );
-    const machine = withImageData ?? hostWithFiles(spec, slot, search, placement);
+    const machine =
+      withImageData ?? hostInUse(spec, slot, placement) ?? hostWithFiles(spec, slot, search, placement);
     if (machine) placement.place(spec, slot, machine);
   }
 }
@@ -97,6 +98,21 @@ export function hostOfImageData(service: string, mount: SlotMount, cluster: Clus
     ({ slot, report }) => slot === mount.slot && report?.imageVolumes?.split(", ").some(isCovered),
   );
   return replica?.machine ?? undefined;
+}
+
+/** A path becomes a volume when its service is reduced to one replica. The other hosts have the files of the slots that leave. */
+function hostInUse(spec: ServiceSpec, slot: number, placement: Placement): string | undefined {
+  const { cluster } = placement;
+  const paths = placement.mountsOf(spec, slot).filter(isHostPath);
+  const replica = replicasOf(spec.name, cluster).find(
+    (each) =>
+      each.slot === slot &&
+      cluster.catalog
+        .version(spec.name, each.version)
+        ?.spec.volumes.some(({ source, readOnly }) => !readOnly && paths.some(({ name }) => name === source)),
+  );
+  const machine = replica?.machine;
+  return machine && !placement.unsuitableHosts(spec, slot).includes(machine) ? machine : undefined;
 }
 
 /** A service that comes from Docker has its files on one host already. */
