@@ -99,8 +99,10 @@ function read(file, root: string) {
 /** The client only watches after its request, so its loss matters through what the user does next. */
 async function send(command: Command, files, world: World, interruption?: Interruption): Promise<Result> {
   const submit = async (what = command): Promise<Partial<DeployResponse>> => {
-    await world.controller.ready;
     world.requests++;
+    // An election may already be queued.
+    await null;
+    await world.controller.ready;
     return request(what, files, world).finally(() => world.requests--);
   };
   const { changes, notes, orphans, operation: id } = await submit();
