@@ -254,3 +254,16 @@ test("a rollout is followed with requests that wait for a change", async (t) => 
   t.match(await agent("service restart web"), { code: 0 });
   t.same(cursors, [null, "7"]);
 });
+
+test("events of a period warn of a server without the timeline", async (t) => {
+  const page = { events: [], cursor: 0 };
+  const agent = await scripted(t, {
+    "/events": [
+      [200, { ...page, hasTimeline: true }],
+      [200, page],
+    ],
+  });
+  t.match(await agent("events --since 1h"), { code: 0, err: /^$/ });
+  t.match(await agent("events --since 1h"), { code: 0, err: /has only the recent events; upgrade it/ });
+  t.match(await agent("events"), { code: 0, err: /^$/ });
+});
