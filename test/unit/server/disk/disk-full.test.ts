@@ -93,22 +93,22 @@ async function missing(kv: KvClient, names: readonly string[]): Promise<string[]
   return names.filter((name) => !found.has(name));
 }
 
-/** Puts until told to stop, on one member; the names that were acknowledged. */
-function load(agent: TestAgent, prefix: string): { lighten(): void; stop(): Promise<string[]> } {
+/**
+ * Puts until told to stop, on one member; the names that were acknowledged. Only the first values are large. More would race the check of
+ * the disk for the preallocated rest of the log, and a majority without that cannot serve linearizable reads.
+ */
+function load(agent: TestAgent, prefix: string): { stop(): Promise<string[]> } {
   let running = true;
-  let bytes = 20_000;
   const acknowledged: string[] = [];
   const done = (async () => {
     for (let i = 0; running; i++) {
       const name = `${prefix}${i}`;
+      const bytes = i < 50 ? 20_000 : 20;
       if ((await outcome(agent.agent.kv, name, Buffer.alloc(bytes, i))) === "ok") acknowledged.push(name);
       else await new Promise((resolve) => setTimeout(resolve, 20));
     }
   })();
   return {
-    lighten() {
-      bytes = 20;
-    },
     stop: async () => {
       running = false;
       await done;
@@ -139,8 +139,6 @@ for (const [how, leave] of [
     t.equal(await outcome(kvs[1]!, "probe"), "kv.no-space");
     t.ok(agents[0]!.said.includes("disk almost full; free some space"));
     await kvs[2]!.deleteRange({ key: key("k1-1") });
-    // Large values could fill the disk again before the probes of all members have passed.
-    for (const each of loads) each.lighten();
     remove();
     for (const kv of kvs) await until("writes are taken", async () => (await outcome(kv, "probe")) === "ok");
     const acknowledged = (await Promise.all(loads.map((one) => one.stop()))).flat();
