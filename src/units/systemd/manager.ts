@@ -31,14 +31,10 @@ export interface ManagerListener {
   reloaded(): void;
 }
 
-interface PendingJob {
-  resolve(result: JobResult): void;
-  reject(error: DbusError): void;
-}
-
 export class SystemdManager {
   readonly #connection: DbusConnection;
-  readonly #jobs = new Map<string, PendingJob>();
+  /** By object path. systemd merges equal requests for a unit into one job, so several callers may wait for it. */
+  readonly #jobs = new Map<string, PromiseWithResolvers<JobResult>>();
   /** Results of jobs that ended before the answer that named them was looked at. */
   readonly #ended = new Map<string, JobResult>();
   readonly #pathToUnit = new Map<string, string>();
@@ -168,7 +164,9 @@ export class SystemdManager {
       if (typeof path !== "string") throw unexpected(method);
       const ended = this.#ended.get(path);
       if (ended !== undefined) return ended;
-      return await new Promise((resolve, reject) => this.#jobs.set(path, { resolve, reject }));
+      const job = this.#jobs.get(path) ?? Promise.withResolvers<JobResult>();
+      this.#jobs.set(path, job);
+      return await job.promise;
     } finally {
       if (--this.#callsForJobs === 0) this.#ended.clear();
     }
@@ -194,10 +192,10 @@ export class SystemdManager {
   }
 
   #jobEnded(job: string, result: JobResult): void {
-    const waiter = this.#jobs.get(job);
+    this.#jobs.get(job)?.resolve(result);
     this.#jobs.delete(job);
-    if (waiter) waiter.resolve(result);
-    else if (this.#callsForJobs > 0) this.#ended.set(job, result);
+    // Another caller may not have read its response for the same job yet.
+    if (this.#callsForJobs > 0) this.#ended.set(job, result);
   }
 
   #closed(): void {

@@ -31,3 +31,26 @@ test("jobs leave nothing behind, and end with the connection", async (t) => {
     ["dbus.closed", "dbus.closed"],
   );
 });
+
+test("requests that systemd merges into one job all get its result", async (t) => {
+  let signal = (_message: object): void => {};
+  const connection = {
+    call: async () => ["/job/1"],
+    onSignal: (listener: typeof signal) => {
+      signal = listener;
+    },
+    onClose() {},
+  } as unknown as DbusConnection;
+  const listener = { unitChanged() {}, jobRemoved() {}, reloaded() {} };
+  const manager = new SystemdManager({ connection, listener });
+  const results = [];
+  const stop = () => void manager.stopAndWait("a.slice").then((result) => results.push(result));
+  stop();
+  stop();
+  await new Promise((resolve) => setImmediate(resolve));
+  // This one reads its response after the signal.
+  stop();
+  signal({ member: "JobRemoved", body: () => [1, "/job/1", "a.slice", "done"] });
+  await new Promise((resolve) => setImmediate(resolve));
+  t.strictSame(results, ["done", "done", "done"]);
+});
