@@ -107,6 +107,23 @@ export function unitDriverSuite(name: string, openBench: (t: Test) => Promise<Dr
     await driver.unload(unit);
   });
 
+  withDriver("the instances of a template can be unloaded together", async (t, bench, driver) => {
+    const units = [1, 2].map((instance) => `conformance-together@${instance}.service`);
+    // Whether both unloads stop the slice depends on timing.
+    for (let round = 0; round < 10; round++) {
+      for (const unit of units) {
+        await driver.load(unit, sleeper, false);
+        await driver.start(unit, 1);
+      }
+      for (const unit of units) await driver.stop(unit);
+      let unloaded = 0;
+      const unloads = units.map((unit) => driver.unload(unit).finally(() => unloaded++));
+      await bench.eventually("each unload ends", () => unloaded === units.length);
+      await Promise.all(unloads);
+    }
+    t.strictSame(await driver.inventory(), []);
+  });
+
   withDriver("a unit that cannot start fails alone", async (t, bench, driver) => {
     const [good, missing] = ["conformance-good.service", "conformance-missing.service"];
     await driver.arm(later(bench, 60_000));
