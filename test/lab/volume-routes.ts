@@ -57,8 +57,13 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   const client = api.client(send);
   const call = async (line: string, body?: object) => (await client(line.replace(" ", ` ${v1}`), body)).body;
   const volume = "/volumes/spare%2Ffiles";
-  const taskEnds = () =>
-    until("the task is done", async () => (await call(`GET ${volume}`)).task.phase === "done");
+  async function taskEnds() {
+    const ended = await until("the task has ended", async () => {
+      const { task } = await call(`GET ${volume}`);
+      return ["done", "failed"].includes(task.phase) && task;
+    });
+    if (ended.phase === "failed") throw new Error(`the ${ended.kind} failed: ${ended.problem}`);
+  }
   async function job(line: string, body?: object) {
     const { id } = await call(line, body);
     const ended = await until(`${line} has ended`, async () => {

@@ -12,8 +12,9 @@ import { operationsFeature } from "../../spec/replica-unit.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
-import { assertNoTask, type Change, directoryAt } from "../../volumes/core/tasks.ts";
+import { assertNoTask, type Change } from "../../volumes/core/tasks.ts";
 import { noTask } from "../../volumes/core/views.ts";
+import { fillFromCopies } from "../../volumes/shell/kept-copies.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
 import { backupLimits, backupView } from "../core/operations.ts";
@@ -181,13 +182,7 @@ export class ServiceRestore {
   async #fill(task: RunningTask): Promise<Volume[]> {
     const { command, copies, at } = this.#request;
     if (!copies) return command ? [] : this.#leader.fill(task, this.#result.backups);
-    const { hosts } = this.#leader.volumes.modules;
-    const volumes = task.volumes.filter((volume) => copyAt(volume, at));
-    await task.stopReplicas();
-    for (const volume of volumes)
-      for (const isFinal of [false, true])
-        await hosts.copy(directoryAt(volume, copyAt(volume, at)!), task.staged(volume), { ...task, isFinal });
-    return volumes;
+    return fillFromCopies(this.#leader.volumes, task, (volume) => copyAt(volume, at));
   }
 
   async #load(command: readonly string[]): Promise<void> {

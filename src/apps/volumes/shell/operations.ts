@@ -33,6 +33,7 @@ import type { PromoteRequest } from "../standby/shell/handover.ts";
 import { Standbys } from "../standby/shell/standbys.ts";
 import { Archives } from "./archives.ts";
 import { beginDrain, type Drain, drain } from "./drain.ts";
+import { fillFromCopies } from "./kept-copies.ts";
 import {
   type RunningTask,
   type TaskRecorder,
@@ -202,24 +203,13 @@ export class VolumeOperations {
     );
   }
 
-  /** The kept copy stays as it is. */
   #revert(id: string, copyId: number, { to, dryRun }: MoveRequest, record: TaskRecorder): Promise<TaskStart> {
     const { leader } = this;
     let chosen: ReturnType<typeof chooseRevert>;
     const choose: Choose = (change) => (chosen = chooseRevert(id, copyId, to, change));
-    return leader.replace({ kind: "restore", dryRun, choose, record }, async (task) => {
-      const volumes = task.volumes.filter((volume) => copyLike(chosen.copy, volume));
-      for (const isFinal of [false, true]) {
-        if (isFinal) await task.stopReplicas();
-        for (const volume of volumes)
-          await leader.modules.hosts.copy(
-            directoryAt(volume, copyLike(chosen.copy, volume)!),
-            task.staged(volume),
-            { ...task, isFinal },
-          );
-      }
-      return volumes;
-    });
+    return leader.replace({ kind: "restore", dryRun, choose, record }, (task) =>
+      fillFromCopies(leader, task, (volume) => copyLike(chosen.copy, volume)),
+    );
   }
 
   #remove(id: string, request: RemoveRequest, record: TaskRecorder): Promise<TaskStart> {

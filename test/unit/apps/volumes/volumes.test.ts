@@ -577,6 +577,26 @@ test("a volume returns to its kept copy when the new host is lost", async (t) =>
   isOn(t, world, "h1");
 });
 
+test("a kept copy is read only after its host has renamed it", async (t) => {
+  const world = await worldWithDb(t);
+  await world.call("scale", "db", 0);
+  await world.pass();
+  world.disks.settle = () => {};
+  await world.volume("reset", "db/data", {});
+  delete world.disks.settle;
+  const { copy } = world.volumeHosts;
+  const wasRenamed = [];
+  world.volumeHosts.copy = (from, ...rest) => {
+    wasRenamed.push(world.disks.disk("h1", from).kept.has(from.generation));
+    return copy(from, ...rest);
+  };
+  await world.volume("revert", "db/data", 1, {});
+  t.strictSame(wasRenamed, [true, true]);
+  await world.call("scale", "db", 1);
+  await world.pass();
+  isOn(t, world, "h1");
+});
+
 test("a file that stops sharing keeps the volume for the remaining service", async (t) => {
   const world = await servicesWorld(t, hosts);
   const volumes = [mount("data", { owner: "a" })];
