@@ -2,12 +2,9 @@
 import type { Instant } from "./ids.ts";
 import type { Clock, Timer } from "./ports.ts";
 
-/** A timer can fire this much before its instant. */
-const earlyMs = 10;
-
 /** The next multiple of `periodMs`. Periodic work that waits for it shares one wake-up of the process. */
 export function alignedTick(clock: Clock, periodMs: number): Instant {
-  return ((Math.floor((clock.now() + earlyMs) / periodMs) + 1) * periodMs) as Instant;
+  return ((Math.floor(clock.now() / periodMs) + 1) * periodMs) as Instant;
 }
 
 /** Calls `work` every `periodMs`, first after one period. Returns how to stop. */

@@ -6,7 +6,7 @@ import type { Clock, Random, Timer } from "../base/ports.ts";
 /** `setTimeout` takes at most this many milliseconds; later instants are reached in steps. */
 const timeoutMaxMs = 2_147_483_647;
 
-/** The monotonic clock of the process and Node's timers. */
+/** The monotonic clock of the process and Node's timers. These count whole milliseconds, so one that fires early is armed again. */
 export const systemClock: Clock = {
   now: () => Instant(performance.now()),
   wallMs: () => Date.now(),
@@ -14,8 +14,9 @@ export const systemClock: Clock = {
     let timer: NodeJS.Timeout;
     const arm = (): void => {
       const wait = Math.ceil(Math.max(0, at - performance.now()));
-      timer = wait > timeoutMaxMs ? setTimeout(arm, timeoutMaxMs) : setTimeout(fire, wait);
+      timer = setTimeout(wake, Math.min(wait, timeoutMaxMs));
     };
+    const wake = (): void => (performance.now() < at ? arm() : fire());
     arm();
     return { cancel: () => clearTimeout(timer) };
   },
