@@ -118,6 +118,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
       gateway?.close();
       v2.close();
     },
+    force: (): void => gateway?.force(),
   };
   const local = config.adminSocket
     ? [{ host: "", port: 0, path: config.adminSocket, flag: "admin-socket", user: localUser }]

@@ -51,14 +51,21 @@ export interface TlsFront {
   server(secured: (socket: Socket, user: string | null) => void): (raw: Socket) => void;
 }
 
+/** The calls over HTTP/1.1. */
+interface HttpCalls {
+  /** Ends the streams, which would otherwise outlast the server's end. */
+  close(): void;
+  /** Called before the remaining connections are destroyed. */
+  force?(): void;
+}
+
 export class ClientListener {
   readonly #listen: readonly ListenAddress[];
   readonly #firstBytesTimeoutMs: number;
   readonly #connectionsMax: number;
   readonly #grpc: GrpcServer;
   readonly #http: HttpServer;
-  /** Streaming calls over HTTP/1.1, which would otherwise outlast the server's end. */
-  readonly #streams: { close(): void } | undefined;
+  readonly #streams: HttpCalls | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #secure: ((raw: Socket) => void) | null;
@@ -87,7 +94,7 @@ export class ClientListener {
       http: HttpServer;
       /** Needed for addresses with TLS. */
       tls?: TlsFront | null;
-      streams?: { close(): void } | undefined;
+      streams?: HttpCalls | undefined;
       /** Without it, the memory of clients is not limited. */
       budget?: MemoryBudget | undefined;
       clock: Clock;
@@ -132,6 +139,7 @@ export class ClientListener {
   async close(graceMs: number): Promise<void> {
     const stopped = this.#servers.map((server) => new Promise((resolve) => server.close(resolve)));
     const timer = this.#clock.at(Instant(this.#clock.now() + graceMs), () => {
+      this.#streams?.force?.();
       this.#grpc.force();
       for (const socket of this.#sockets) socket.destroy();
     });

@@ -7,6 +7,7 @@ import { abortSignalOf } from "../base/cancel.ts";
 import { messageOf } from "../base/errors.ts";
 import { Instant } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
+import { NotProposedError } from "../store/errors.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import { kvErrorOfStatus, serverBehind } from "../store/wire/status.ts";
@@ -17,7 +18,7 @@ import type { CallEnd } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import { metadataOf } from "./metadata.ts";
 import { ResponseMemory, reserveStream } from "./response-memory.ts";
-import { type CallKind, mayResend } from "./retry.ts";
+import { type CallKind, isForAnotherServer, mayResend } from "./retry.ts";
 
 export interface CallsModules {
   readonly connections: Connections;
@@ -130,11 +131,14 @@ export class Calls {
     options: CallOptions,
   ): KvError {
     const { connections } = this.#modules;
-    const failure = kvErrorOfStatus(end.status);
+    const error = kvErrorOfStatus(end.status);
+    const wasNotRun = end.fate === "unseen" || isForAnotherServer(end);
+    const failure = wasNotRun ? new NotProposedError(error.code, error.message) : error;
     const askedAll = attempt + 1 >= connections.count;
     const leaderless = failure.code === "kv.no-leader" && options.caller?.requiresLeader === true;
-    const isBehind = end.status.message === serverBehind;
-    if (!mayResend(kind, end) || ((leaderless || isBehind) && askedAll)) throw failure;
+    // A read waits for a learner's promotion.
+    const isRejected = kind === "read" ? end.status.message === serverBehind : isForAnotherServer(end);
+    if (!mayResend(kind, end) || ((leaderless || isRejected) && askedAll)) throw failure;
     connections.abandon(connection);
     return failure;
   }

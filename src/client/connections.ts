@@ -5,7 +5,7 @@
 import type { ConnectionOptions } from "node:tls";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import { KvError } from "../store/kv.ts";
+import { KvError, NotProposedError } from "../store/errors.ts";
 import { type Endpoint, parseEndpoint } from "./endpoint.ts";
 import { GrpcConnection, type KeepAlive } from "./grpc-connection.ts";
 
@@ -115,7 +115,9 @@ export class Connections {
       }
     }
     if (this.#closed) throw new KvError("kv.stopped");
-    throw new KvError("kv.unavailable", `no endpoint could be reached: ${messageOf(last)}`, { cause: last });
+    throw new NotProposedError("kv.unavailable", `no endpoint could be reached: ${messageOf(last)}`, {
+      cause: last,
+    });
   }
 
   /** Logs a failed TLS handshake even if another endpoint works, once for each reason. An endpoint that is down is no such failure. */

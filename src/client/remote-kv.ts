@@ -10,6 +10,7 @@ import {
   type AdminRequest,
   type AdminResponse,
   type AdminRpc,
+  adminKind,
   adminRpcs,
 } from "../store/admin.ts";
 import {
@@ -27,7 +28,7 @@ import type { Codec, Init } from "../store/wire/protobuf.ts";
 import { Calls } from "./calls.ts";
 import { Connections, type ConnectionsOptions } from "./connections.ts";
 import { RemoteWatch } from "./remote-watch.ts";
-import { adminKind, type CallKind, txnKind } from "./retry.ts";
+import { type CallKind, txnKind } from "./retry.ts";
 
 export interface RemoteKvOptions extends ConnectionsOptions {
   /**

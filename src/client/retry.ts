@@ -3,20 +3,24 @@
  * server certainly did not see them. So an error of a write means "at most once".
  */
 
-import type { AdminRpc } from "../store/admin.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import type { TxnRequest } from "../store/wire/messages.ts";
 import type { Init } from "../store/wire/protobuf.ts";
-import { serverBehind } from "../store/wire/status.ts";
+import { serverBehind, statusTable } from "../store/wire/status.ts";
 import type { CallEnd } from "./grpc-call.ts";
 
 /** `long`: treated as a write, and the server may take any time for it. */
 export type CallKind = "read" | "write" | "long";
 
+/** True if a server that is behind, or a learner, has rejected the request without running it. */
+export function isForAnotherServer({ status }: CallEnd): boolean {
+  return status.message === serverBehind || status.message === statusTable["kv.learner-unsupported"].text;
+}
+
 /** Whether the call that ended so may be sent again. */
 export function mayResend(kind: CallKind, end: CallEnd): boolean {
   if (end.fate === "unseen") return true;
-  if (kind === "write" && end.status.message === serverBehind) return true;
+  if (kind !== "long" && isForAnotherServer(end)) return true;
   if (kind !== "read") return false;
   return end.fate === "lost" || end.status.code === GrpcCode.UNAVAILABLE;
 }
@@ -31,26 +35,4 @@ export function txnKind(request: Init<TxnRequest>): CallKind {
       (each.request_txn !== undefined && txnKind(each.request_txn) === "write"),
   );
   return writes ? "write" : "read";
-}
-
-const adminReads: ReadonlySet<AdminRpc> = new Set<AdminRpc>([
-  "AuthStatus",
-  "Authenticate",
-  "UserGet",
-  "UserList",
-  "RoleGet",
-  "RoleList",
-]);
-/** They read or rewrite a whole store, or wait for another member. */
-const longAdminRpcs: ReadonlySet<AdminRpc> = new Set<AdminRpc>([
-  "Defragment",
-  "Hash",
-  "HashKV",
-  "MoveLeader",
-]);
-
-/** An rpc about one member is never asked of another instead. */
-export function adminKind(name: AdminRpc): CallKind {
-  if (adminReads.has(name)) return "read";
-  return longAdminRpcs.has(name) ? "long" : "write";
 }

@@ -71,6 +71,28 @@ export function adminPath(name: AdminRpc): string {
   return `/etcdserverpb.${adminRpcs[name].service}/${name}`;
 }
 
+const adminReads: ReadonlySet<AdminRpc> = new Set<AdminRpc>([
+  "AuthStatus",
+  "Authenticate",
+  "UserGet",
+  "UserList",
+  "RoleGet",
+  "RoleList",
+]);
+/** They read or rewrite a whole store, or wait for another member. */
+const longAdminRpcs: ReadonlySet<AdminRpc> = new Set<AdminRpc>([
+  "Defragment",
+  "Hash",
+  "HashKV",
+  "MoveLeader",
+]);
+
+/** A `write` may be proposed. Only a `read` is sent to another member if the first fails. */
+export function adminKind(name: AdminRpc): "read" | "write" | "long" {
+  if (adminReads.has(name)) return "read";
+  return longAdminRpcs.has(name) ? "long" : "write";
+}
+
 function row<Request, Response extends { header: ResponseHeader | undefined }>(
   service: "Cluster" | "Maintenance" | "Auth",
   request: Codec<Request>,

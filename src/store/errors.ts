@@ -79,14 +79,35 @@ export type KvErrorCode =
   | "kv.unavailable"
   | "kv.unknown";
 
-/**
- * Thrown by every KvClient. For `kv.unavailable`, `kv.stopped`, `kv.canceled`, `kv.unknown`, the timeouts and `kv.leader-changed` a
- * write may or may not have happened (at most once); every other code means that nothing changed.
- */
+/** After these, a write may or may not take effect (at most once). Every other code means that nothing changed. */
+const uncertainCodes: readonly KvErrorCode[] = [
+  "kv.unavailable",
+  "kv.stopped",
+  "kv.canceled",
+  "kv.unknown",
+  "kv.leader-changed",
+  "kv.timeout",
+  "kv.timeout-leader-lost",
+  "kv.timeout-connection-lost",
+];
+
+/** Thrown by every KvClient. */
 export class KvError extends AgentError<{ code: KvErrorCode }> {
   override readonly name = "KvError";
   constructor(code: KvErrorCode, message: string = code, options?: { cause?: unknown }) {
     super(message, { code }, options);
+  }
+
+  /** Whether a write that failed with this error may have been applied, or may be later. */
+  get mayStillApply(): boolean {
+    return uncertainCodes.includes(this.code);
+  }
+}
+
+/** The request is known not to have been proposed, whatever the code says, so a client may send it again. */
+export class NotProposedError extends KvError {
+  override get mayStillApply(): boolean {
+    return false;
   }
 }
 

@@ -24,6 +24,7 @@ export interface CallContext {
 
 /** A call in progress, as the gateway keeps it. */
 export interface GatewayCall {
+  readonly mayHaveWritten?: boolean;
   /** Ends it with this status unless it is over already. */
   end(status: GrpcStatus): void;
   /** The server is about to stop; streams end at once, unary calls may finish. */

@@ -15,6 +15,7 @@ import { grpcReceiveBytesMax } from "../transport/direct-grpc-server.ts";
 import { type GrpcMethods, type GrpcObserver, noObserver } from "../transport/grpc-method.ts";
 import { parseGrpcTimeout } from "../transport/grpc-timeout.ts";
 import { InputTurns } from "../transport/input-turns.ts";
+import { connectionClosing, deadlineStatus } from "../transport/retry-rules.ts";
 import type { CallContext, GatewayCall } from "./call-context.ts";
 import type { Carrier } from "./carrier.ts";
 import { JsonReader } from "./json-reader.ts";
@@ -123,9 +124,14 @@ export class Gateway implements CallContext {
     for (const call of this.#calls.keys()) call.stop({ code: grpc, message: text ?? "" });
   }
 
+  /** Ends the open writes, because their connections are about to be closed. */
+  force(): void {
+    for (const call of this.#calls.keys()) if (call.mayHaveWritten) call.end(connectionClosing);
+  }
+
   #expire(call: GatewayCall, timeoutMs: number): () => void {
     const timer = this.#clock.at(Instant(this.#clock.now() + timeoutMs), () => {
-      call.end({ code: GrpcCode.DEADLINE_EXCEEDED, message: "context deadline exceeded" });
+      call.end(deadlineStatus(call.mayHaveWritten === true));
     });
     return () => timer.cancel();
   }

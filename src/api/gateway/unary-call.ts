@@ -6,7 +6,7 @@ import { promised } from "../../base/reply.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import { GrpcError } from "../transport/errors.ts";
-import type { Metadata, UnaryMethod } from "../transport/grpc-method.ts";
+import type { UnaryCall as HandlerCall, Metadata, UnaryMethod } from "../transport/grpc-method.ts";
 import { statusOfFailure } from "../transport/status-of-failure.ts";
 import { type CallContext, emptyObject, encodeRequest, type GatewayCall } from "./call-context.ts";
 import type { Carrier, CarrierListener } from "./carrier.ts";
@@ -32,12 +32,17 @@ export class UnaryCall implements CarrierListener, GatewayCall {
   /** reading -> called (the observer knows of it) -> done. */
   #state: "reading" | "called" | "done" = "reading";
   #startedAt = 0;
+  #request: HandlerCall | null = null;
 
   constructor(options: UnaryOptions, modules: { carrier: Carrier; context: CallContext }) {
     this.#options = options;
     this.#carrier = modules.carrier;
     this.#context = modules.context;
     this.#values = new JsonValues(modules.context.jsonLimits(options.route));
+  }
+
+  get mayHaveWritten(): boolean {
+    return this.#request?.mayHaveWritten === true;
   }
 
   input(chunk: Buffer): void {
@@ -94,6 +99,7 @@ export class UnaryCall implements CarrierListener, GatewayCall {
       signal: this.#abort.signal,
       memory: this.#carrier.memory,
     };
+    this.#request = call;
     promised<Uint8Array | readonly Uint8Array[]>((reply) => method.handle(call, reply))
       .then((response) => this.#answer(response))
       .catch((error: unknown) => this.#fail(error));

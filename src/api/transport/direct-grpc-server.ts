@@ -159,7 +159,6 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     if (foreign) {
       // As in etcd, HTTP/2 without TLS is for gRPC only.
       if (this.#bridge && "encrypted" in connection.socket && !hasGrpcContentType(headers)) {
-        stream.mayHaveWritten = true;
         this.#bridge.serve(stream, headers, ended, connection.socket);
         return;
       }

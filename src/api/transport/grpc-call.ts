@@ -40,6 +40,7 @@ import {
 import { grpcPieces } from "./grpc-pieces.ts";
 import type { Inflater } from "./inflate.ts";
 import { moreMessages, noMessage } from "./refusals.ts";
+import { connectionClosing, deadlineStatus } from "./retry-rules.ts";
 import { statusOfFailure } from "./status-of-failure.ts";
 
 /** One for all: thousands of calls are alive when the collector comes, and it copies what they are made of. */
@@ -47,7 +48,6 @@ const ignore = (): void => {};
 
 /** Calls of this service end within the request timeout. Others may last, and keep a watcher and several promises meanwhile. */
 const kvService = "/etcdserverpb.KV/";
-const rangePath = `${kvService}Range`;
 const kvCallBytes = 2048;
 const otherCallBytes = 6 * 1024;
 
@@ -97,6 +97,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   message: Uint8Array = emptyBytes;
   /** Set for a unary call, which has no handler that listens: functions for each call would outweigh it. */
   unary: UnaryMethod | null = null;
+  mayHaveWritten = false;
   private served = false;
   /** A reply that comes at once waits for the frames behind the message, which usually end the request. */
   private isHandling = false;
@@ -156,10 +157,10 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     return this.cancellation;
   }
 
-  /** Ends the call with DeadlineExceeded after `timeoutMs` (grpc-timeout). */
+  /** Ends the call after `timeoutMs` (grpc-timeout). */
   expireAfter(timeoutMs: number, clock: Clock): void {
     this.deadline = clock.at(Instant(clock.now() + timeoutMs), () => {
-      this.end({ code: GrpcCode.DEADLINE_EXCEEDED, message: "context deadline exceeded" });
+      this.end(deadlineStatus(this.mayHaveWritten));
     });
   }
 
@@ -272,6 +273,10 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     if (!this.done) this.onDrain();
   }
 
+  closing(): void {
+    if (this.mayHaveWritten) this.end(connectionClosing);
+  }
+
   aborted(): void {
     if (!this.done) this.finish(GrpcCode.CANCELED, true);
   }
@@ -315,7 +320,6 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     else if (this.served) this.end(moreMessages);
     else {
       this.served = true;
-      this.stream.mayHaveWritten = this.path !== rangePath;
       // A call that may last must not keep the socket's whole chunk alive.
       this.message = this.isBrief ? message : new Uint8Array(message);
       this.hold(MemoryKind.requests, message.length);

@@ -76,7 +76,6 @@ export class GrpcConnection implements Http2Sink, InputReader {
     this.account.holder.resume = () => this.readOn();
     this.account.holder.drop = () => {
       this.http2.shed(droppedMessage);
-      this.flush();
       this.destroy();
     };
     this.transport = modules.socket;
@@ -138,7 +137,10 @@ export class GrpcConnection implements Http2Sink, InputReader {
     this.http2.shutdown();
   }
 
+  /** Closes at once. The statuses of open writes leave first, if the socket takes them. */
   destroy(): void {
+    this.http2.abandon("closing the connection");
+    this.flush();
     this.transport.destroy();
   }
 

@@ -30,6 +30,8 @@ export interface UnaryCall {
   readonly metadata: Metadata;
   /** Aborted when the client cancels, its deadline passes or its connection is lost. */
   readonly signal: CancelSignal;
+  /** Set by the handler before it starts a write. From then on the call must not end in a way that clients repeat (retry-rules.ts). */
+  mayHaveWritten?: boolean;
 }
 
 /**

@@ -50,6 +50,7 @@ export class HttpBridge {
     this.#count(socket, 1);
     let response: IncomingMessage | undefined;
     stream.listener = {
+      mayHaveWritten: true,
       data(chunk, start, end, last) {
         const bytes = chunk.subarray(start, end);
         if (last) passed.end(bytes);

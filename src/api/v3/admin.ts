@@ -2,8 +2,13 @@
  * The Cluster, Maintenance and Auth services (etcd.md 7 to 9): every unary rpc of the table in store/admin.ts is decoded,
  * called by its name and encoded; there is nothing particular to any of them here.
  */
-import { type AdminClient, type AdminRpc, adminPath, adminRpcs } from "../../store/admin.ts";
-import { SnapshotRequest, SnapshotResponse } from "../../store/wire/admin-messages.ts";
+import { type AdminClient, type AdminRpc, adminKind, adminPath, adminRpcs } from "../../store/admin.ts";
+import {
+  AlarmAction,
+  type AlarmRequest,
+  SnapshotRequest,
+  SnapshotResponse,
+} from "../../store/wire/admin-messages.ts";
 import type { Codec } from "../../store/wire/protobuf.ts";
 import type { GrpcMethod, StreamMethod } from "../transport/grpc-method.ts";
 import type { Gate } from "./gate.ts";
@@ -14,11 +19,21 @@ export function adminMethods(admin: AdminClient, gate: Gate): [string, GrpcMetho
   return (Object.keys(adminRpcs) as AdminRpc[]).map((name) => {
     // The table pairs each name with its codecs; the compiler cannot follow that through a union of names.
     const { request, response } = adminRpcs[name] as { request: Codec<object>; response: Codec<object> };
-    const method = unary(request, response, gate, (decoded, options) =>
-      admin.call(name, decoded as never, options),
+    const method = unary(
+      request,
+      response,
+      gate,
+      (decoded, options) => admin.call(name, decoded as never, options),
+      { writes: (decoded) => proposes(name, decoded) },
     );
     return [adminPath(name), method];
   });
+}
+
+function proposes(name: AdminRpc, request: object): boolean {
+  return name === "Alarm"
+    ? (request as AlarmRequest).action !== AlarmAction.GET
+    : adminKind(name) === "write";
 }
 
 /** Maintenance.Snapshot (etcd.md 8.6). */

@@ -23,16 +23,26 @@ import { unary } from "./unary.ts";
 
 /** Waits until nobody is in front. Again with the same lease: holds, and says the new value. */
 export function electionCampaign(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(CampaignRequest, CampaignResponse, gate, (request, options) =>
-    plainly(campaign(kv, request, options)),
+  return unary(
+    CampaignRequest,
+    CampaignResponse,
+    gate,
+    (request, options) => plainly(campaign(kv, request, options)),
+    { writes: true },
   );
 }
 
 export function electionProclaim(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(ProclaimRequest, ProclaimResponse, gate, async ({ leader, value }, options) => {
-    if (!leader) throw new KvError("election.leader-missing");
-    return { header: await plainly(proclaim(kv, leader, value, options)) };
-  });
+  return unary(
+    ProclaimRequest,
+    ProclaimResponse,
+    gate,
+    async ({ leader, value }, options) => {
+      if (!leader) throw new KvError("election.leader-missing");
+      return { header: await plainly(proclaim(kv, leader, value, options)) };
+    },
+    { writes: true },
+  );
 }
 
 export function electionLeader(kv: KvClient, gate: Gate): UnaryMethod {
@@ -49,10 +59,16 @@ export function electionObserve(kv: KvClient, gate: Gate): StreamMethod {
 
 /** Who does not lead any more has resigned already. */
 export function electionResign(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(ResignRequest, ResignResponse, gate, async ({ leader }, options) => {
-    if (!leader) throw new KvError("election.leader-missing");
-    return { header: await plainly(leave(kv, { key: leader.key, revision: leader.rev }, options)) };
-  });
+  return unary(
+    ResignRequest,
+    ResignResponse,
+    gate,
+    async ({ leader }, options) => {
+      if (!leader) throw new KvError("election.leader-missing");
+      return { header: await plainly(leave(kv, { key: leader.key, revision: leader.rev }, options)) };
+    },
+    { writes: true },
+  );
 }
 
 async function campaign(

@@ -6,7 +6,11 @@ import type { Gate } from "./gate.ts";
 import { unary } from "./unary.ts";
 
 export function kvCompact(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(CompactionRequest, CompactionResponse, gate, (request, options) =>
-    kv.compact(request, options),
+  return unary(
+    CompactionRequest,
+    CompactionResponse,
+    gate,
+    (request, options) => kv.compact(request, options),
+    { writes: true },
   );
 }

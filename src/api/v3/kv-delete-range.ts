@@ -11,6 +11,6 @@ export function kvDeleteRange(kv: KvClient, gate: Gate): UnaryMethod {
     DeleteRangeResponse,
     gate,
     (request, options) => kv.deleteRange(request, options),
-    kv.startDeleteRange?.bind(kv),
+    { start: kv.startDeleteRange?.bind(kv), writes: true },
   );
 }

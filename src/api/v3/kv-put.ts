@@ -12,6 +12,6 @@ export function kvPut(kv: KvClient, gate: Gate): UnaryMethod {
     PutResponse,
     gate,
     (request, options) => kv.put(request, options),
-    kv.startPut?.bind(kv),
+    { start: kv.startPut?.bind(kv), writes: true },
   );
 }

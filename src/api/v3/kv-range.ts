@@ -6,11 +6,7 @@ import type { Gate } from "./gate.ts";
 import { unary } from "./unary.ts";
 
 export function kvRange(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(
-    RangeRequest,
-    RangeResponse,
-    gate,
-    (request, options) => kv.range(request, options),
-    kv.startRange?.bind(kv),
-  );
+  return unary(RangeRequest, RangeResponse, gate, (request, options) => kv.range(request, options), {
+    start: kv.startRange?.bind(kv),
+  });
 }

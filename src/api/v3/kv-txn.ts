@@ -1,4 +1,5 @@
 /** KV.Txn (etcd.md 4.5). */
+import { isReadOnly } from "../../store/check.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { TxnRequest, TxnResponse } from "../../store/wire/messages.ts";
 import { TxnRequestView } from "../../store/wire/put-view.ts";
@@ -12,6 +13,6 @@ export function kvTxn(kv: KvClient, gate: Gate): UnaryMethod {
     TxnResponse,
     gate,
     (request, options) => kv.txn(request, options),
-    kv.startTxn?.bind(kv),
+    { start: kv.startTxn?.bind(kv), writes: (request) => !isReadOnly(request) },
   );
 }

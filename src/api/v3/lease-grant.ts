@@ -6,7 +6,11 @@ import type { Gate } from "./gate.ts";
 import { unary } from "./unary.ts";
 
 export function leaseGrant(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(LeaseGrantRequest, LeaseGrantResponse, gate, (request, options) =>
-    kv.leaseGrant(request, options),
+  return unary(
+    LeaseGrantRequest,
+    LeaseGrantResponse,
+    gate,
+    (request, options) => kv.leaseGrant(request, options),
+    { writes: true },
   );
 }

@@ -6,7 +6,11 @@ import type { Gate } from "./gate.ts";
 import { unary } from "./unary.ts";
 
 export function leaseRevoke(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(LeaseRevokeRequest, LeaseRevokeResponse, gate, (request, options) =>
-    kv.leaseRevoke(request, options),
+  return unary(
+    LeaseRevokeRequest,
+    LeaseRevokeResponse,
+    gate,
+    (request, options) => kv.leaseRevoke(request, options),
+    { writes: true },
   );
 }

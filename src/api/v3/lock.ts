@@ -16,15 +16,27 @@ const noValue = new Uint8Array(0);
 
 /** Waits for as long as the client does; a lock that its lease holds already is answered at once. */
 export function lock(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(LockRequest, LockResponse, gate, (request, options) => plainly(acquire(kv, request, options)));
+  return unary(
+    LockRequest,
+    LockResponse,
+    gate,
+    (request, options) => plainly(acquire(kv, request, options)),
+    { writes: true },
+  );
 }
 
 /** Deletes the key that Lock gave; one that is gone already is no error. */
 export function unlock(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(UnlockRequest, UnlockResponse, gate, async ({ key }, options) => {
-    const { header } = await plainly(kv.deleteRange({ key }, onBehalf(options)));
-    return { header };
-  });
+  return unary(
+    UnlockRequest,
+    UnlockResponse,
+    gate,
+    async ({ key }, options) => {
+      const { header } = await plainly(kv.deleteRange({ key }, onBehalf(options)));
+      return { header };
+    },
+    { writes: true },
+  );
 }
 
 async function acquire(kv: KvClient, request: LockRequest, options: CallOptions): Promise<LockResponse> {

@@ -10,6 +10,7 @@ import type { Codec } from "../../store/wire/protobuf.ts";
 import { statusOfKvError } from "../../store/wire/status.ts";
 import type { GrpcStream, StreamMethod } from "../transport/grpc-method.ts";
 import { noMessage } from "../transport/refusals.ts";
+import { statusForClient } from "../transport/retry-rules.ts";
 import type { Gate } from "./gate.ts";
 import { decodeStreamed, streamStatus } from "./unary.ts";
 
@@ -43,9 +44,9 @@ export function admitted(
           open(stream, known);
           stream.resume();
         };
-        caller.then(start).catch((error: unknown) => stream.end(streamStatus(error)));
+        caller.then(start).catch((error: unknown) => fail(stream, kind, error));
       } catch (error) {
-        stream.end(streamStatus(error));
+        fail(stream, kind, error);
       }
     },
   };
@@ -83,10 +84,15 @@ export function answerWithStream<Request, Response>(
         }
         stream.end({ code: GrpcCode.OK, message: "" });
       } catch (error) {
-        stream.end(streamStatus(error));
+        fail(stream, "server_stream", error);
       }
     };
   });
+}
+
+function fail(stream: GrpcStream, kind: StreamMethod["kind"], error: unknown): void {
+  const call = { kind, metadata: stream.metadata, mayHaveWritten: false };
+  stream.end(error instanceof KvError ? statusForClient(error, call) : streamStatus(error));
 }
 
 /** Resolves when the outbox is empty again; rejects with `kv.canceled` when the client is gone. */

@@ -14,20 +14,28 @@ import { isAmbiguous, WireError } from "../../store/wire/protobuf-reader.ts";
 import { type GrpcStatus, statusOfKvError } from "../../store/wire/status.ts";
 import { GrpcError } from "../transport/errors.ts";
 import type { UnaryCall, UnaryMethod, UnaryReply } from "../transport/grpc-method.ts";
+import { statusForClient } from "../transport/retry-rules.ts";
 import type { Gate } from "./gate.ts";
 
 type Start<Request, Response> = (request: Request, options: CallOptions, reply: KvReply<Response>) => void;
 
-/**
- * Makes the method of one rpc. `options.raw` of the call is the encoding of the decoded request. `start` is the same call without
- * promises, and is used if the store has it.
- */
+interface UnaryOptions<Request, Response> {
+  /** The same call without promises, which is used if the store has it. */
+  readonly start?: Start<Request, Response> | undefined;
+  /** Whether the request can change the store. Without it, none can. */
+  readonly writes?: boolean | ((request: Request) => boolean);
+}
+
+/** Makes the method of one rpc. `options.raw` of the call is the encoding of the decoded request. */
 export function unary<Request, Response>(
   request: Codec<Request>,
   response: Codec<Response>,
   gate: Gate,
   call: (request: Request, options: CallOptions) => Promise<Response>,
-  start: Start<Request, Response> = (decoded, options, reply) => replyWith(reply, call(decoded, options)),
+  {
+    start = (decoded, options, reply) => replyWith(reply, call(decoded, options)),
+    writes = false,
+  }: UnaryOptions<Request, Response> = {},
 ): UnaryMethod {
   const make = (asked: UnaryCall, caller: Caller, reply: KvReply<Response>): void => {
     const { message, signal, memory } = asked;
@@ -42,14 +50,19 @@ export function unary<Request, Response>(
       // The bytes go on to the log or to another server, where an older release would decode them differently.
       raw = request.encode(decoded as Init<Request>);
     }
+    asked.mayHaveWritten = typeof writes === "boolean" ? writes : writes(decoded);
     start(decoded, { signal, raw, caller, memory }, reply);
   };
   const makeLater = (asked: UnaryCall, admitted: Promise<Caller>, reply: KvReply<Response>): void =>
-    startAfter(admitted, reply, (caller) => make(asked, caller, reply));
+    startAfter(admitted, reply, (caller) => {
+      // The client may have been told that nothing ran.
+      if (asked.signal.aborted) throw new KvError("kv.canceled");
+      make(asked, caller, reply);
+    });
   return {
     kind: "unary",
     handle(asked, encoded) {
-      const reply = new EncodingReply(response, encoded);
+      const reply = new EncodingReply(response, asked, encoded);
       try {
         const admitted = gate.admit(asked.path, asked.metadata);
         if (admitted instanceof Promise) makeLater(asked, admitted, reply);
@@ -64,10 +77,12 @@ export function unary<Request, Response>(
 /** The store may reply while it applies entries, so a failure to encode ends only this call. */
 class EncodingReply<Response> implements Reply<Response | Pieces> {
   private readonly codec: Codec<Response>;
+  private readonly call: UnaryCall;
   private readonly reply: UnaryReply;
 
-  constructor(codec: Codec<Response>, reply: UnaryReply) {
+  constructor(codec: Codec<Response>, call: UnaryCall, reply: UnaryReply) {
     this.codec = codec;
+    this.call = call;
     this.reply = reply;
   }
 
@@ -84,7 +99,7 @@ class EncodingReply<Response> implements Reply<Response | Pieces> {
   }
 
   reject(error: unknown): void {
-    this.reply.reject(toGrpcError(error));
+    this.reply.reject(toGrpcError(error, this.call));
   }
 }
 
@@ -109,9 +124,9 @@ function decoded<Request>(codec: Codec<Request>, message: Uint8Array, refusal: s
 }
 
 /** KvError in etcd's words; everything else as it is. */
-export function toGrpcError(error: unknown): unknown {
+function toGrpcError(error: unknown, { metadata, mayHaveWritten = false }: UnaryCall): unknown {
   if (!(error instanceof KvError)) return error;
-  const { code, message } = statusOfKvError(error);
+  const { code, message } = statusForClient(error, { kind: "unary", metadata, mayHaveWritten });
   return new GrpcError(code, message, { cause: error });
 }
 

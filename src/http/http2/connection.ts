@@ -138,10 +138,15 @@ export class Http2Connection implements ReceiverHost {
    */
   shed(text: string): void {
     for (const stream of this.#streams.all()) {
-      if (!stream.mayHaveWritten)
+      if (!stream.listener.mayHaveWritten)
         this.#sender.number(FrameType.RST_STREAM, stream.id, ErrorCode.ENHANCE_YOUR_CALM);
     }
     this.#fail(new Http2Error(ErrorCode.ENHANCE_YOUR_CALM, text));
+  }
+
+  /** Ends the connection without waiting for its streams. */
+  abandon(text: string): void {
+    this.#fail(new Http2Error(ErrorCode.NO_ERROR, text));
   }
 
   /** The transport is gone: aborts every stream. */
@@ -226,6 +231,7 @@ export class Http2Connection implements ReceiverHost {
   #fail(error: Http2Error): void {
     if (this.state === "over") return;
     this.state = "over";
+    for (const stream of this.#streams.all()) stream.listener.closing?.();
     this.#goaway(error.detail.errorCode, error.message);
     this.#abortAll();
     this.#sink.over(error);

@@ -14,6 +14,10 @@ export interface StreamListener {
   drained(): void;
   /** The stream is gone before its answer was complete: reset by the peer, or its connection is lost. */
   aborted(): void;
+  /** Whether the request may have changed something. */
+  readonly mayHaveWritten?: boolean;
+  /** The connection is about to be closed from this side. A response that ends now is still sent. */
+  closing?(): void;
 }
 
 /** What a stream asks its connection to do. */
@@ -35,8 +39,6 @@ const nobody: StreamListener = { data() {}, drained() {}, aborted() {} };
 export class Http2Stream {
   readonly id: number;
   listener: StreamListener = nobody;
-  /** Set by the application once the request may have changed something. */
-  mayHaveWritten = false;
   closed = false;
   remoteEnded = false;
   /** `end` was called; what is in the outbox still goes out. */

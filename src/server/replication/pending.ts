@@ -18,7 +18,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { Reply } from "../../base/reply.ts";
 import { ShortLivedMap } from "../../base/short-lived-map.ts";
 import type { EntryData } from "../../raft/entries.ts";
-import { KvError } from "../../store/errors.ts";
+import { KvError, NotProposedError } from "../../store/errors.ts";
 
 /** What applying a command came to: an error, or a response (null where the command has none). */
 export interface Outcome {
@@ -152,7 +152,9 @@ export class PendingProposals {
   /** Its owner stops waiting for it; null: for too long. */
   abandon(requestId: bigint, error: KvError | null): void {
     this.failed++;
-    this.settle(requestId, { error: error ?? this.timeoutError() });
+    const cause = error ?? this.timeoutError();
+    const isHeld = this.held.has(requestId);
+    this.settle(requestId, { error: isHeld ? new NotProposedError(cause.code, cause.message) : cause });
   }
 
   has(requestId: bigint): boolean {

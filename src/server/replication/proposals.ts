@@ -16,7 +16,7 @@ import {
   encodeRequest,
   NewCommand,
 } from "../../store/command.ts";
-import { KvError } from "../../store/errors.ts";
+import { KvError, NotProposedError } from "../../store/errors.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
@@ -102,7 +102,7 @@ export class Proposals {
     reply: Reply<Response>,
     isAdmitted = body.length <= largeRequestBytes,
   ): void {
-    if (this.#closed) throw new KvError("kv.stopped");
+    if (this.#closed) throw new NotProposedError("kv.stopped");
     if (body.length > this.#requestBytesMax) throw new KvError("kv.request-too-large");
     if (!isAdmitted) {
       this.#submitLarge(kind, body, options, reply);
