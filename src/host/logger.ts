@@ -77,12 +77,17 @@ function likeEtcd(root: Logger): Logger {
   return childOf(root, { module: "agent" });
 }
 
+/** Kept while an output rejects writes. Further lines are dropped. */
+const unwrittenBytesMax = 1024 * 1024;
+
 function open(outputs: readonly string[]): DestinationStream {
   const streams = outputs.map((output) => {
     const dest = output === "stderr" ? 2 : output === "stdout" ? 1 : output;
-    const stream = pino.destination({ dest, sync: true, append: true });
-    // A full disk costs lines of the log, not the agent.
-    if (typeof dest === "string") stream.on("error", () => {});
+    const stream = pino.destination({ dest, sync: true, append: true, maxLength: unwrittenBytesMax });
+    // A full disk costs lines of the log, not the agent. A standard stream can be a file too.
+    stream.on("error", () => {});
+    // A dropped line starts no write, so the output would never be tried again.
+    stream.on("drop", () => stream.write(""));
     return stream;
   });
   return {
