@@ -49,6 +49,10 @@ export interface StateDatabase extends StoreRecords, StateStorage {
   readonly appliedIndex: Index;
   /** With what these rows were received from another member, if they were. */
   readonly received: SnapshotMeta | null;
+  /** The queued rows wait for disk space. */
+  readonly needsSpace?: boolean;
+  /** No row can be read until this resolves. */
+  readonly reopening?: Promise<void> | null;
   /** Resolves when the queued rows are few enough to go on. */
   drained(): Promise<void>;
   /** Makes durable all that was written so far; its applied index. */

@@ -74,6 +74,11 @@ function createStore(context: ServerContext, storage: StorageSlot): State {
     { records: storage, wake: () => watches.get().wake(), tokens: authBase.sink },
   );
   const slice = (): boolean => {
+    const { reopening } = storage.current;
+    if (reopening) {
+      void reopening.then(() => watches.get().wake());
+      return false;
+    }
     const writes: StoreWrite[] = [];
     const compacted = store.compactionFinished;
     const more = meters.compaction.slice(store, clock, writes, () => store.pump(pumpBudget, writes));

@@ -25,7 +25,10 @@ export interface DiskPort {
 }
 
 /** What others than the writers want of it. */
-export type DiskWatch = Pick<DiskSpace, "isLow" | "freeBytes" | "onLook" | "settled" | "wasLow" | "close">;
+export type DiskWatch = Pick<
+  DiskSpace,
+  "isLow" | "isBlocking" | "freeBytes" | "onLook" | "settled" | "wasLow" | "close"
+>;
 
 const mebi = 1024 * 1024;
 /** What has to stay free: a sixteenth of the disk, within these bounds. */
@@ -63,6 +66,7 @@ export class DiskSpace {
   /** The look that the timer began last. */
   #looking: Promise<void> | null = null;
   #closed = false;
+  #blockedWriters = 0;
   /** Bytes free at the last look. */
   freeBytes = 0;
   /** Less than the reserve is free. */
@@ -85,7 +89,12 @@ export class DiskSpace {
     return this.#reserveBytes;
   }
 
-  /** Calls `listener` after every look at the disk. */
+  /** The log, or the installation of a snapshot, waits in `full`. */
+  get isBlocking(): boolean {
+    return this.#blockedWriters > 0;
+  }
+
+  /** Calls `listener` after every look at the disk, and when a writer begins to wait. */
   onLook(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -113,19 +122,22 @@ export class DiskSpace {
   async full(bytes: number): Promise<void> {
     this.#setLow();
     if (this.#hasReserve || this.#hasRest) return this.#dropReserve();
+    this.#blockedWriters++;
     await this.#wait(bytes);
+    this.#blockedWriters--;
     if (this.#closed) throw new Error("the member is stopping");
   }
 
   /**
    * For level: resolves when there is room for a batch of `bytes`, or when the member stops. Never rejects. The reserve file stays for the
-   * log and for a restart: the program that filled the disk would take its space at once, and level does not survive a failed write.
+   * log and for a restart: the program that filled the disk would take its space at once. Calls `waiting` before it waits.
    */
-  async room(bytes: number): Promise<void> {
+  async room(bytes: number, waiting: () => void = () => {}): Promise<void> {
     const wanted = 2 * bytes + levelSlackBytes;
     await this.#measure();
     if (this.freeBytes >= wanted || this.#closed) return;
     this.#setLow();
+    waiting();
     await this.#wait(wanted);
   }
 
@@ -165,7 +177,12 @@ export class DiskSpace {
     const next = isAmple
       ? alignedTick(this.#clock, ample.pollMs)
       : Instant(this.#clock.now() + (this.isLow ? lowPollMs : pollMs));
-    this.#timer = this.#clock.at(next, () => {
+    this.#lookAt(next);
+  }
+
+  #lookAt(at: Instant): void {
+    this.#timer = this.#clock.at(at, () => {
+      this.#timer = null;
       this.#looking = this.#look();
     });
   }
@@ -218,6 +235,12 @@ export class DiskSpace {
   #wait(bytes: number): Promise<void> {
     if (this.#closed) return Promise.resolve();
     this.#logger.warn({ bytes, freeBytes: this.freeBytes }, "disk full; waiting for free space");
+    // The next look may have been planned for a disk with ample space.
+    if (this.#timer) {
+      this.#timer.cancel();
+      this.#lookAt(Instant(this.#clock.now() + lowPollMs));
+    }
+    for (const listener of this.#listeners) listener();
     return new Promise((done) => void this.#waiting.add({ bytes, done }));
   }
 }

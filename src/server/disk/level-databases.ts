@@ -7,6 +7,7 @@ import { LevelError } from "../../storage/level/errors.ts";
 import { Generations } from "../../storage/level/generations.ts";
 import { type LevelModules, LevelStorage } from "../../storage/level/level-storage.ts";
 import type { PackedRows } from "../../storage/level/packed-rows.ts";
+import { retryOnFullDisk } from "../../storage/no-space.ts";
 import { pendingBytesMax } from "../replication/state-machine.ts";
 import type { StateDatabases } from "../server-parts.ts";
 
@@ -84,7 +85,7 @@ export class LevelDatabases implements StateDatabases {
 
   async install(): Promise<LevelStorage> {
     const wasDamaged = this.#damaged;
-    await this.#generations.install(wasDamaged ? "damaged" : "whole");
+    await this.#generations.install(wasDamaged ? "damaged" : "whole", (write) => this.#withSpace(write));
     this.#damaged = false;
     const received = this.#received;
     this.#received = null;
@@ -92,7 +93,12 @@ export class LevelDatabases implements StateDatabases {
     const { rows } = wasDamaged
       ? await auditDatabase(this.#generations.path, { withRows: true })
       : { rows: received };
-    return this.openCurrent(rows, { auditsValues: wasDamaged });
+    return this.#withSpace(() => this.openCurrent(rows, { auditsValues: wasDamaged }));
+  }
+
+  #withSpace<Result>(write: () => Promise<Result>): Promise<Result> {
+    const { full } = this.#modules;
+    return full ? retryOnFullDisk(write, () => full(pendingBytesMax)) : write();
   }
 }
 

@@ -41,6 +41,10 @@ class BothDisks implements DiskWatch {
     return this.#disks.some((disk) => disk.isLow);
   }
 
+  get isBlocking(): boolean {
+    return this.#disks.some((disk) => disk.isBlocking);
+  }
+
   /** Of the fuller one. */
   get freeBytes(): number {
     return Math.min(...this.#disks.map((disk) => disk.freeBytes));

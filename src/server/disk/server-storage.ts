@@ -62,7 +62,8 @@ export async function openStorage(
     level: {
       logger: logger.child({ module: "level" }),
       timed: timed(clock, modules.meters.commitSeconds),
-      room: (bytes) => disks.data.room(bytes),
+      room: (bytes, waiting) => disks.data.room(bytes, waiting),
+      full: (bytes) => disks.data.full(bytes),
       diskIsLow: () => disks.data.isLow,
       failed: fatal,
     },

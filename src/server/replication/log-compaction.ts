@@ -12,6 +12,7 @@ import type { SnapshotMeta } from "../../raft/entry.ts";
 import { everybody } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { snapshotMeta } from "../../raft/snapshot.ts";
+import { isNoSpace } from "../../storage/no-space.ts";
 import { SnapshotFileError } from "../../storage/snapshot/errors.ts";
 import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
 import type { StorageSlot } from "../disk/storage-slot.ts";
@@ -104,7 +105,10 @@ export class LogCompaction {
     if (entries < this.#options.entries && this.#log.bytesSinceSnapshot < this.#options.bytes) return;
     if (entries === 0) return;
     this.#running = this.#cut()
-      .catch((error) => this.#fatal(error))
+      .catch((error) => {
+        // On a full disk the log is kept, and the next applied entry starts another attempt.
+        if (!isNoSpace(error)) this.#fatal(error);
+      })
       .finally(() => {
         this.#running = null;
       });

@@ -1,10 +1,11 @@
 /**
  * Maintenance.Defragment (etcd.md 8.5): level merges its files in a thread of its own, so reads and writes go on. One at a time;
- * who asks meanwhile gets the answer of the one under way. The merge writes new files before it removes the old ones, and level takes no
- * write after one without room: so while the disk is low it is refused.
+ * who asks meanwhile gets the answer of the one under way. The merge writes new files before it removes the old ones, so it is
+ * rejected while the disk is almost full.
  */
 
 import type { Logger } from "../../base/ports.ts";
+import { isNoSpace } from "../../storage/no-space.ts";
 import type { AdminHandlers } from "../../store/admin.ts";
 import { KvError } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
@@ -28,6 +29,8 @@ export function defragmentHandler(modules: DefragmentModules): Pick<AdminHandler
     try {
       await modules.compactFiles();
       modules.logger.info({}, "finished defragmenting");
+    } catch (cause) {
+      throw isNoSpace(cause) ? new KvError("kv.no-space", undefined, { cause }) : cause;
     } finally {
       running = null;
       modules.running?.(false);

@@ -77,11 +77,14 @@ export class Generations {
 
   /**
    * Makes the database at `incoming()` the one in use; it must be durable and closed. The former one must be closed too,
-   * and is removed; a damaged one is kept beside it as `N.damaged`, in place of any that was.
+   * and is removed; a damaged one is kept beside it as `N.damaged`, in place of any that was. `withSpace` may repeat a write.
    */
-  async install(former: "whole" | "damaged" = "whole"): Promise<void> {
+  async install(
+    former: "whole" | "damaged" = "whole",
+    withSpace: (write: () => Promise<void>) => Promise<void> = (write) => write(),
+  ): Promise<void> {
     await syncDirectory(this.#directory);
-    await this.#point(this.#current + 1);
+    await withSpace(() => this.#point(this.#current + 1));
     if (former === "damaged") await this.#setAside();
     this.#current += 1;
     await this.#removeOthers();

@@ -7,9 +7,12 @@
  * log file, closes the old one without a sync: after a power cut unsynced batches could be lost while newer ones, and
  * their applied index, are there, and no replay would notice the hole. Synced batches leave no hole. One is written per
  * `batchIntervalMs` or `batchBytes`, which keeps them out of the way of the write-ahead log.
+ *
+ * On a full disk the rows stay queued. LevelDB accepts no write after a failed one, or after a failed compaction, but still serves
+ * reads. It is therefore reopened only once there is space, and then gets the same batch again.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { equalBytes } from "../../base/bytes.ts";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { Index } from "../../base/ids.ts";
@@ -17,17 +20,21 @@ import type { Logger } from "../../base/ports.ts";
 import type { Steps } from "../../base/steps.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
+import { KvError } from "../../store/errors.ts";
 import type { StoreRecords, StoreWrite } from "../../store/storage.ts";
+import { diskFull } from "../../store/wire/status.ts";
+import { isNoSpace } from "../no-space.ts";
 import { StorageError } from "../wal/errors.ts";
-import { BatchWriter, type BatchWriterOptions } from "./batch-writer.ts";
+import type { BatchWriter, BatchWriterOptions } from "./batch-writer.ts";
 import { LevelError } from "./errors.ts";
 import { firstRow, mergedRows } from "./merged-rows.ts";
-import { decodeMetaRow, isSupported, metaKey, metaRowVersions, storeRange } from "./meta-row.ts";
-import { compactRange, type Database, openDatabase, openFailed } from "./open-database.ts";
+import { decodeMetaRow, metaKey, storeRange } from "./meta-row.ts";
+import { compactRange, type Database } from "./open-database.ts";
+import { type OpenFiles, openFiles } from "./open-files.ts";
 import { Overlay } from "./overlay.ts";
 import type { PackedRows } from "./packed-rows.ts";
 import { type Filled, fillDatabase, type Received, receiveSnapshot } from "./receive.ts";
-import { type Row, StreamEncoder } from "./stream-format.ts";
+import type { Row } from "./stream-format.ts";
 import type { ValueDisk } from "./values/appender.ts";
 import { isPointer } from "./values/format.ts";
 import { LevelView, type Pinned } from "./view.ts";
@@ -45,8 +52,10 @@ export interface LevelModules {
   readonly logger: Logger;
   /** Runs the synchronous write of each batch, and may measure it. */
   readonly timed?: (write: () => Promise<void>) => Promise<void>;
-  /** Resolves when the disk has room for a batch of so many bytes: level cannot go on after a write without room. */
-  readonly room?: (bytes: number) => Promise<void>;
+  /** Resolves when the disk has space for a batch of so many bytes. Calls `waiting` first if it has none now. */
+  readonly room?: (bytes: number, waiting: () => void) => Promise<void>;
+  /** For installing a received database: see `LogRoom.full`. Without it, a full disk fails the installation. */
+  readonly full?: (bytes: number) => Promise<void>;
   /**
    * Rows could not be read, or a batch not be written while nobody waited for it: the member must stop, at once. Who reads, or
    * writes next, gets the same error.
@@ -57,7 +66,7 @@ export interface LevelModules {
   readonly valueDisk?: ValueDisk;
 }
 
-/** Rows read from level at a time, and about the size of one chunk of a snapshot stream. */
+/** Rows of an audit that are loaded at a time. */
 const sliceRows = 512;
 /** Pause between two batches. A write to the log that meets a batch's sync waits for it, so batches are rare. */
 const batchIntervalMs = 1000;
@@ -69,16 +78,18 @@ const batchBytes = 2 * 1024 * 1024;
 const moveBytes = { min: 2 * 1024 * 1024, max: 16 * 1024 * 1024, perByteWritten: 2 };
 /** So long rows are put into a batch before the loop gets its turn: fewer than come in per turn under load must not be taken. */
 const batchTurnMs = 1;
-const sliceBytes = 128 * 1024;
+/** The file system can report free space and still reject a write, as under a quota. */
+const reopenPauseMs = 500;
 
 export class LevelStorage implements StoreRecords {
   readonly path: string;
-  readonly #database: Database;
-  readonly #writer: BatchWriter;
+  #database: Database;
+  #writer: BatchWriter;
+  readonly #openAgain: () => Promise<OpenFiles>;
   readonly #logger: Logger;
   readonly #diskIsLow: () => boolean;
   readonly #timed: (write: () => Promise<void>) => Promise<void>;
-  readonly #room: (bytes: number) => Promise<void>;
+  readonly #room: NonNullable<LevelModules["room"]>;
   readonly #failed: (error: LevelError | StorageError) => void;
   readonly #pendingBytesMax: number;
   readonly #overlay = new Overlay();
@@ -91,57 +102,37 @@ export class LevelStorage implements StoreRecords {
   #pumping: Promise<void> | null = null;
   #failure: StorageError | null = null;
   #closing = false;
+  /** Ends the wait for disk space when the storage is closed. */
+  #stopWaiting: () => void = () => {};
+  #needsSpace = false;
+  /** Set while LevelDB is closed after a failed write. */
+  #reopened: PromiseWithResolvers<void> | null = null;
   /** Ends the pause between two batches. */
   #hurry = signal();
-  /** Fires when a batch has been written, or has failed. */
+  /** Fires when a batch has been written, has failed, or waits for disk space. */
   #drained = signal();
 
   /** Throws LevelError: locked by another process, damaged, or of a newer release. */
   static async open(options: LevelOptions, modules: LevelModules): Promise<LevelStorage> {
-    const { path } = options;
-    const database = await openDatabase(path);
-    try {
-      const row = database.getSync(metaKey);
-      const meta = row
-        ? decodeMetaRow(row)
-        : { version: metaRowVersions.inline, appliedIndex: Index(0), received: null };
-      if (!isSupported(meta.version)) {
-        throw new LevelError(
-          `${path} has format version ${meta.version}, but this release supports versions up to ${metaRowVersions.valueFiles}; use a newer release`,
-          { code: "level.version", path, version: meta.version },
-        );
-      }
-      const writer = await BatchWriter.open(
-        { ...options, version: meta.version },
-        { database, valueDisk: modules.valueDisk },
-      );
-      return new LevelStorage(options, { ...modules, database, writer, meta });
-    } catch (error) {
-      await database.close();
-      throw error instanceof LevelError ? error : openFailed(path, error);
-    }
+    return new LevelStorage(options, modules, await openFiles(options, modules.valueDisk));
   }
 
-  private constructor(
-    options: LevelOptions,
-    modules: LevelModules & {
-      readonly database: Database;
-      readonly writer: BatchWriter;
-      readonly meta: { readonly appliedIndex: Index; readonly received: SnapshotMeta | null };
-    },
-  ) {
-    this.path = options.path;
+  private constructor(options: LevelOptions, modules: LevelModules, files: OpenFiles) {
+    const { path, valueFileBytes } = options;
+    const { valueDisk } = modules;
+    this.path = path;
+    this.#openAgain = () => openFiles({ path, valueFileBytes, auditsValues: false }, valueDisk);
     this.#pendingBytesMax = options.pendingBytesMax ?? 8 * 1024 * 1024;
     this.#audited = options.audited ?? null;
-    this.#database = modules.database;
-    this.#writer = modules.writer;
+    this.#database = files.database;
+    this.#writer = files.writer;
     this.#logger = modules.logger;
     this.#diskIsLow = modules.diskIsLow ?? (() => false);
     this.#timed = modules.timed ?? ((write) => write());
     this.#room = modules.room ?? (() => Promise.resolve());
     this.#failed = modules.failed ?? (() => {});
-    this.#received = modules.meta.received;
-    this.#appliedIndex = modules.meta.appliedIndex;
+    this.#received = files.received;
+    this.#appliedIndex = files.appliedIndex;
   }
 
   /** Of the last batch handed to `write`; after opening, of the last batch in the database. */
@@ -157,15 +148,26 @@ export class LevelStorage implements StoreRecords {
     return this.#received;
   }
 
-  /** Memory held by rows that are not in level yet. */
+  /** Memory held by rows that are not in level yet. Infinite while `reopening`, so that no entry is applied. */
   get pendingBytes(): number {
-    return this.#overlay.bytes;
+    return this.#reopened ? Number.POSITIVE_INFINITY : this.#overlay.bytes;
+  }
+
+  /** The queued rows wait for disk space. */
+  get needsSpace(): boolean {
+    return this.#needsSpace;
+  }
+
+  /** Until this resolves, reads throw KvError `kv.unavailable`. */
+  get reopening(): Promise<void> | null {
+    return this.#reopened?.promise ?? null;
   }
 
   /** The row's value, also if its batch is still on its way to level. Do not change the bytes. Throws LevelError `level.read-failed`. */
   get(key: Uint8Array): Uint8Array | undefined {
     const pending = this.#overlay.get(key);
     if (pending !== undefined) return pending.type === "put" ? pending.value : undefined;
+    if (this.#reopened) throw new KvError("kv.unavailable", diskFull);
     try {
       const row = this.#database.getSync(key);
       return row !== undefined && isPointer(key, row) ? this.#writer.reader.get(key, row) : row;
@@ -190,21 +192,21 @@ export class LevelStorage implements StoreRecords {
 
   /** Resolves when the queued rows take less than `pendingBytesMax`. Throws StorageError. */
   async drained(): Promise<void> {
-    while (this.#failure === null && this.#overlay.bytes > this.#pendingBytesMax) {
+    while (this.#failure === null && this.pendingBytes > this.#pendingBytesMax) {
       this.#hurry.resolve();
       await this.#drained.promise;
     }
     if (this.#failure) throw this.#failure;
   }
 
-  /** Waits until all that was written so far is durable. Returns its applied index. Throws StorageError. */
+  /** Waits until all that was written so far is durable. Returns its applied index. Throws StorageError, or LevelError `level.no-room`. */
   async flush(): Promise<Index> {
     const index = this.#appliedIndex;
     await this.#settle();
     try {
       await syncDirectory(this.path);
     } catch (cause) {
-      throw this.#fail(cause);
+      throw isNoSpace(cause) ? this.#noSpace() : this.#fail(cause);
     }
     return index;
   }
@@ -231,11 +233,11 @@ export class LevelStorage implements StoreRecords {
 
   /** All rows of the store in key order, in slices; as of now, whatever is written meanwhile. */
   async *rows(): AsyncGenerator<Row[]> {
-    const { pinned } = await this.#pin();
+    const view = await this.view();
     try {
-      yield* this.#slices(pinned);
+      yield* view.rows();
     } finally {
-      await pinned.release();
+      await view.close();
     }
   }
 
@@ -244,26 +246,37 @@ export class LevelStorage implements StoreRecords {
    * be read to its end or returned, otherwise level keeps the old rows.
    */
   async snapshotChunks(): Promise<{ appliedIndex: Index; chunks: AsyncGenerator<Uint8Array> }> {
-    const { appliedIndex, pinned } = await this.#pin();
-    const chunks = this.#encode(appliedIndex, pinned);
+    const view = await this.view();
+    const chunks = view.chunks();
     // A generator that is returned before its first step skips its `finally`, which would keep value files forever.
     await chunks.next();
-    return { appliedIndex, chunks };
+    return { appliedIndex: view.appliedIndex, chunks };
   }
 
-  /** The rows as of one applied index, to be read again and again. To be closed. */
+  /** The rows as of one applied index, to be read again and again. To be closed. On a full disk, it copies the queued rows. */
   async view(): Promise<LevelView> {
-    const { appliedIndex, pinned } = await this.#pin();
-    const readFailed = (cause: unknown): unknown => this.#readFailed(cause);
+    const isWritten = await this.#tryToSettle();
+    if (this.#reopened) throw new KvError("kv.unavailable", diskFull);
+    const database = this.#database;
+    // Batches may go on; a snapshot falls between two of them, and its own meta row says which.
+    const snapshot = database.snapshot();
+    const row = database.getSync(metaKey, { snapshot });
+    const writtenIndex = row ? decodeMetaRow(row).appliedIndex : Index(0);
+    const unpin = this.#writer.retired.pin();
+    const pinned: Pinned = {
+      snapshot,
+      unwritten: isWritten ? [] : this.#overlay.changes(),
+      release: () => snapshot.close().finally(unpin),
+    };
     return new LevelView(
-      { appliedIndex },
-      { database: this.#database, pinned, values: this.#writer.reader, readFailed },
+      { appliedIndex: isWritten ? writtenIndex : this.#appliedIndex },
+      { database, pinned, values: this.#writer.reader, readFailed: (cause) => this.#readFailed(cause) },
     );
   }
 
   /**
-   * Rewrites value files that have dead records and merges LevelDB's tables, which frees the space of deleted rows. Not to be called
-   * without room on the disk: level takes no more writes after a merge that found none, and does not say so here.
+   * Rewrites value files that have dead records and merges LevelDB's tables, which frees the space of deleted rows. Throws LevelError
+   * `level.no-room`, but LevelDB reports a merge that ran out of space only at the next write.
    */
   async compactFiles(): Promise<void> {
     await this.#settle();
@@ -274,16 +287,6 @@ export class LevelStorage implements StoreRecords {
       await this.#settle();
     }
     await compactRange(this.#database, metaKey, storeRange.lt);
-  }
-
-  async #pin(): Promise<{ appliedIndex: Index; pinned: Pinned }> {
-    await this.#settle();
-    // Batches may go on; a snapshot falls between two of them, and its own meta row says which.
-    const snapshot = this.#database.snapshot();
-    const row = this.#database.getSync(metaKey, { snapshot });
-    const unpin = this.#writer.retired.pin();
-    const release = (): Promise<void> => snapshot.close().finally(unpin);
-    return { appliedIndex: row ? decodeMetaRow(row).appliedIndex : Index(0), pinned: { snapshot, release } };
   }
 
   /**
@@ -305,31 +308,47 @@ export class LevelStorage implements StoreRecords {
     return fillDatabase(options, slices);
   }
 
-  /** Writes what is queued, makes it durable and closes. */
+  /** Writes what is queued, makes it durable and closes. On a full disk the queued rows are dropped: the write-ahead log has them. */
   async close(): Promise<void> {
     this.#closing = true;
     try {
       if (!this.#failure) await this.flush();
+    } catch (error) {
+      if (!isNoSpace(error)) throw error;
     } finally {
       this.#failure ??= new StorageError(`${this.path} is closed`, {
         code: "storage.closed",
         path: this.path,
       });
       this.#hurry.resolve();
+      this.#stopWaiting();
       await this.#pumping;
       await this.#writer.close();
       await this.#database.close();
     }
   }
 
-  /** Resolves when every batch handed over so far is in level. */
+  /** Resolves when every batch handed over so far is in level. Throws LevelError `level.no-room` instead of waiting for disk space. */
   async #settle(): Promise<void> {
+    if (!(await this.#tryToSettle())) throw this.#noSpace();
+  }
+
+  async #tryToSettle(): Promise<boolean> {
     const goal = this.#taken;
-    while (this.#failure === null && this.#written < goal) {
+    while (this.#failure === null && !this.#needsSpace && this.#written < goal) {
       this.#hurry.resolve();
       await this.#drained.promise;
     }
     if (this.#failure) throw this.#failure;
+    return !this.#needsSpace;
+  }
+
+  #noSpace(): LevelError {
+    const { path } = this;
+    return new LevelError(`not enough disk space to write ${path}; free some space`, {
+      code: "level.no-room",
+      path,
+    });
   }
 
   /** Writes what is queued, in one batch, until nothing is. Rows that come meanwhile form the next batch. */
@@ -339,11 +358,12 @@ export class LevelStorage implements StoreRecords {
     try {
       while (this.#failure === null && (this.#written < this.#taken || this.#moves)) {
         // `room` allows for twice the bytes and a few megabytes, which covers the values that the batch moves.
-        await this.#room(this.#overlay.bytes);
+        if (!(await this.#awaitSpace())) return;
+        this.#needsSpace = false;
         const wanted = Math.max(moveBytes.min, moveBytes.perByteWritten * this.#overlay.bytes);
         const toMove = this.#moves ? Math.min(moveBytes.max, wanted) : 0;
         const upTo = this.#taken;
-        await this.#writeBatch(this.#overlay.take(this.#writer), this.#appliedIndex, toMove);
+        if (!(await this.#writeQueued(toMove))) return;
         this.#overlay.done();
         this.#written = upTo;
         this.#wakeDrained();
@@ -356,6 +376,59 @@ export class LevelStorage implements StoreRecords {
     } finally {
       this.#pumping = null;
     }
+  }
+
+  /** False if the storage was closed first. */
+  async #awaitSpace(): Promise<boolean> {
+    await new Promise<void>((resolve, reject) => {
+      this.#stopWaiting = resolve;
+      this.#room(this.#overlay.bytes, () => this.#setNeedsSpace()).then(resolve, reject);
+    });
+    return this.#failure === null;
+  }
+
+  #setNeedsSpace(): void {
+    this.#needsSpace = true;
+    this.#wakeDrained();
+  }
+
+  /** Writes the queued rows as one batch, however often the disk fills meanwhile. False if the storage was closed first. */
+  async #writeQueued(toMove: number): Promise<boolean> {
+    const appliedIndex = this.#appliedIndex;
+    let attempt = (): Promise<void> =>
+      this.#writeBatch(this.#overlay.take(this.#writer), appliedIndex, toMove);
+    const again = async (): Promise<void> => {
+      await this.#reopen();
+      await this.#writeBatch(this.#overlay.retake(this.#writer), appliedIndex, 0);
+      this.#logger.info({ path: this.path }, "database is writing again");
+    };
+    for (; ; attempt = again) {
+      try {
+        await attempt();
+        this.#needsSpace = false;
+        return true;
+      } catch (error) {
+        if (!isNoSpace(error)) throw error;
+        if (attempt !== again)
+          this.#logger.error({ path: this.path, error }, "disk full; database writes wait for free space");
+      }
+      this.#setNeedsSpace();
+      await delay(reopenPauseMs);
+      if (this.#failure !== null || !(await this.#awaitSpace())) return false;
+    }
+  }
+
+  /** The failed batch may or may not be in the reopened database. Writing it again gives the same rows in both cases. */
+  async #reopen(): Promise<void> {
+    this.#reopened ??= signal();
+    // Some file systems report the failed write once more when the file is closed.
+    await this.#writer.close().catch(() => {});
+    await this.#database.close();
+    const { database, writer } = await this.#openAgain();
+    this.#database = database;
+    this.#writer = writer;
+    this.#reopened.resolve();
+    this.#reopened = null;
   }
 
   get #moves(): boolean {
@@ -415,46 +488,6 @@ export class LevelStorage implements StoreRecords {
     this.#logger.error({ path: this.path, error: messageOf(cause) }, "database read failed");
     this.#failed(error);
     return error;
-  }
-
-  /** The first chunk is empty, and `snapshotChunks` takes it. */
-  async *#encode(appliedIndex: Index, pinned: Pinned): AsyncGenerator<Uint8Array> {
-    try {
-      yield new Uint8Array(0);
-      const encoder = new StreamEncoder();
-      yield encoder.head(appliedIndex);
-      for await (const rows of this.#slices(pinned)) yield encoder.rows(rows);
-      yield encoder.end();
-    } finally {
-      await pinned.release();
-    }
-  }
-
-  async *#slices({ snapshot }: Pinned): AsyncGenerator<Row[]> {
-    const iterator = this.#database.iterator({
-      ...storeRange,
-      snapshot,
-      highWaterMarkBytes: sliceBytes,
-    });
-    const next = (): Promise<Row[]> => {
-      const rows = iterator.nextv(sliceRows);
-      // Who ends early never awaits what was on its way.
-      rows.catch(() => {});
-      return rows;
-    };
-    try {
-      // While the caller looks at some rows, a thread of level's reads the next.
-      for (let coming = next(); ; ) {
-        const rows = await coming;
-        if (rows.length === 0) return;
-        coming = next();
-        yield* this.#writer.reader.resolve(rows);
-      }
-    } catch (error) {
-      throw this.#readFailed(error);
-    } finally {
-      await iterator.close();
-    }
   }
 }
 

@@ -1,6 +1,7 @@
 /** Opens level with keys and values that are bytes, and says in our words why it does not open. */
 import { Level } from "level";
-import { errnoOf, messageOf } from "../../base/errors.ts";
+import { errnoOf } from "../../base/errors.ts";
+import { isNoSpace } from "../no-space.ts";
 import { LevelError } from "./errors.ts";
 
 export type Database = Level<Uint8Array, Uint8Array>;
@@ -33,9 +34,9 @@ export async function openDatabase(path: string): Promise<Database> {
   return database;
 }
 
-/** leveldb writes files when it opens. Without room for them nothing is damaged, and it says so in words only. */
+/** leveldb writes files when it opens. Without room for them nothing is damaged. */
 function noRoom(path: string, cause: unknown): LevelError | null {
-  if (!/No space left on device|Disk quota exceeded/.test(messageOf(cause))) return null;
+  if (!isNoSpace(cause)) return null;
   return new LevelError(
     `not enough disk space to open ${path}; free some space and restart the member`,
     { code: "level.no-room", path },

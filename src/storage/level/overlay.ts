@@ -11,6 +11,7 @@ import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { RowRun, RowWrite, StoreWrite } from "../../store/storage.ts";
 import { type Position, revisionKey, revisionKeyBytes, revisionOf, Table } from "../../store/tables.ts";
+import type { RowChange } from "./row-changes.ts";
 
 /** What a row is fixed to cost beside its key and value. */
 const rowBytes = 64;
@@ -56,6 +57,22 @@ export class Overlay {
     this.#writing = this.#queued;
     this.#queued = new Layer();
     return this.#writing.writeTo(sink);
+  }
+
+  /** The steps of the last `take` again, after its batch has failed. */
+  retake(sink: RowSink): Steps<void> {
+    return this.#writing.writeTo(sink);
+  }
+
+  /** A copy of the latest write of every key, in key order. */
+  changes(): RowChange[] {
+    const rows = new Map<string, Uint8Array | null>();
+    const sink: RowSink = {
+      put: (key, value) => void rows.set(toLatin1(key), Buffer.from(value)),
+      del: (key) => void rows.set(toLatin1(key), null),
+    };
+    for (const layer of [this.#writing, this.#queued]) Array.from(layer.writeTo(sink));
+    return [...rows.keys()].sort().map((name) => [fromLatin1(name), rows.get(name) ?? null]);
   }
 
   /** What was taken is in level now. */

@@ -4,7 +4,7 @@
  * waited out, because nothing of the log has been touched. The rotation needs no room beyond this file.
  */
 import { join } from "node:path";
-import { errnoOf } from "../../base/errors.ts";
+import { isNoSpace } from "../no-space.ts";
 import { reserve, writeZeros } from "./fill.ts";
 import type { LogFiles } from "./log-files.ts";
 
@@ -65,7 +65,7 @@ export class NextSegment {
         await reserve(this.#files, this.path, { from: bytes, to: wanted }, () => false);
         bytes = wanted;
       } catch (error) {
-        if (errnoOf(error) !== "ENOSPC") throw error;
+        if (!isNoSpace(error)) throw error;
         // What was made of it would keep the room that somebody else waits for.
         await this.#files.unlink(this.path).catch(() => {});
         bytes = 0;

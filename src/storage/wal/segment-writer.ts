@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
+import { shortWrite } from "../no-space.ts";
 import { StorageError } from "./errors.ts";
 import type { DurableFile, LogFiles } from "./log-files.ts";
 import type { RecordPlace } from "./record.ts";
@@ -52,8 +53,7 @@ export class SegmentWriter {
     } catch (cause) {
       throw writeFailed(this.path, cause);
     }
-    // A short write means a full disk; trying the rest would hide it until the next time.
-    if (written !== bytes.length) throw writeFailed(this.path, new Error("short write"));
+    if (written !== bytes.length) throw writeFailed(this.path, shortWrite());
     this.#offset += written;
   }
 
@@ -74,17 +74,19 @@ export async function nameSegment(
     readonly name: SegmentName;
     readonly head: Uint8Array;
   },
+  withSpace: (write: () => Promise<void>) => Promise<void> = (write) => write(),
 ): Promise<void> {
   const path = join(segment.directory, segmentFile(segment.name));
   try {
     const file = files.openDurable(segment.temporary);
     try {
-      const written = await file.write(segment.head, 0);
-      if (written !== segment.head.length) throw new Error("short write");
+      await withSpace(async () => {
+        if ((await file.write(segment.head, 0)) !== segment.head.length) throw shortWrite();
+      });
     } finally {
       file.close();
     }
-    await files.rename(segment.temporary, path);
+    await withSpace(() => files.rename(segment.temporary, path));
     await files.syncDirectory(segment.directory);
   } catch (cause) {
     throw writeFailed(path, cause);

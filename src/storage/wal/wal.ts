@@ -14,6 +14,7 @@ import { Index } from "../../base/ids.ts";
 import type { Logger } from "../../base/ports.ts";
 import { Entries } from "../../raft/entries.ts";
 import type { HardState, SnapshotMeta } from "../../raft/entry.ts";
+import { isNoSpace, retryOnFullDisk } from "../no-space.ts";
 import { beginLog, headOf } from "./begin.ts";
 import { confirm } from "./confirm.ts";
 import { StorageError, WalError } from "./errors.ts";
@@ -87,6 +88,7 @@ export class Wal {
   readonly #policy = new WritePolicy();
   readonly #batch: RecordBatch;
   readonly #next: NextSegment;
+  readonly #room: LogRoom;
   readonly #older: SegmentName[];
   #segment: SegmentWriter;
   #hardState: HardState;
@@ -145,9 +147,10 @@ export class Wal {
     this.#loop = modules.loop ?? realLoop;
     this.#garbage = modules.garbage;
     this.#batch = new RecordBatch(recovered.checksum);
+    this.#room = modules.room ?? noAccount;
     this.#next = new NextSegment(
       { directory: options.directory, bytes: segmentBytesOf(options) },
-      { files: this.#files, room: modules.room ?? noAccount },
+      { files: this.#files, room: this.#room },
     );
     this.#older = recovered.segments.slice(0, -1);
     this.#segment = this.#openSegment(recovered.segments.at(-1)!, recovered.offset);
@@ -272,7 +275,14 @@ export class Wal {
     const started = this.#loop.now();
     const written = this.#segment.write(encoded, policy.mayBlock(size));
     this.#garbage?.add(needed);
-    await written;
+    try {
+      await written;
+    } catch (error) {
+      // A copy-on-write file system needs space even within a preallocated file. The same bytes go to the same offset again.
+      if (!isNoSpace(error)) throw error;
+      await this.#room.full(needed);
+      await this.#withSpace(() => this.#segment.write(encoded));
+    }
     policy.written(size, this.#loop.now() - started, this.#loop.idleMs());
     if (this.#segment.halfFull) this.#next.start(policy.writesAreSmall);
   }
@@ -290,12 +300,18 @@ export class Wal {
     const temporary = await this.#next.take(head.length + needed).catch((cause) => {
       throw writeFailed(this.#next.path, cause);
     });
-    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head });
-    await old.write(seal);
+    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head }, (write) =>
+      this.#withSpace(write),
+    );
+    await this.#withSpace(() => old.write(seal));
     this.#segment = this.#openSegment(name, head.length);
     this.#older.push(old.name);
     old.close();
     this.#logger.debug({ path: this.#segment.path }, "created log segment");
+  }
+
+  #withSpace(write: () => Promise<void>): Promise<void> {
+    return retryOnFullDisk(write, () => this.#room.full(writeBytesMax));
   }
 
   /** Entries in a segment are smaller than the first index of the next one. */

@@ -181,6 +181,9 @@ export const responseRejected =
 /** The message of `kv.unavailable` from a server that has not run the request, which another server can therefore take. */
 export const serverBehind = "argosy: this server's disk is stalled or full; use another server";
 
+/** The message of `kv.unavailable` from a server that can apply nothing more until it has disk space. */
+export const diskFull = "argosy: this server's disk is full; free some space on it";
+
 const codeByText: ReadonlyMap<string, KvErrorCode> = new Map(
   (Object.keys(statusTable) as KvErrorCode[]).flatMap((code) => {
     const { text } = statusTable[code];

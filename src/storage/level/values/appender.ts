@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../../../host/sync-directory.ts";
+import { shortWrite } from "../../no-space.ts";
 import { fileName } from "./format.ts";
 
 /** The operations that change value files. Crash tests interrupt them. */
@@ -50,7 +51,7 @@ export class ValueAppender {
     this.#open.isSynced = false;
     const bytes = buffers.reduce((sum, buffer) => sum + buffer.length, 0);
     const { bytesWritten } = await this.#open.file.writev(buffers);
-    if (bytesWritten !== bytes) throw new Error(`short write to ${fileName(number)}`);
+    if (bytesWritten !== bytes) throw shortWrite();
   }
 
   /** Makes everything appended so far durable, including the names of new files. */

@@ -186,7 +186,6 @@ test("a torn tail is ignored, and an unlisted file is removed", async (t) => {
 const refuse = (): Promise<never> => Promise.reject(new Error("EIO"));
 const faults: Record<string, Partial<AppendableFile>> = {
   "a failed write": { writev: refuse },
-  "a short write": { writev: async () => ({ bytesWritten: 1 }) },
   "a failed sync": { datasync: refuse },
 };
 for (const [name, fault] of Object.entries(faults)) {
