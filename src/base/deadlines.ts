@@ -51,6 +51,13 @@ export class Deadlines {
     deadline.after = null;
   }
 
+  /** Those that are open, oldest first. */
+  all(): Deadline[] {
+    const open: Deadline[] = [];
+    for (let deadline = this.first; deadline !== null; deadline = deadline.after) open.push(deadline);
+    return open;
+  }
+
   /** Expires everything that is still open: nobody waits for ever on something that has ended. */
   close(): void {
     this.timer?.cancel();

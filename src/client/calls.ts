@@ -10,7 +10,7 @@ import type { Clock } from "../base/ports.ts";
 import { NotProposedError } from "../store/errors.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
-import { kvErrorOfStatus, serverBehind } from "../store/wire/status.ts";
+import { diskFull, kvErrorOfStatus, serverBehind } from "../store/wire/status.ts";
 import { answers } from "./answers.ts";
 import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
@@ -137,7 +137,8 @@ export class Calls {
     const askedAll = attempt + 1 >= connections.count;
     const leaderless = failure.code === "kv.no-leader" && options.caller?.requiresLeader === true;
     // A read waits for a learner's promotion.
-    const isRejected = kind === "read" ? end.status.message === serverBehind : isForAnotherServer(end);
+    const isRejected =
+      kind === "read" ? [serverBehind, diskFull].includes(error.message) : isForAnotherServer(end);
     if (!mayResend(kind, end) || ((leaderless || isRejected) && askedAll)) throw failure;
     connections.abandon(connection);
     return failure;

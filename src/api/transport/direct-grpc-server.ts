@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { AssertionFailure } from "../../base/assert.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
+import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import type { Http2Options } from "../../http/http2/options.ts";
@@ -16,7 +17,7 @@ import { Writer } from "../../store/wire/protobuf-writer.ts";
 import { statusTable } from "../../store/wire/status.ts";
 import { GrpcError } from "./errors.ts";
 import { Flusher } from "./flusher.ts";
-import { type CallContext, GrpcCall } from "./grpc-call.ts";
+import { type CallContext, type Client, GrpcCall } from "./grpc-call.ts";
 import { GrpcConnection, type GrpcConnectionOwner, type KeepaliveOptions } from "./grpc-connection.ts";
 import { type GrpcMethods, type GrpcObserver, noObserver } from "./grpc-method.ts";
 import type { GrpcServer } from "./grpc-server.ts";
@@ -30,6 +31,9 @@ import { statusOfFailure } from "./status-of-failure.ts";
 
 /** max-request-bytes + 512 KiB of overhead (etcd.md section 1). */
 export const grpcReceiveBytesMax = 1_572_864 + 512 * 1024;
+
+/** A client that was sent away reconnects at once, and takes its next endpoint only if that fails. */
+const sentAwayMs = 1000;
 
 const http2Bounds = {
   // Large enough for most requests in one go, small enough that a stalled handler holds little.
@@ -55,6 +59,8 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly inflater = new Inflater();
   readonly #connections = new Set<GrpcConnection>();
   readonly #streaming = new Set<GrpcCall>();
+  /** Addresses whose new connections are closed. */
+  readonly #sentAway = new Set<string>();
   readonly #announceClosing: () => void;
   readonly #bridge: HttpBridge | undefined;
   /** Of connections that are closed. */
@@ -113,6 +119,10 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   }
 
   accept(socket: Socket, user: string | null = null): void {
+    if (this.#sentAway.has(socket.remoteAddress ?? "")) {
+      socket.destroy();
+      return;
+    }
     const modules = {
       socket,
       owner: this,
@@ -147,6 +157,14 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     this.#bytesRead += connection.bytesRead;
     this.#bytesWritten += connection.bytesWritten;
     if (this.#connections.size === 0) this.#closing?.resolve();
+  }
+
+  sendAway(client: Client): void {
+    const { address } = client;
+    client.shutdown();
+    if (address === undefined || this.#sentAway.has(address)) return;
+    this.#sentAway.add(address);
+    this.#clock.at(Instant(this.#clock.now() + sentAwayMs), () => this.#sentAway.delete(address));
   }
 
   done(call: GrpcCall): void {

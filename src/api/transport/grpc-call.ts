@@ -11,6 +11,7 @@ import { Cancellation, type CancelSignal } from "../../base/cancel.ts";
 import { Instant } from "../../base/ids.ts";
 import { type Account, Claim, MemoryKind } from "../../base/memory-account.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
+import { ErrorCode } from "../../http/http2/error-code.ts";
 import { copyBytesMax } from "../../http/http2/output.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import type { Http2Stream, StreamListener } from "../../http/http2/stream.ts";
@@ -24,7 +25,7 @@ import {
 } from "../../store/wire/grpc-frame.ts";
 import type { Codec, Init } from "../../store/wire/protobuf.ts";
 import type { Writer } from "../../store/wire/protobuf-writer.ts";
-import type { GrpcStatus } from "../../store/wire/status.ts";
+import { type GrpcStatus, serverBehind } from "../../store/wire/status.ts";
 import { answerHeaders, okTrailers, trailersOf, trailersOnly } from "./answer-headers.ts";
 import { GrpcError } from "./errors.ts";
 import { GrpcMessages } from "./grpc-messages.ts";
@@ -40,7 +41,7 @@ import {
 import { grpcPieces } from "./grpc-pieces.ts";
 import type { Inflater } from "./inflate.ts";
 import { moreMessages, noMessage } from "./refusals.ts";
-import { connectionClosing, deadlineStatus } from "./retry-rules.ts";
+import { connectionClosing, deadlineStatus, movesOnlyIfDisconnected } from "./retry-rules.ts";
 import { statusOfFailure } from "./status-of-failure.ts";
 
 /** One for all: thousands of calls are alive when the collector comes, and it copies what they are made of. */
@@ -62,6 +63,8 @@ export interface CallContext {
   readonly writer: Writer;
   /** Ends a call whose handler has failed. */
   fail(call: GrpcCall, error: unknown): void;
+  /** Makes the call's client connect to another server. */
+  sendAway(client: Client): void;
   /** The call is over, one way or the other. */
   done(call: GrpcCall): void;
 }
@@ -72,6 +75,8 @@ export interface Client {
   readonly user: string | null;
   readonly address: string | undefined;
   readonly account: Account;
+  /** Sends GOAWAY, and closes once the open calls have ended. */
+  shutdown(): void;
 }
 
 class ClientMetadata implements Metadata {
@@ -106,6 +111,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   onDrain: () => void = ignore;
   onDone: () => void = ignore;
   private readonly stream: Http2Stream;
+  private readonly client: Client;
   private readonly context: CallContext;
   private readonly observer: GrpcObserver;
   private readonly startedAt: number;
@@ -137,6 +143,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
         : new ClientMetadata(headers, client);
     this.path = headers.path;
     this.stream = stream;
+    this.client = client;
     this.context = context;
     this.observer = observer;
     this.startedAt = this.observer.started(this.path, this.metadata);
@@ -251,7 +258,11 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
 
   end(status: GrpcStatus): void {
     if (this.done) return;
-    this.stream.end(this.responded ? trailersOf(status) : trailersOnly(status));
+    const movesOn = status.message === serverBehind && movesOnlyIfDisconnected(this.metadata);
+    if (movesOn) this.context.sendAway(this.client);
+    // The gRPC library itself repeats a refused stream, on its next connection.
+    if (movesOn && !this.responded) this.stream.reset(ErrorCode.REFUSED_STREAM);
+    else this.stream.end(this.responded ? trailersOf(status) : trailersOnly(status));
     this.finish(status.code, status.code !== GrpcCode.OK);
   }
 

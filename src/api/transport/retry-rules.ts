@@ -51,7 +51,7 @@ export function deadlineStatus(mayHaveWritten: boolean): GrpcStatus {
 /** Ends a write before the server closes its connection, which the client would report as Unavailable. */
 export const connectionClosing: GrpcStatus = {
   code: GrpcCode.UNKNOWN,
-  message: "argosy: the server is closing the connection; the write may still be applied",
+  message: statusTable["kv.timeout-connection-lost"].text!,
 };
 
 /** True for clients such as jetcd, which stay with a server for as long as their gRPC library can connect to it. */

@@ -78,7 +78,15 @@ export function createReplication(
     },
   );
   const call = transport.call.bind(transport);
-  const diskMonitor = new DiskMonitor(options, { raft, shell, disk: parts.disk, call, clock, logger });
+  const diskMonitor = new DiskMonitor(options, {
+    raft,
+    shell,
+    disk: parts.disk,
+    storage: state.storage,
+    call,
+    clock,
+    logger,
+  });
   scope.defer(() => diskMonitor.close());
   const timeouts = new Timeouts({ timeoutMs }, { hasLeader: () => shell.leader !== null, clock });
   const pending = new PendingProposals(

@@ -113,11 +113,13 @@ function createKv(
       isLearner: () => later.get().membership.isLearner,
       allSupport: async (feature) => (await features.lacking(feature)).length === 0,
       admitLarge: () => admitLargeRequest(features, logger),
+      isDiskFull: () => diskMonitor.isFull,
       quota,
       indexLimit,
       clock,
     },
   );
+  diskMonitor.onFull = () => kv.failWaiting();
   return { features, kv, v2: new V2Member({ kv, store, shell, slices, pump, quota, indexLimit }) };
 }
 

@@ -8,13 +8,16 @@ import { KvError } from "../../store/errors.ts";
 import { decodeAnswer, encodeResult } from "../forward/peer-calls.ts";
 import type { CallPeer } from "../maintenance/peer-hash.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
+import { pendingBytesMax } from "../replication/state-machine.ts";
 import type { DiskWatch } from "./disk-space.ts";
 import { diskVerdict, hasQuorum, type PeerDisk } from "./disk-verdict.ts";
+import type { StorageSlot } from "./storage-slot.ts";
 
 export interface DiskMonitorModules {
   readonly raft: Raft;
   readonly shell: RaftShell;
   readonly disk: DiskWatch | undefined;
+  readonly storage: Pick<StorageSlot, "current">;
   readonly call: CallPeer;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -55,8 +58,9 @@ export class DiskMonitor {
   /** Also set during a poll. */
   #timer: Timer | null = null;
   #closed = false;
-  /** The cluster goes on without this server, which therefore rejects its clients. */
-  isBehind = false;
+  #isBehind = false;
+  /** Called at each poll while `isFull`. */
+  onFull: () => void = () => {};
 
   constructor(options: { readonly electionMs: number }, modules: DiskMonitorModules) {
     this.#electionMs = options.electionMs;
@@ -67,8 +71,17 @@ export class DiskMonitor {
 
   /** This disk is almost full, and there is no quorum without it. */
   get blocksWrites(): boolean {
-    const { raft } = this.#modules;
-    return this.#isLow && !hasQuorum(configurationOf(raft), (id) => id !== raft.id && this.#isSound(id));
+    return this.#isLow && !this.#othersHaveQuorum;
+  }
+
+  /** The cluster goes on without this server, which therefore rejects its clients. */
+  get isBehind(): boolean {
+    return this.#isBehind || this.#stepsAside;
+  }
+
+  /** This server can apply nothing more until it has disk space. */
+  get isFull(): boolean {
+    return this.#hasQueued(pendingBytesMax);
   }
 
   /** Calls `listener` when `isBehind` becomes true. Returns the function that removes it. */
@@ -98,7 +111,26 @@ export class DiskMonitor {
   }
 
   get #hasFault(): boolean {
-    return this.#isLow || this.#modules.shell.isStalled;
+    return this.#isLow || this.#modules.shell.isStalled || this.#hasQueued(0);
+  }
+
+  /** Clients are sent away while half of the database's queue is still free, so that their open requests can finish. */
+  get #stepsAside(): boolean {
+    return this.#hasQueued(pendingBytesMax / 2) && this.#othersHaveQuorum;
+  }
+
+  /** Whether more than `bytes` wait for disk space. The log has no queue. */
+  #hasQueued(bytes: number): boolean {
+    const { disk, storage } = this.#modules;
+    return (
+      disk?.isBlocking === true ||
+      (storage.current.needsSpace === true && storage.current.pendingBytes > bytes)
+    );
+  }
+
+  get #othersHaveQuorum(): boolean {
+    const { raft } = this.#modules;
+    return hasQuorum(configurationOf(raft), (id) => id !== raft.id && this.#isSound(id));
   }
 
   #isSound(peer: MemberId): boolean {
@@ -111,7 +143,7 @@ export class DiskMonitor {
 
   #schedule(timeouts: number): void {
     if (this.#closed || this.#timer) return;
-    if (this.#hasFault || this.#lag)
+    if (this.#hasFault || this.#lag || this.#isBehind)
       this.#timer = this.#modules.clock.at(this.#after(timeouts), () => void this.#poll());
     else {
       this.#soundUntil.clear();
@@ -121,6 +153,7 @@ export class DiskMonitor {
 
   async #poll(): Promise<void> {
     const { raft } = this.#modules;
+    if (this.isFull) this.onFull();
     const { voters, votersOutgoing } = configurationOf(raft);
     const ids = [...new Set([...voters, ...votersOutgoing])].filter((id) => id !== raft.id);
     const reports = await Promise.all(ids.map((id) => this.#reportOf(id)));
@@ -129,11 +162,12 @@ export class DiskMonitor {
     const { isBehind, successor } = diskVerdict({
       configuration: configurationOf(raft),
       isLow: this.#isLow,
-      isStuck: this.#lag !== null && this.#lag.since <= this.#after(-timings.stuck),
-      wasBehind: this.isBehind,
+      isStuck: this.isFull || (this.#lag !== null && this.#lag.since <= this.#after(-timings.stuck)),
+      isLagging: this.#lag !== null,
+      wasBehind: this.#isBehind,
       peers: ids.map((id, index) => this.#updatePeer(id, reports[index]!)),
     });
-    this.#setBehind(isBehind);
+    this.#setBehind(isBehind || this.#stepsAside);
     if (successor !== null) this.#transferTo(successor);
     this.#timer = null;
     this.#schedule(timings.poll);
@@ -176,9 +210,9 @@ export class DiskMonitor {
   }
 
   #setBehind(isBehind: boolean): void {
-    if (isBehind === this.isBehind) return;
+    if (isBehind === this.#isBehind) return;
     const { logger } = this.#modules;
-    this.isBehind = isBehind;
+    this.#isBehind = isBehind;
     if (isBehind) {
       logger.error({}, "disk stalled or full; sending clients to the other servers");
       for (const listener of this.#listeners) listener();

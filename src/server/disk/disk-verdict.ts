@@ -21,8 +21,10 @@ export interface PeerDisk {
 export interface DiskFacts {
   readonly configuration: Configuration;
   readonly isLow: boolean;
-  /** Committed entries have waited for a while, and this server has applied none. */
+  /** Committed entries have waited for a while and this server has applied none, or it needs disk space to go on. */
   readonly isStuck: boolean;
+  /** It has not yet applied what it missed. */
+  readonly isLagging: boolean;
   /** The previous verdict. */
   readonly wasBehind: boolean;
   readonly peers: readonly PeerDisk[];
@@ -35,7 +37,14 @@ export interface DiskVerdict {
   readonly successor: MemberId | null;
 }
 
-export function diskVerdict({ configuration, isLow, isStuck, wasBehind, peers }: DiskFacts): DiskVerdict {
+export function diskVerdict({
+  configuration,
+  isLow,
+  isStuck,
+  isLagging,
+  wasBehind,
+  peers,
+}: DiskFacts): DiskVerdict {
   const fast = peers.filter(({ isFast }) => isFast);
   const sound = fast.filter(({ isSound }) => isSound);
   const isQuorum = (some: readonly PeerDisk[]): boolean =>
@@ -50,7 +59,7 @@ export function diskVerdict({ configuration, isLow, isStuck, wasBehind, peers }:
         right.match! - left.match!,
     );
   return {
-    isBehind: isStuck && (wasBehind || isQuorum(fast)),
+    isBehind: wasBehind ? isStuck || isLagging : isStuck && isQuorum(fast),
     successor: handsOver && best ? best.id : null,
   };
 }

@@ -16,6 +16,7 @@ import type { CallOptions, KvClient, KvReply, WatchSink, WatchStream } from "../
 import type { Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
 import type { Init } from "../../store/wire/protobuf.ts";
+import { diskFull } from "../../store/wire/status.ts";
 import { permitted } from "../auth/permitted.ts";
 import { watchPermit } from "../auth/watch-permit.ts";
 import type { Feature } from "../features.ts";
@@ -73,6 +74,7 @@ export interface MemberModules {
   /** Whether this member answers clients only what a learner does (membership.ts). */
   readonly isLearner: () => boolean;
   readonly admitLarge: ProposalsModules["admitLarge"];
+  readonly isDiskFull: ProposalsModules["isDiskFull"];
   /** Whether all other members have confirmed the feature. */
   readonly allSupport: (feature: Feature) => Promise<boolean>;
   readonly quota: Quota;
@@ -350,6 +352,12 @@ export class Member implements Required<KvClient> {
   /** Read barriers that had no answer in time. */
   get readsTimedOut(): number {
     return this.#barriers.timedOut;
+  }
+
+  /** Ends the requests that wait for entries to be applied, because that needs disk space. */
+  failWaiting(): void {
+    this.proposals.failWaiting(new KvError("kv.unavailable", `${diskFull}; the write may still be applied`));
+    this.#barriers.failAll(new KvError("kv.unavailable", diskFull));
   }
 
   close(): void {

@@ -212,6 +212,10 @@ export class PendingProposals {
       .filter(({ attempt }) => (attempt?.term ?? Number.POSITIVE_INFINITY) <= term);
   }
 
+  failAll(error: KvError): void {
+    for (const requestId of [...this.open.keys()]) this.abandon(requestId, error);
+  }
+
   /** Ends all with `kv.stopped`. */
   close(): void {
     for (const requestId of [...this.open.keys()])

@@ -20,6 +20,7 @@ import { KvError, NotProposedError } from "../../store/errors.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
+import { diskFull } from "../../store/wire/status.ts";
 import { asOfNow, permitted } from "../auth/permitted.ts";
 import type { PendingProposals } from "./pending.ts";
 import type { RaftShell } from "./raft-shell.ts";
@@ -32,15 +33,22 @@ export interface ProposalsModules {
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
   /** Rejects unless the other members can store a request above `largeRequestBytes`. */
   readonly admitLarge: () => Promise<void>;
+  /** This server can apply nothing more until it has disk space. */
+  readonly isDiskFull: () => boolean;
   readonly clock: Clock;
 }
 
 /** Committed entries that wait to be applied; beyond this new proposals are refused (etcd.md 11). */
 const applyBacklogMax = 5000;
 
+/** The server proposes these for itself on a full disk too, because the other members still apply them. */
+const ownKinds: readonly CommandKind[] = ["alarm", "member-attributes", "lease-expire", "lease-checkpoint"];
+
 export class Proposals {
   readonly #requestBytesMax: number;
   readonly #modules: ProposalsModules;
+  /** A command was proposed while the disk had space, and `failWaiting` has not run since. */
+  #hasProposed = false;
   #closed = false;
 
   constructor(options: { readonly requestBytesMax: number }, modules: ProposalsModules) {
@@ -50,6 +58,12 @@ export class Proposals {
 
   close(): void {
     this.#closed = true;
+  }
+
+  /** Ends the proposals that were made before the disk filled. */
+  failWaiting(error: KvError): void {
+    if (this.#hasProposed) this.#modules.pending.failAll(error);
+    this.#hasProposed = false;
   }
 
   /** Proposes on behalf of a client; what he may not do is refused before it costs a log entry. */
@@ -109,6 +123,9 @@ export class Proposals {
       return;
     }
     const { shell, pending, clock } = this.#modules;
+    if (!this.#modules.isDiskFull()) this.#hasProposed = true;
+    else if (options.caller || !ownKinds.includes(kind))
+      throw new NotProposedError("kv.unavailable", diskFull);
     if (shell.applyBacklog > applyBacklogMax) throw new KvError("kv.too-many-requests");
     const requestId = pending.nextId();
     const data = new NewCommand(kind, requestId, clock.wallMs(), options.caller, body);

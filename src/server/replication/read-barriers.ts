@@ -90,6 +90,10 @@ export class ReadBarriers {
     else barrier.reply.reject(error);
   }
 
+  failAll(error: KvError): void {
+    for (const barrier of this.deadlines.all() as Barrier[]) if (!barrier.isOver) this.end(barrier, error);
+  }
+
   close(): void {
     this.closed = true;
     this.deadlines.close();

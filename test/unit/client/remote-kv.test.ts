@@ -102,7 +102,7 @@ test("a write in flight on a connection that dies is lost, a read is not", async
   const range = remote.range({ key });
   await until(() => kv.calls.length === 2);
   await first.stop();
-  t.equal(await put, "kv.unavailable");
+  t.equal(await put, "kv.timeout-connection-lost");
   await until(() => kv.calls.length === 3);
   release();
   t.ok((await range).header);
