@@ -7,9 +7,14 @@ import { join } from "node:path";
 import { type Logger, silent } from "../../src/base/ports.ts";
 import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { linesOf } from "../checker/history.ts";
+import { type History, linesOf } from "../checker/history.ts";
 import { until } from "../support/until.ts";
-import { startWorkload, type Workload } from "../workload/workload.ts";
+import {
+  startWorkload,
+  type Workload,
+  type WorkloadModules,
+  type WorkloadOptions,
+} from "../workload/workload.ts";
 import { Injector } from "./injector.ts";
 import { Meter } from "./meter.ts";
 import { Operator } from "./operator.ts";
@@ -31,15 +36,21 @@ export interface ChaosOptions {
   readonly only?: readonly number[];
 }
 
+/** Clients to use instead of the project's own. The watcher and the final reads still use that one. */
+export type ChaosClients = Pick<WorkloadOptions, "programs" | "thinkMs"> & Pick<WorkloadModules, "send">;
+
 export interface ChaosModules {
   readonly site: Site;
   /** A line of progress. */
   readonly print: (line: string) => void;
   readonly logger?: Logger;
+  /** Called once the cluster has a leader. */
+  readonly startClients?: () => Promise<ChaosClients>;
 }
 
 export interface ChaosResult extends Verdict {
   readonly operations: Workload["counts"];
+  readonly history: History;
   /** Faults that were carried out, by kind. */
   readonly faults: ReadonlyMap<string, number>;
   readonly skipped: ReadonlyMap<string, number>;
@@ -50,6 +61,7 @@ export interface ChaosResult extends Verdict {
 /** After the faults, the cluster has this long to answer again. This is a busy machine's bound, not a promise. */
 const recoverWithinMs = 240_000;
 const finishWithinMs = 240_000;
+const printedProblemsMax = 10;
 const requestTimeoutMs = 5_000;
 /** On a busy machine the leader may change once more after the faults, and gives every lease its whole time again. */
 const leaseLingerMs = 60_000;
@@ -75,9 +87,10 @@ export async function runChaos(options: ChaosOptions, modules: ChaosModules): Pr
   try {
     await startVoters(site, operator, voters);
     const companions = await site.accompany?.();
+    const { send, ...mix } = (await modules.startClients?.()) ?? {};
     const workload = startWorkload(
-      { seed, clients, largeValues: true },
-      { clock: systemClock, kvOf: (client) => kvs[client % kvs.length]! },
+      { seed, clients, largeValues: true, ...mix },
+      { clock: systemClock, send, kvOf: (client) => kvs[client % kvs.length]! },
     );
     const startMs = performance.now();
     const meter = new Meter(workload, (text) => tell(performance.now() - startMs, text));
@@ -99,11 +112,13 @@ export async function runChaos(options: ChaosOptions, modules: ChaosModules): Pr
     const result = {
       ...verdict,
       operations: { ...workload.counts },
+      history: workload.history(),
       faults: injector.done,
       skipped: injector.skipped,
       silenceMs: meter.silenceMs,
     };
-    for (const problem of verdict.problems) tell(performance.now() - startMs, `PROBLEM: ${problem}`);
+    for (const problem of verdict.problems.slice(0, printedProblemsMax))
+      tell(performance.now() - startMs, `PROBLEM: ${problem}`);
     if (verdict.problems.length > 0) await keep(options, { site, workload, plan, story, print });
     return result;
   } finally {

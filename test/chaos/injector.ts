@@ -127,6 +127,11 @@ export class Injector {
           this.#everyone().flatMap((slot) => this.#ways(slot, "out")),
           fault.percent,
         );
+      case "delay":
+        say(" begins");
+        return site.delay!(fault.delayMs);
+      case "drop":
+        return site.drop!(await at(fault.target));
       case "disk-full":
         return site.diskFull(await at(fault.target));
       case "disk-stall":

@@ -41,7 +41,7 @@ export class LabSite implements Site {
     this.slots = lab.hosts.length;
     this.#disks = disks;
     this.#version = lab.hosts.map(() => 0);
-    const all: FaultKind[] = Object.values(lanes).flat();
+    const all: FaultKind[] = [...lanes.process, ...lanes.network, ...lanes.disk, ...lanes.members];
     this.can = new Set(all.filter((kind) => kind !== "clock" || clockSkipReason() === undefined));
   }
 

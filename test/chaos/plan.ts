@@ -27,6 +27,10 @@ export type Fault =
     }
   | { readonly kind: "cable"; readonly target: Target }
   | { readonly kind: "loss"; readonly percent: number }
+  /** Delays all peer traffic, in each direction. */
+  | { readonly kind: "delay"; readonly delayMs: number }
+  /** Drops the traffic of the target's peer port. Its own connections to the other members keep working. */
+  | { readonly kind: "drop"; readonly target: Target }
   | { readonly kind: "disk-full"; readonly target: Target }
   | { readonly kind: "disk-stall"; readonly target: Target }
   | { readonly kind: "disk-slow"; readonly target: Target; readonly syncMs: number }
@@ -43,6 +47,7 @@ export const lanes = {
   network: ["cut", "isolate", "cable", "loss"],
   disk: ["disk-full", "disk-stall", "disk-slow"],
   members: ["move-leader", "replace", "learner", "defragment", "snapshot"],
+  relay: ["delay", "drop"],
 } as const satisfies Record<string, readonly FaultKind[]>;
 export type Lane = keyof typeof lanes;
 
@@ -64,7 +69,14 @@ export interface PlanOptions {
 }
 
 /** How often each kind comes, relative to the others of its lane; 1 unless named. */
-const weights: Partial<Record<FaultKind, number>> = { kill: 4, pause: 3, isolate: 3, replace: 2, learner: 2 };
+const weights: Partial<Record<FaultKind, number>> = {
+  kill: 4,
+  pause: 3,
+  isolate: 3,
+  replace: 2,
+  learner: 2,
+  delay: 2,
+};
 
 /** Milliseconds between the end of a fault and the next of its lane, at least and at most; a short run is a denser one. */
 const quietMs = (durationMs: number): [low: number, high: number] => [
@@ -123,6 +135,8 @@ function faultOf(random: SeededRandom, kind: FaultKind, voters: number): Fault {
       return { kind, target, direction: random.pick(["both", "in", "out"] as const) };
     case "loss":
       return { kind, percent: random.pick([5, 15, 30]) };
+    case "delay":
+      return { kind, delayMs: random.pick([10, 25, 60]) };
     case "disk-slow":
       return { kind, target, syncMs: random.pick([50, 200]) };
     case "kill-all":

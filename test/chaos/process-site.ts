@@ -9,8 +9,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../support/ports.ts";
+import { freePort, freePorts } from "../support/ports.ts";
 import { program } from "../support/program.ts";
+import { PeerRelay } from "./peer-relay.ts";
 import type { FaultKind } from "./plan.ts";
 import type { Birth, Site, Undo } from "./site.ts";
 import { clockSkipReason, moveWallClock } from "./wall-clock.ts";
@@ -40,12 +41,20 @@ export interface ProcessSiteOptions {
   readonly flags: Readonly<Record<string, string>>;
   /** A mutant of test/mutation that every member is, to see that the run finds it out. */
   readonly mutant?: string | undefined;
+  /** The agent to run, if not the checkout's. */
+  readonly executable?: string | undefined;
+  /** The faults to inject. The default is all that need no relay. */
+  readonly faults?: ReadonlySet<FaultKind>;
+  /** Sends peer traffic through relays, which the faults `delay` and `drop` need. */
+  readonly relaysPeers?: boolean;
 }
 
 /** One slot. */
 interface Seat {
   readonly peerPort: number;
   readonly clientPort: number;
+  /** Listens on `peerPort`, and forwards to the member's `listenPort`. */
+  relay?: { readonly server: PeerRelay; readonly listenPort: number };
   birth: Birth | undefined;
   child: ChildProcess | undefined;
   /** Faults that keep it from being started again. */
@@ -59,9 +68,13 @@ export class ProcessSite implements Site {
   readonly #seats: readonly Seat[];
   readonly #flags: Readonly<Record<string, string>>;
   readonly #mutant: string | undefined;
+  readonly #program: readonly [command: string, ...words: string[]];
+  readonly #helpers: ChildProcess[] = [];
   #closed = false;
 
-  private constructor(directory: string, ports: readonly number[], { flags, mutant }: ProcessSiteOptions) {
+  private constructor(directory: string, ports: readonly number[], options: ProcessSiteOptions) {
+    const { flags, mutant, executable, faults } = options;
+    this.#program = executable === undefined ? program : [executable];
     this.#directory = directory;
     this.#flags = flags;
     this.#mutant = mutant;
@@ -73,13 +86,22 @@ export class ProcessSite implements Site {
       child: undefined,
       held: 0,
     }));
-    this.can = new Set(kinds.filter((kind) => kind !== "clock" || clockSkipReason() === undefined));
+    this.can = faults ?? new Set(kinds.filter((kind) => kind !== "clock" || clockSkipReason() === undefined));
   }
 
   /** Room for `slots` members; none is started. */
   static async make(options: ProcessSiteOptions): Promise<ProcessSite> {
     const directory = await mkdtemp(join(tmpdir(), "argosy-chaos-"));
-    return new ProcessSite(directory, await freePorts(2 * options.slots), options);
+    const site = new ProcessSite(directory, await freePorts(2 * options.slots), options);
+    if (!options.relaysPeers) return site;
+    for (const seat of site.#seats) {
+      const listenPort = await freePort();
+      seat.relay = {
+        server: await PeerRelay.listen({ relay: seat.peerPort, member: listenPort }),
+        listenPort,
+      };
+    }
+    return site;
   }
 
   name(slot: number): string {
@@ -152,6 +174,29 @@ export class ProcessSite implements Site {
     };
   }
 
+  delay(delayMs: number): Undo {
+    const set = (ms: number): void => {
+      for (const { relay } of this.#seats) relay!.server.delayMs = ms;
+    };
+    set(delayMs);
+    return async () => set(0);
+  }
+
+  drop(slot: number): Undo {
+    const restore = this.#seat(slot).relay!.server.drop();
+    return async () => restore();
+  }
+
+  /** Runs another command of the agent, such as a proxy, in the site's directory. It gets no faults, and ends with the site. */
+  startHelper(name: string, words: readonly string[]): void {
+    const log = openSync(join(this.#directory, `${name}.log`), "a");
+    const [command, ...first] = this.#program;
+    this.#helpers.push(
+      spawn(command, [...first, ...words], { cwd: this.#directory, stdio: ["ignore", log, log] }),
+    );
+    closeSync(log);
+  }
+
   power = notHere;
   upgrade = notHere;
   lose = notHere;
@@ -166,7 +211,8 @@ export class ProcessSite implements Site {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
-    const children = this.#seats.flatMap(({ child }) => child ?? []);
+    for (const { relay } of this.#seats) relay?.server.close();
+    const children = [...this.#seats.flatMap(({ child }) => child ?? []), ...this.#helpers];
     for (const child of children) child.kill("SIGKILL");
     await Promise.all(children.map(gone));
     await rm(this.#directory, { recursive: true, force: true });
@@ -191,6 +237,7 @@ export class ProcessSite implements Site {
       "initial-cluster-state": seat.birth.state,
       "data-dir": this.#dataOf(slot),
       "listen-client-urls": this.clientUrl(slot),
+      ...(seat.relay && { "listen-peer-urls": `http://127.0.0.1:${seat.relay.listenPort}` }),
       units: "off",
       network: "off",
       ...this.#flags,
@@ -198,7 +245,7 @@ export class ProcessSite implements Site {
     const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
     const log = openSync(join(this.#directory, `${this.name(slot)}.log`), "a");
     const mutated = [process.execPath, "--import", hooks, main] as const;
-    const [command, ...first] = this.#mutant === undefined ? program : mutated;
+    const [command, ...first] = this.#mutant === undefined ? this.#program : mutated;
     const child = spawn(command, [...first, "run", ...words], {
       stdio: ["ignore", log, log],
       env: { ...process.env, ...(this.#mutant === undefined ? {} : { ARGOSY_MUTANT: this.#mutant }) },

@@ -1,18 +1,19 @@
 /**
  * `npm run chaos -- [--minutes 10] [--seed N] [--site lab|processes] [--only LINES] [--mutant NAME]`: real
  * processes under every fault that the machine can make. Ends with code 0 if everything held, 1 if not, 2 if the run could
- * not be made, and prints why.
+ * not be made, and prints why. With `--go-client [--executable FILE]`, it runs go-client.ts instead.
  *
  * In the lab it first starts itself anew in a network namespace of its own, so that clients and hosts share a switch that the
  * rest of the machine does not see.
  */
 import { spawn } from "node:child_process";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type ChaosResult, runChaos } from "./chaos.ts";
+import { runGoClient } from "./go-client.ts";
 import { LabSite } from "./lab-site.ts";
 import { ProcessSite } from "./process-site.ts";
 import { chaosSkipReason } from "./skip-reason.ts";
@@ -27,10 +28,12 @@ const { values } = parseArgs({
     only: { type: "string" },
     keep: { type: "string" },
     mutant: { type: "string" },
+    "go-client": { type: "boolean", default: false },
+    executable: { type: "string" },
   },
 });
 const own = "ARGOSY_CHAOS_SPACE";
-const site = values.site as "lab" | "processes";
+const site = values["go-client"] ? "processes" : (values.site as "lab" | "processes");
 
 const reason = await chaosSkipReason(site);
 if (reason !== undefined) {
@@ -58,25 +61,26 @@ async function main(): Promise<number> {
   const seed = Number(values.seed);
   const voters = Number(values.voters);
   const minutes = Number(values.minutes);
+  const executable = values.executable && resolve(values.executable);
+  const keepIn = values.keep ?? join(tmpdir(), `argosy-chaos-failed-${seed}-${process.pid}`);
+  if (values["go-client"])
+    return (await runGoClient({ seed, minutes, executable, keepIn, stopped: rejectOnSignal() })) ? 0 : 1;
   // Small limits, so that a minute has what a day has: logs cut, segments left, members that need a snapshot.
   // Every other seed changes members although some are down, which etcd's check would rather not.
   const strict = seed % 2 === 1 ? "true" : "false";
   const flags = { "snapshot-count": "1000", "strict-reconfig-check": strict, "log-level": "info" };
   await using place = await (site === "lab"
     ? LabSite.make(voters + 1, flags)
-    : ProcessSite.make({ slots: voters + 1, flags, mutant: values.mutant }));
-  const stop = Promise.withResolvers<never>();
-  for (const signal of ["SIGINT", "SIGTERM"] as const)
-    process.once(signal, () => stop.reject(new Error(`stopped by ${signal}`)));
+    : ProcessSite.make({ slots: voters + 1, flags, executable, mutant: values.mutant }));
   const result = await Promise.race([
-    stop.promise,
+    rejectOnSignal(),
     runChaos(
       {
         seed,
         voters,
         durationMs: minutes * 60_000,
         clients: Number(values.clients),
-        keepIn: values.keep ?? join(tmpdir(), `argosy-chaos-failed-${seed}-${process.pid}`),
+        keepIn,
         again: `npm run chaos -- --site ${site} --seed ${seed} --minutes ${minutes} --voters ${voters} --clients ${values.clients}`,
         ...(values.only === undefined ? {} : { only: values.only.split(",").map(Number) }),
       },
@@ -85,6 +89,13 @@ async function main(): Promise<number> {
   ]);
   console.log(`\n${resultLine(result, { seed, minutes })}`);
   return result.problems.length === 0 ? 0 : 1;
+}
+
+function rejectOnSignal(): Promise<never> {
+  const stop = Promise.withResolvers<never>();
+  for (const signal of ["SIGINT", "SIGTERM"] as const)
+    process.once(signal, () => stop.reject(new Error(`stopped by ${signal}`)));
+  return stop.promise;
 }
 
 /** The one-line summary of a run. */

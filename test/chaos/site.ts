@@ -53,6 +53,9 @@ export interface Site extends AsyncDisposable {
   /** Loses `percent` of the frames of these ways. */
   lose(ways: readonly Losses[], percent: number): Promise<Undo>;
   cable(slot: number): Promise<Undo>;
+  /** The faults of the lane `relay`, on a site that has peer relays. */
+  delay?(delayMs: number): Undo;
+  drop?(slot: number): Undo;
 
   /** No byte of room is left where its data are. */
   diskFull(slot: number): Promise<Undo>;

@@ -30,6 +30,8 @@ export interface SessionModules {
   readonly random: SeededRandom;
   /** Where to turn now; null: nowhere. */
   readonly kv: () => KvClient | null;
+  /** Sends a request instead of `kv`, with its own deadline. */
+  readonly send?: ((call: Call) => Promise<End>) | undefined;
 }
 
 /** The reply to a call of this type. */
@@ -59,6 +61,7 @@ export class Session {
   readonly clock: Clock;
   readonly recorder: Recorder;
   readonly kv: () => KvClient | null;
+  readonly #send: SessionModules["send"];
   readonly #sleeping = new Set<() => void>();
   #stopped = false;
   #abandoned = false;
@@ -70,6 +73,7 @@ export class Session {
     this.clock = modules.clock;
     this.recorder = modules.recorder;
     this.kv = modules.kv;
+    this.#send = modules.send;
   }
 
   get stopped(): boolean {
@@ -155,6 +159,10 @@ export class Session {
         timer.cancel();
         settle();
       };
+      if (this.#send) {
+        this.#send(call).then((end) => ended(() => resolve(end)), reject);
+        return;
+      }
       makeCall(kv, call, { signal: canceled }).then(
         (answer) => ended(() => resolve({ result: "ok", ...answer })),
         (error: unknown) =>

@@ -23,6 +23,7 @@
 import type { Clock } from "../../src/base/ports.ts";
 import type { KvClient } from "../../src/store/kv.ts";
 import { defaultFacts, type History, type RunFacts } from "../checker/history.ts";
+import type { Call, End } from "../checker/operation.ts";
 import { seededRandom } from "../support/random.ts";
 import { type Finished, finishWorkload } from "./finish.ts";
 import { keyPrefix, laws } from "./keys.ts";
@@ -58,6 +59,8 @@ export interface WorkloadModules {
    * `clients` is the one that watches everything.
    */
   readonly kvOf: (client: number) => KvClient | null;
+  /** Sends the requests of the clients' programs instead of `kvOf`, which still serves watchers and the final reads. */
+  readonly send?: ((client: number, call: Call) => Promise<End>) | undefined;
 }
 
 export interface Workload {
@@ -79,7 +82,7 @@ export interface Workload {
 export function startWorkload(options: WorkloadOptions, modules: WorkloadModules): Workload {
   const { clients, timeoutMs = 5000, thinkMs = [0, 100], leaseTtlSeconds = 5 } = options;
   const { watchSilenceMs = 10_000 } = options;
-  const { clock, kvOf } = modules;
+  const { clock, kvOf, send } = modules;
   const recorder = new Recorder({ clock });
   const names = options.programs ?? (Object.keys(programs) as ProgramName[]);
   const sessions: Session[] = [];
@@ -97,7 +100,13 @@ export function startWorkload(options: WorkloadOptions, modules: WorkloadModules
         watchSilenceMs,
         largeValues: options.largeValues === true,
       },
-      { clock, recorder, random, kv: () => kvOf(number) },
+      {
+        clock,
+        recorder,
+        random,
+        kv: () => kvOf(number),
+        send: send && number < clients ? (call) => send(number, call) : undefined,
+      },
     );
     sessions.push(session);
     return session;
