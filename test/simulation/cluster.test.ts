@@ -42,6 +42,13 @@ test("faults during back-to-back writes", async (t) => {
   t.match(text, /burstWrites [1-9]/, "the checks had something to check");
 });
 
+test("a write is applied once although clients repeat requests as etcd's Go client does", async (t) => {
+  const seed = process.env.ARGOSY_SEED ?? "1";
+  const { code, text } = await node("./cluster/run.ts", "--go-client", "--seed", seed, "--count", "2");
+  t.equal(code, 0, text);
+  t.match(text, /repeatedReads [1-9].*timedOutApplied [1-9]/, "the checks had something to check");
+});
+
 test("a server with a hung or full disk steps aside only if the others can go on", async (t) => {
   const { code, text } = await node("./cluster/run.ts", "--disks", "--seed", process.env.ARGOSY_SEED ?? "1");
   t.equal(code, 0, text);

@@ -21,6 +21,7 @@ const { values } = parseArgs({
     certificates: { type: "boolean", default: false },
     bursts: { type: "boolean", default: false },
     failover: { type: "boolean", default: false },
+    "go-client": { type: "boolean", default: false },
     keep: { type: "string" },
     /** Runs that the shrinking may take. */
     runs: { type: "string", default: "200" },
@@ -35,6 +36,7 @@ const plan = planOf(seed, {
   certificates: values.certificates,
   bursts: values.bursts,
   failover: values.failover,
+  goClients: values["go-client"],
   ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
 });
 
@@ -56,6 +58,7 @@ function shrinkSeed(): number {
   const minutes =
     (values.minutes === undefined ? "" : ` --minutes ${values.minutes}`) +
     (values.bursts ? " --bursts" : "") +
+    (values["go-client"] ? " --go-client" : "") +
     (values.failover ? " --failover" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   say(`replay: npm run sim -- --shrink --seed ${seed}${minutes} --keep '${JSON.stringify(cut)}'`);

@@ -4,6 +4,8 @@
  */
 
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
+import { DirectGrpcServer } from "../../../src/api/transport/direct-grpc-server.ts";
+import { v3Methods } from "../../../src/api/v3/methods.ts";
 import { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
@@ -77,6 +79,7 @@ export interface Life {
   volumes?: LeaderCommands<VolumeOperations>;
   network: NetworkModule | null;
   kv: KvClient | null;
+  grpc?: DirectGrpcServer;
   readonly watchers: Set<() => void>;
 }
 
@@ -318,6 +321,10 @@ export class Host {
       { ...modules, identity, authBase },
     );
     life.server = server;
+    if (plan.goClients) {
+      const methods = v3Methods({ kv: server.kv, admin: server.admin, gate: server.gate });
+      life.grpc = new DirectGrpcServer({ methods }, { clock: process, logger });
+    }
     life.kv = clientKv(server.kv, {
       turns,
       random: this.random,

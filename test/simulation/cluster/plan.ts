@@ -79,6 +79,8 @@ export interface Plan {
   readonly bursts?: boolean;
   /** The scenarios of disks.ts are the only faults. */
   readonly disks?: boolean;
+  /** Clients use gRPC with short deadlines, and repeat requests as etcd's Go client does (go-clients.ts). */
+  readonly goClients?: boolean;
   /** When the faults end. */
   readonly durationMs: number;
   readonly faults: readonly Fault[];
@@ -96,6 +98,7 @@ export interface PlanOptions {
   readonly failover?: boolean;
   readonly bursts?: boolean;
   readonly disks?: boolean;
+  readonly goClients?: boolean;
 }
 
 /** The time that the scenarios of failover.ts may take. */
@@ -105,6 +108,7 @@ export const scenariosMs = 415_000;
 export function planOf(seed: number, options: PlanOptions = {}): Plan {
   if (options.bursts)
     return { ...planOf(seed, { ...options, bursts: false }), bursts: true, units: 0, network: false };
+  if (options.goClients) return goClientPlanOf(seed, options);
   if (options.disks) return diskPlanOf(seed);
   if (options.failover) return failoverPlanOf(seed, options);
   if (options.partial) {
@@ -170,6 +174,18 @@ function servicePlanOf(seed: number, { minutes = 4 }: PlanOptions): Plan {
     ...{ seed, ...pace, heartbeatMs: 100, snapshotCount: 400, catchUpEntries: 50, segmentBytes: 64 * 1024 },
     ...{ clients: 1, thinkMs: [0, 20_000], units: 0, network: false, services: true, faults },
   };
+}
+
+/** Frequent faults, above all those that delay a write beyond its deadline without losing it. */
+function goClientPlanOf(seed: number, { minutes = 0.5 }: PlanOptions): Plan {
+  const plan = servicePlanOf(seed, { minutes });
+  const random = seededRandom(seed ^ 0x60c1);
+  const faults: Fault[] = [];
+  for (let atMs = 3000; atMs < plan.durationMs; atMs += random.between(1000, 5000)) {
+    const kind = random.pick(random.chance(0.5) ? (["weather", "slow-disk"] as const) : serviceKinds);
+    faults.push({ atMs: Math.round(atMs), ...deedOf(kind, random, plan)! });
+  }
+  return { ...plan, services: false, goClients: true, clients: 12, thinkMs: [0, 300], faults };
 }
 
 function diskPlanOf(seed: number): Plan {

@@ -35,6 +35,8 @@ const { values } = parseArgs({
     bursts: { type: "boolean", default: false },
     /** The scenarios of disks.ts. */
     disks: { type: "boolean", default: false },
+    /** Short deadlines, and the retry rules of etcd's Go client. */
+    "go-client": { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
     /** Prints the last lines of what happened, of a run that fails. */
     story: { type: "boolean", default: false },
@@ -70,6 +72,7 @@ nextTurn(() => {
             partial: values.partial,
             disks: values.disks,
             bursts: values.bursts,
+            goClients: values["go-client"],
             fraction: Number(values.fraction),
             oneOffs: values["one-offs"],
             ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
@@ -130,6 +133,7 @@ function fail(seed: number, { plan, violation, atMs, story }: Outcome): void {
     (values.failover ? " --failover" : "") +
     (values.partial ? " --partial" : "") +
     (values.bursts ? " --bursts" : "") +
+    (values["go-client"] ? " --go-client" : "") +
     (values["one-offs"] ? " --one-offs" : "") +
     (values.certificates ? " --certificates" : values.services ? " --services" : "");
   process.stdout.write(

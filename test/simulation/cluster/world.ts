@@ -8,8 +8,10 @@ import { AgentError, errnoOf, messageOf } from "../../../src/base/errors.ts";
 import { hex, type Index, Instant } from "../../../src/base/ids.ts";
 import { type Clock, type Logger, silent } from "../../../src/base/ports.ts";
 import { WalError } from "../../../src/storage/wal/errors.ts";
+import type { KvClient } from "../../../src/store/kv.ts";
 import { checkHistory } from "../../checker/check.ts";
 import type { History } from "../../checker/history.ts";
+import { countWrites } from "../../checker/once.ts";
 import { tell } from "../../checker/violation.ts";
 import { seededRandom } from "../../support/random.ts";
 import { startWorkload, type Workload } from "../../workload/workload.ts";
@@ -20,6 +22,7 @@ import { Deployer } from "./deployer.ts";
 import { DiskScenarios } from "./disks.ts";
 import { FailoverScenarios } from "./failover.ts";
 import { Faults } from "./faults.ts";
+import { GoClients } from "./go-clients.ts";
 import { Host } from "./host.ts";
 import { SimNetwork } from "./network.ts";
 import { Operator } from "./operator.ts";
@@ -73,6 +76,7 @@ class World {
   readonly #partial: PartialFailures | null;
   readonly #failover: FailoverScenarios | null;
   readonly #disks: DiskScenarios | null;
+  readonly #goClients: GoClients | null;
   readonly #bursts = new Bursts(this.#turns, () => this.#leader());
   #workload: Workload | null = null;
   #violation: string | null = null;
@@ -149,6 +153,9 @@ class World {
       ? new FailoverScenarios({ ...common, random: seededRandom(plan.seed ^ 0xfa11), faults: this.#faults })
       : null;
     this.#disks = plan.disks ? new DiskScenarios({ ...common, faults: this.#faults }) : null;
+    this.#goClients = plan.goClients
+      ? new GoClients({ ...common, random: seededRandom(plan.seed ^ 0x60c2) })
+      : null;
     this.#residents = new Residents({
       plan,
       turns,
@@ -211,6 +218,7 @@ class World {
         units: this.#residents.units,
         ...(this.#plan.bursts && { burstWrites: this.#bursts.acknowledged.length }),
         ...this.#v2?.counts,
+        ...(this.#goClients && { ...this.#goClients.counts, ...countWrites(this.#workload!.history()) }),
         ...this.#failover?.counts,
         ...this.#partial?.counts,
         ...this.#disks?.counts,
@@ -238,7 +246,7 @@ class World {
           leaseTtlSeconds: Math.ceil((3 * plan.electionMs) / 1000),
           watchSilenceMs: Math.max(10_000, 4 * plan.electionMs),
         },
-        { clock: this.#clock, kvOf: (client) => this.#hostFor(client)?.life?.kv ?? null },
+        { clock: this.#clock, kvOf: (client) => this.#kvOf(client) },
       );
       this.#residents.start();
       this.#v2?.start();
@@ -247,6 +255,13 @@ class World {
       if (this.#failover) void this.#failover.run().then(() => this.#deployer!.start());
       else this.#deployer?.start();
     });
+  }
+
+  #kvOf(client: number): KvClient | null {
+    const direct = this.#hostFor(client)?.life?.kv ?? null;
+    // The last client makes the final reads, which need no short deadline.
+    if (!direct || !this.#goClients || client === this.#plan.clients) return direct;
+    return this.#goClients.kvOf(client, direct);
   }
 
   /** Clients move from host to host. */
