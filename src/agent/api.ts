@@ -29,6 +29,7 @@ import { RemoteAuthority } from "../server/auth/remote-authority.ts";
 import { localUser, type Security } from "../trust/security.ts";
 import { fleetRouter } from "../units/api/plugin.ts";
 import { certificateUserOf } from "./certificate-user.ts";
+import { rejectUnavailable } from "./external-etcd.ts";
 import { accessOf, registerGateway } from "./gateway.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 import type * as OpenApi from "./openapi.lazy.ts";
@@ -98,12 +99,14 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
     const options = {
       networkPrefix: config.network.places[0].prefix,
       certificateUser: certificateUserOf(config.tls),
+      hasExternalEtcd: config.store.type === "etcd",
     };
     http.addHook("onRequest", guardHttp(options, guard));
     await http.register(
       serveRoutes(callerRoutes, { describeCaller: (request) => describeCaller(request, options, guard) }),
     );
   }
+  if (config.store.type === "etcd") http.addHook("onRequest", rejectUnavailable);
   await http.register(opsPlugin({ ...opsOf(modules), etcdVersion: config.etcdVersion }));
   const own = [
     serveRoutes(documentRoutes, document),

@@ -16,6 +16,7 @@ interface GuardOptions {
   /** The path of the overlay's keys. */
   readonly networkPrefix: string;
   readonly certificateUser?: (request: IncomingMessage) => string | null;
+  readonly hasExternalEtcd?: boolean;
 }
 
 /** A hook for the root instance. */
@@ -44,6 +45,7 @@ export async function describeCaller(
     user: null,
     role: ok ? "admin" : "viewer",
     keyPrefixes: ok ? [""] : [registryPrefix, `${options.networkPrefix}/`],
+    ...(options.hasExternalEtcd && { hasExternalEtcd: true }),
   };
 }
 

@@ -13,6 +13,8 @@ export type AgentApiErrorDetail =
   | { readonly code: "agent-api.busy" }
   /** This agent has no route for the method and path. */
   | { readonly code: "agent-api.unknown-route" }
+  /** The feature is not available with `--etcd-endpoints`. */
+  | { readonly code: "agent-api.external-etcd" }
   /** No network configuration has been set. */
   | { readonly code: "agent-api.no-network-config" };
 
@@ -26,6 +28,8 @@ const statusOf: Readonly<Record<string, number>> = {
   "agent-api.no-network-config": 404,
   "agent-api.unknown-route": 404,
   "agent-api.invalid-request": 400,
+  // Released clients take status 400 for a cluster without secrets, and print their own advice for 404.
+  "agent-api.external-etcd": 400,
   "agent-api.no-subnet": 409,
   "agent-api.busy": 429,
   "kv.request-too-large": 413,

@@ -5,7 +5,7 @@ import { readAsset } from "../host/assets.ts";
 import { type Grant, projectViewers, viewers } from "./core/access.ts";
 import type { Access } from "./gateway/access.ts";
 import { grantFields } from "./openapi/grant.ts";
-import { choice, list, nullable, text, view } from "./openapi/schema.ts";
+import { choice, flag, list, nullable, optional, text, view } from "./openapi/schema.ts";
 import { type RouteGroup, routesWith } from "./route.ts";
 
 /** A deployer also has the fields of its grant. */
@@ -15,6 +15,7 @@ export interface Caller extends Partial<Grant> {
   readonly role: "admin" | "operator" | "viewer" | "deployer";
   /** The prefixes of the keys that the role may read. The empty one is all keys. */
   readonly keyPrefixes: readonly string[];
+  readonly hasExternalEtcd?: boolean;
 }
 
 const types: ReadonlyMap<string, string> = new Map([
@@ -114,6 +115,7 @@ export const callerRoutes = {
         role: choice("admin", "operator", "viewer", "deployer"),
         ...grantFields,
         keyPrefixes: list(text(""), "The keys that the caller may read; the empty prefix is all keys"),
+        hasExternalEtcd: optional(flag(true, "True if the agent runs with `--etcd-endpoints`")),
       }),
       handle: (request, { describeCaller }) => describeCaller(request),
     }),

@@ -84,7 +84,9 @@ export function errorOf(
   const { code, message, reason, at }: ErrorBody = (typeof error === "object" && error) || {};
   const said = typeof message === "string" && message !== "" ? withVersionAdvice(message) : null;
   const isAboutRequest =
-    code === "services.forbidden" || (serviceRoutes.test(key) && [400, 404, 409].includes(status));
+    code === "services.forbidden" ||
+    code === "agent-api.external-etcd" ||
+    (serviceRoutes.test(key) && [400, 404, 409].includes(status));
   if (said !== null && isAboutRequest) return new CliError(said, { code: "cli.refused", status, at });
   const more = said === storeAway ? "; run agent status to find the cause" : "";
   const identity = reason === "certificate" ? null : identityProblem(status, user, access);
