@@ -82,6 +82,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
     lacksClusterKey: security === null,
+    hasExternalEtcd: config.store.type === "etcd",
     joinedHosts: async () => security?.hostAddresses() ?? [],
     lookUpImage: server ? (...request) => points.imageLookup.get()(...request) : undefined,
     findVolumes: () => points.volumeSearch.get().findVolumes(),

@@ -1,6 +1,8 @@
 /** Decides whether the routes that a deploy has read from proxy labels are used. */
+
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
+import { externalEtcdProblem } from "../../spec/external-etcd.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { fullName, localName } from "../../spec/names.ts";
 import {
@@ -36,7 +38,7 @@ export function withLabelRoutes(
   { specs, project, orphans }: { specs: readonly ServiceSpec[]; project: string; orphans: readonly string[] },
   { labelRoutes = [], prune }: Application,
   cluster: Cluster,
-  lacksClusterKey: boolean,
+  { lacksClusterKey, hasExternalEtcd }: { lacksClusterKey?: boolean; hasExternalEtcd?: boolean },
 ): Routed {
   const exposed = specs.filter((spec) => withoutLabelPasswords(spec) !== spec);
   if (labelRoutes.length + exposed.length === 0) return { specs, notes: [] };
@@ -47,7 +49,10 @@ export function withLabelRoutes(
   const labelled = new Map(
     labelRoutes.map(({ service, routes }) => [fullName(localName(service), project), routes]),
   );
-  const routed = isIgnored ? { specs, notes: [] } : addRoutes(specs, labelled, all, cluster, lacksClusterKey);
+  const noRoutes = hasExternalEtcd
+    ? externalEtcdProblem("routes and their certificates")
+    : lacksClusterKey && "routes need a cluster created by agent init";
+  const routed = isIgnored ? { specs, notes: [] } : addRoutes(specs, labelled, all, cluster, noRoutes);
   const hasOwnProxy =
     isIgnored || lacksClusterKey || all.some((each) => isProxy(each) || ingressPortOf(each));
   const kept = exposed.filter((spec) => hasOwnProxy || wouldRestart(spec, cluster)).map(({ name }) => name);
@@ -76,12 +81,12 @@ function addRoutes(
   labelled: ReadonlyMap<string, readonly Route[]>,
   all: readonly Placed[],
   cluster: Cluster,
-  lacksClusterKey: boolean,
+  noRoutes: string | false | undefined,
 ): Routed {
   const publisher = all.find(ingressPortOf);
-  const obstacle = lacksClusterKey
-    ? "routes need a cluster created by agent init"
-    : publisher && `${publisher.spec.name} publishes port 80 or 443; remove it to let Argosy route`;
+  const obstacle =
+    noRoutes ||
+    (publisher && `${publisher.spec.name} publishes port 80 or 443; remove it to let Argosy route`);
   const proxy = all.find(isProxy);
   const hostWithout = (feature: string): string | undefined =>
     [...cluster.table.machines.values()].find(

@@ -23,6 +23,7 @@ import {
   pullsFrom,
 } from "../core/confinement.ts";
 import { boundSpecs, type DeployFacts, decideDeploy } from "../core/deploy.ts";
+import { checkForExternalEtcd } from "../core/external-etcd.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import { withLabelRoutes } from "../core/label-routes.ts";
 import { lifetimeAfterDeploy, lifetimeNote } from "../core/lifetime.ts";
@@ -48,6 +49,7 @@ export interface OperationPorts extends PathSearchPorts {
   readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   readonly secrets: SecretStore;
   readonly lacksClusterKey?: boolean;
+  readonly hasExternalEtcd?: boolean;
   readonly hasSecret: (name: string, version: number) => Promise<boolean>;
   /** Whether an overlay network is configured, even if no host has joined it yet. */
   readonly hasOverlay: () => Promise<boolean>;
@@ -120,11 +122,12 @@ export class Deploys {
       return this.deployApplication(services, dryRun, policies, application ?? {}, user, force, digests);
     const specs = checkedSpecs(services);
     const pull = new Map(Object.entries(policies ?? {}));
+    const notes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(specs, pull) : [];
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     await awaitRecords(this.#controller);
     const standby = ({ catalog }: Cluster): readonly ServiceSpec[] =>
       settingOf(specs) ? specs : checkedSpecs(withPresentStandby(specs, [], catalog));
-    return this.apply(standby, {
+    const response = await this.apply(standby, {
       cause: "deploy",
       user: userName(user),
       skipsDownMembers: force === true,
@@ -132,6 +135,7 @@ export class Deploys {
       pull,
       images: await this.#lookUpImages(specs, { pull, digests }, dryRun),
     });
+    return { ...response, ...(notes.length > 0 && { notes }) };
   }
 
   async deployApplication(
@@ -161,7 +165,7 @@ export class Deploys {
       const { cluster } = this.#controller;
       const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
       if (this.#grant) assertDeployAllowed(unrouted, application, this.#grant, cluster.catalog);
-      const routed = withLabelRoutes(unrouted, application, cluster, this.#ports.lacksClusterKey === true);
+      const routed = withLabelRoutes(unrouted, application, cluster, this.#ports);
       const standby = this.#withStandby(routed.specs, unrouted.orphans, application);
       const plan = {
         ...unrouted,
@@ -181,6 +185,7 @@ export class Deploys {
         new Map([...map].map(([name, value]) => [fullName(name, project), value]));
       const selection = await this.#withoutProtected(plan, application, notes);
       const selected = plan.specs.filter(({ name }) => selection?.has(name) ?? true);
+      if (this.#ports.hasExternalEtcd) notes.push(...checkForExternalEtcd(selected, renamed(pull)));
       const how = {
         selection,
         cause: "deploy",
