@@ -136,6 +136,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
     overlay: overlay.promise,
     fetchSecrets,
     checks,
+    hasExternalEtcd: config.store.type === "etcd",
     storeAccess: () => points.storeAccess.get(),
     images: () => points.images.get()(),
     admission: { admit: (replica) => points.admission.get().admit(replica) } satisfies Admission,

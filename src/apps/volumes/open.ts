@@ -81,6 +81,7 @@ async function load(context: AppsContext): Promise<{ hosts: RemoteVolumeHosts; c
     signal: scope.signal,
     directories: await replicas.directories(),
     images: images.get(),
+    hasExternalEtcd: context.config.store.type === "etcd",
     commands: new Commands(),
     logger: context.logger.child({ module: "volumes" }),
     reached: (revision) => units.view.reached(revision),

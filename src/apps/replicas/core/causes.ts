@@ -61,6 +61,8 @@ const results: Readonly<Record<Exclude<ServiceResult, "oom-kill">, Cause>> = {
   resources: { problem: "systemd could not start it; an EnvironmentFile= may be missing", cannotStart: true },
 };
 
+export const accessDenied: RegExp = /unauthorized|authentication required|resource is denied/i;
+
 /** What the errors of podman, registries and the kernel say, and what it means. The first match counts. */
 const knownErrors: readonly (readonly [RegExp, string])[] = [
   [/ENOSPC|EDQUOT|no space left|the disk is full|quota exceeded/i, "the disk is full"],
@@ -77,10 +79,7 @@ const knownErrors: readonly (readonly [RegExp, string])[] = [
   [/toomanyrequests|too many requests/i, "the registry's rate limit was reached"],
   [/manifest unknown|name unknown/i, "the registry does not have it"],
   [/no image found in (manifest list|image index)/, "it is not built for this host's architecture"],
-  [
-    /unauthorized|authentication required|resource is denied/i,
-    "it does not exist, or the registry needs a login; run agent registry login REGISTRY",
-  ],
+  [accessDenied, "it does not exist, or the registry needs a login; run agent registry login REGISTRY"],
   [/x509:|HTTP response to HTTPS/, "the registry has no trusted certificate"],
   [/dial tcp/, "the registry is unreachable"],
   [/podman timed out/, "podman did not respond in time"],

@@ -13,7 +13,7 @@ import {
   shortDigest,
 } from "../../spec/image.ts";
 import { qualifiedImage } from "../../spec/spec.ts";
-import { explained } from "../core/causes.ts";
+import { accessDenied, explained } from "../core/causes.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
 import { LocalBuilds } from "./builds.ts";
 import { hostArchitecture } from "./offer.ts";
@@ -58,7 +58,7 @@ export async function imageProblem(...request: Parameters<typeof localImage>): P
 /** podman's ID or full name of the image of a version without a pin. Calls `pulling` if it has to be pulled. */
 export async function localImage(
   source: LocalSource & { readonly image: string },
-  host: Pick<ReplicaHost, "commands" | "pulls">,
+  host: Pick<ReplicaHost, "commands" | "pulls" | "hasExternalEtcd">,
   pulling: () => void,
 ): Promise<string | Failure> {
   const { image, build } = source;
@@ -73,7 +73,7 @@ export async function localImage(
 
 async function findOrPull(
   { image, mayPull, build }: LocalSource & { readonly image: string },
-  { commands, pulls }: Pick<ReplicaHost, "commands" | "pulls">,
+  { commands, pulls, hasExternalEtcd }: Pick<ReplicaHost, "commands" | "pulls" | "hasExternalEtcd">,
   pulling: () => void,
 ): Promise<string | Failure> {
   for (const name of [...(build?.id ? [build.id] : []), ...localNamesOf(image)]) {
@@ -82,14 +82,20 @@ async function findOrPull(
     if (status !== 1)
       return { problem: explained(`failed to look up image ${image}`, errors), output: errors };
   }
-  if (!mayPull || image.startsWith("localhost/"))
-    return {
-      problem: `image ${image} not found on this host; build or load it with podman, or run agent image push ${image}`,
-    };
+  if (!mayPull || image.startsWith("localhost/")) {
+    const push = hasExternalEtcd ? "" : `, or run agent image push ${image}`;
+    return { problem: `image ${image} not found on this host; build or load it with podman${push}` };
+  }
   pulling();
   const pull = pulls.get(image) ?? pullImage(image, commands).finally(() => pulls.delete(image));
   pulls.set(image, pull);
-  return (await pull) ?? qualifiedImage(image);
+  const failure = await pull;
+  if (hasExternalEtcd && accessDenied.test(failure?.output ?? ""))
+    return {
+      ...failure,
+      problem: `failed to pull image ${image} (it does not exist, or the registry needs a login; run podman login as root on each host)`,
+    };
+  return failure ?? qualifiedImage(image);
 }
 
 /** Fetches a damaged image without a pin from its registry. By digest, because the tag may have moved. */

@@ -94,6 +94,7 @@ export type CheckCounts = Record<"passed" | "failed", number>;
 
 export interface ReplicaHostModules {
   readonly checks?: CheckCounts;
+  readonly hasExternalEtcd?: boolean;
   readonly local?: LocalReplicas;
   /** Without it, the cluster counts as empty. Call `local.changed` when it changes. */
   readonly cluster?: ClusterView;

@@ -33,6 +33,7 @@ export interface HostVolumesModules extends DiskModules {
   readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused" | "saveImageData">;
   readonly cluster: ClusterView;
   readonly images?: () => Promise<PinnedImages>;
+  readonly hasExternalEtcd?: boolean;
   /** Resolves when `cluster` has this revision. */
   readonly reached: (revision: number) => Promise<void>;
   /** For the age of each standby copy. It must be emptied by a reboot. */
@@ -183,13 +184,13 @@ export class HostVolumes {
     { image, service = "", version = 0 }: RequestOf<"pull">,
     signal: AbortSignal,
   ): Promise<undefined> {
-    const { commands, logger, cluster, images } = this.#modules;
+    const { commands, logger, cluster, images, hasExternalEtcd = false } = this.#modules;
     const source = imageSourceOf(cluster, service, version);
     const { pin } = source;
     const pull =
       pin && images
         ? (await images()).fetch({ image, service, version, pin, signal, progress: () => {} })
-        : imageProblem({ ...source, image }, { commands, pulls: this.#pulls }, () => {});
+        : imageProblem({ ...source, image }, { commands, pulls: this.#pulls, hasExternalEtcd }, () => {});
     const failure = await unlessAborted(pull, signal);
     if (failure === null) return;
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");
