@@ -120,7 +120,7 @@ export async function clusterFacts(
     addressRange: network,
     network: config.network.mode === "off" ? null : backend ? { backend, network } : configured,
     memory: isUnknown(status) ? undefined : status.memory,
-    versions: isUnknown(status) ? status : versionFacts(status, machines),
+    versions: isUnknown(status) ? status : versionFacts(status, machines, config),
     open: { clients: openClients(local, status), peers: openPeers(config) },
   };
 }
@@ -280,8 +280,11 @@ async function overlaySettings(client: AgentApi): Promise<OverlaySettings> {
 function versionFacts(
   { self, hosts = [], members, isOwnHostOnly }: AgentStatus,
   machines: readonly MachineView[] | null,
+  { store }: LocalAgent["config"],
 ): Facts["versions"] {
-  const listed = isOwnHostOnly ? members.map(({ name }) => ({ name, version: "", machineId: "" })) : hosts;
+  // The members of an external etcd are listed as servers, and run no agent.
+  const agents = store.type === "etcd" ? hosts.filter(({ role }) => role === "worker") : hosts;
+  const listed = isOwnHostOnly ? members.map(({ name }) => ({ name, version: "", machineId: "" })) : agents;
   const others = listed
     .filter(({ name }) => name !== self.name)
     .map(({ name, version }) => {

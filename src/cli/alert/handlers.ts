@@ -3,9 +3,10 @@ import { isatty } from "node:tty";
 import { alertLimits } from "../../apps/alerts/core/state.ts";
 import type { AlertFormat } from "../../apps/alerts/core/views.ts";
 import { parseWebhookUrl } from "../../apps/alerts/core/webhooks.ts";
+import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
 import { labelPattern } from "../../apps/spec/names.ts";
 import type { Handler } from "../command.ts";
-import { connect } from "../connect.ts";
+import { connect, hasExternalEtcd } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { show, timeText } from "../output.ts";
 import { readBounded } from "../read-bounded.ts";
@@ -49,6 +50,7 @@ export const handleTest: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const names =
     one.length > 0 ? one : (await client.call("GET /argosy/v1/alerts")).alerts.map(({ name }) => name);
+  if (names.length === 0 && (await hasExternalEtcd(client))) throw failure(externalEtcdProblem("alerts"));
   if (names.length === 0) throw failure("there are no alerts; add one with agent alert add URL");
   const results = await Promise.all(
     names.map((name) =>

@@ -1,5 +1,6 @@
 /** `agent member add`, `remove`, `update` and `promote`. A member is named by its id in hex, or by its name where that is clear. */
 
+import { externalEtcdCause } from "../../apps/spec/external-etcd.ts";
 import { hex } from "../../base/ids.ts";
 import { escaping } from "../../base/printable.ts";
 import type { RemoteKv } from "../../client/remote-kv.ts";
@@ -7,10 +8,12 @@ import { isPeerUrl } from "../../server/membership/peer-urls.ts";
 import type { CallOptions, Member } from "../../store/kv.ts";
 import { accessOf } from "../cluster-kind.ts";
 import type { Arguments, Handler } from "../command.ts";
+import { connect, credentialsOf, hasExternalEtcd } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { quoted } from "../ssh/options.ts";
 import { withEtcdctlVariables } from "../store-connection.ts";
+import type { Terminal } from "../terminal.ts";
 import { askMajority } from "./ask.ts";
 
 /** Prints what the new server has to be started with. */
@@ -18,7 +21,9 @@ export const handleAdd: Handler = async (given, terminal) => {
   const name = given.text("name");
   const peerURLs = peerUrlsOf(given);
   const isLearner = given.flag("learner");
-  const answer = await askMajority(given, terminal, async (remote, options) => {
+  const connection = await withPassword(withEtcdctlVariables(given, terminal), terminal);
+  let isExternal = false;
+  const answer = await askMajority(connection, terminal, async (remote, options) => {
     const { members } = await remote.memberList({ linearizable: true }, options);
     const namesake = members.find((member) => member.name === name);
     if (namesake !== undefined) {
@@ -28,6 +33,8 @@ export const handleAdd: Handler = async (given, terminal) => {
       );
     }
     assertReachable(members, peerURLs, name);
+    // Before the change, which may cost the majority until the new member runs.
+    isExternal = await hasExternalEtcd(await connect(connection, terminal));
     return remote.call("MemberAdd", { peerURLs, isLearner }, options);
   });
   const added = answer.member!;
@@ -35,10 +42,13 @@ export const handleAdd: Handler = async (given, terminal) => {
     member.peerURLs.map((url) => `${member.ID === added.ID ? name : member.name || hex(member.ID)}=${url}`),
   );
   const json = { id: hex(added.ID), name, peerURLs, isLearner, initialCluster: cluster.join(",") };
-  const isSecured = accessOf(withEtcdctlVariables(given, terminal), terminal.environment) !== "flags";
+  const isSecured = !isExternal && accessOf(connection, terminal.environment) !== "flags";
+  const start = isExternal
+    ? escaping`${externalEtcdCause}, so start it with its listen and client URLs and\n  etcd --name ${quoted(name)} --initial-advertise-peer-urls ${quoted(peerURLs.join(","))}`
+    : escaping`start it with\n  agent run --name ${quoted(name)} --data-dir /var/lib/argosy`;
   const next = isSecured
     ? `but it cannot start, because servers join this cluster with agent token create --role server and agent join; remove it with\n  agent member remove ${json.id}\n`
-    : escaping`start it with\n  agent run --name ${quoted(name)} --data-dir /var/lib/argosy --initial-cluster-state existing --initial-cluster ${quoted(json.initialCluster)}\n`;
+    : start + escaping` --initial-cluster-state existing --initial-cluster ${quoted(json.initialCluster)}\n`;
   return show(
     given,
     terminal,
@@ -46,6 +56,12 @@ export const handleAdd: Handler = async (given, terminal) => {
     () => `member ${json.id} added${added.isLearner ? " as a learner" : ""}${isSecured ? "," : ";"} ${next}`,
   );
 };
+
+/** Prompts once for a command that opens two connections. */
+async function withPassword(given: Arguments, terminal: Terminal): Promise<Arguments> {
+  const login = await credentialsOf(given, terminal);
+  return login ? given.with({ user: `${login.name}:${login.password}` }) : given;
+}
 
 /** A newcomer elsewhere has to reach every member; one that names itself by its loopback address only would leave both without a majority. */
 function assertReachable(members: readonly Member[], newcomer: readonly string[], name: string): void {
