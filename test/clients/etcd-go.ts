@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import type { Call, End } from "../checker/operation.ts";
-import { buildGo, run } from "./foreign-client.ts";
+import { buildGo, run } from "./build.ts";
 
 /** Builds the current client if the toolchain supports it, and otherwise one for Go 1.19. Returns the program's path. */
 export async function buildEtcdGo(cache: string): Promise<string> {
   const minor = Number(/go1\.(\d+)/.exec(await run("go", ["version"]))?.[1]);
   const modfile = minor >= 26 ? "go.mod" : "go1.19.mod";
-  const program = join(cache, "client");
+  const program = join(cache, `client-${minor}`);
   await buildGo("etcd-go", [`-modfile=${modfile}`, "-ldflags=-s -w", "-o", program, "."]);
   return program;
 }

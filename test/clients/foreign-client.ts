@@ -2,7 +2,6 @@
  * Clients in other languages: built in a cache directory with what their registries have, run against a whole agent and, to
  * know that they are right, against Debian's etcd. Where a tool or a registry is missing the test skips and says so.
  */
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { homedir } from "node:os";
@@ -11,8 +10,8 @@ import process from "node:process";
 import { type Test, test } from "tap";
 import { etcdMissing, startEtcd } from "../compat/etcd.ts";
 import { startCluster } from "../support/agents.ts";
+import { buildGo, clientsDirectory, run } from "./build.ts";
 
-export const clientsDirectory = import.meta.dirname;
 export const protoDirectory = join(clientsDirectory, "proto");
 
 /** What every client checks, by the names that they print. */
@@ -109,23 +108,6 @@ function judge(t: Test, target: string, output: string, wanted: readonly string[
   }
 }
 
-/** Runs a program to its end; what it printed. Throws with its last words when it fails. */
-export function run(
-  command: string,
-  args: readonly string[],
-  options: { cwd?: string; env?: NodeJS.ProcessEnv } = {},
-): Promise<string> {
-  return new Promise((resolve, reject) => {
-    // Only what hangs takes so long: compilers fetch and build everything where nothing is cached yet.
-    const limits = { maxBuffer: 64 * 1024 * 1024, timeout: 900_000 };
-    execFile(command, [...args], { ...options, ...limits }, (error, stdout, stderr) => {
-      if (error)
-        reject(new Error(`${command} ${args[0]}: ${(stdout + stderr).slice(-2000)}`, { cause: error }));
-      else resolve(stdout);
-    });
-  });
-}
-
 function onPath(tool: string): boolean {
   return (process.env.PATH ?? "").split(delimiter).some((directory) => existsSync(join(directory, tool)));
 }
@@ -134,18 +116,6 @@ function isOffline(message: string): boolean {
   return /no such host|dial tcp|Temporary failure in name|Network is unreachable|Unknown host|Could not transfer artifact|Max retries exceeded|No matching distribution|i\/o timeout|connection refused|This module version is not available/i.test(
     message,
   );
-}
-
-/**
- * Builds a Go program. Unoptimized and without cgo, there is two fifths less to compile with an empty cache, and fewer garbage collections
- * save CPU time. One build runs at a time, so that the second finds the standard library compiled.
- */
-export async function buildGo(folder: string, words: readonly string[]): Promise<void> {
-  const build = ["go", "build", "-gcflags=all=-N -l -dwarf=false", ...words];
-  await run("flock", [clientsDirectory, ...build], {
-    cwd: join(clientsDirectory, folder),
-    env: { ...process.env, CGO_ENABLED: "0", GOGC: "400" },
-  });
 }
 
 /** The path of the original fleetctl 1.0; skips the test as `buildForeign` does. */

@@ -1,6 +1,7 @@
 /** grpc-go as a client (test/clients/go). */
 import { join } from "node:path";
-import { buildGo, foreignClientTest, protoDirectory } from "./foreign-client.ts";
+import { buildGo } from "./build.ts";
+import { foreignClientTest, protoDirectory } from "./foreign-client.ts";
 
 foreignClientTest({
   language: "Go",

@@ -3,7 +3,8 @@ import { createHash } from "node:crypto";
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { clientsDirectory, foreignClientTest, protoDirectory, run } from "./foreign-client.ts";
+import { clientsDirectory, run } from "./build.ts";
+import { foreignClientTest, protoDirectory } from "./foreign-client.ts";
 
 /** For programs that end after seconds: no time for the second compiler, nor for collecting in several threads. */
 const brief = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];

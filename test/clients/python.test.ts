@@ -2,7 +2,8 @@
 import { existsSync } from "node:fs";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { clientsDirectory, foreignClientTest, protoDirectory, run } from "./foreign-client.ts";
+import { clientsDirectory, run } from "./build.ts";
+import { foreignClientTest, protoDirectory } from "./foreign-client.ts";
 
 foreignClientTest({
   language: "Python",

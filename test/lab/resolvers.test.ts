@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { promisify } from "node:util";
 import { test } from "tap";
 import { Commands } from "../../src/host/command/commands.ts";
-import { buildGo } from "../clients/foreign-client.ts";
+import { buildGo } from "../clients/build.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { whyNoHost } from "../unit/network/host/netns/cni-host.ts";
 
