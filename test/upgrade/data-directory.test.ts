@@ -14,6 +14,7 @@ const releases = [
   { version: "0.1.0", executable: releasedExecutable, skip: noRelease },
   { version: "0.3.0", ...(await release(releasedCommits.projects)) },
   { version: "0.4.0", ...(await release(releasedCommits.failover)) },
+  { version: "0.5.0", ...(await release(releasedCommits.standby)) },
 ];
 
 /** Without its manifest the database counts as damaged, and is rebuilt. */

@@ -15,6 +15,8 @@ export const releasedCommits = {
   projects: "353da77c4083664e0fbb9a32f8f03dfe0e2e8d4a",
   /** 0.4.0, the first with slots, `Primary=`, `StoreAccess=`, the ingress address and deployers. */
   failover: "dba3df002315187abad0bd0156ae17483e5af9d2",
+  /** 0.5.0, the first with standbys, operations, project records, budgets and the timeline. */
+  standby: "d97b4a60a2852cca54517a022885871d0f82efe0",
 };
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
