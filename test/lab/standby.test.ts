@@ -1,19 +1,24 @@
 /**
  * examples/wordpress with a standby, on three servers whose drives lose unsynced writes. A client outside the cluster uploads and posts
  * throughout, and every step checks what it was told against the database and the files.
+ * Release 0.5.0 creates the cluster, the standby and a deployer's project, and the hosts are upgraded first.
  */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import tap, { type Test, test } from "tap";
-import { writeNextRelease } from "../support/next-release.ts";
+import type { OperationSummary } from "../../src/apps/operations/core/records.ts";
+import { isSnapshotName, type Snapshot, sortedSnapshots } from "../../src/apps/replicas/core/pool-layout.ts";
+import { builtVersion, writeNextRelease } from "../support/next-release.ts";
 import { poolSkipReason } from "../support/pools.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
-import { skipReason } from "./cluster.ts";
+import { release, releasedCommits } from "../upgrade/releases.ts";
+import { executable, skipReason } from "./cluster.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
-import { attempt, hostsAre, run } from "./secured-hosts.ts";
+import { attempt, call, hostsAre, run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 import { checkPromoteRoute } from "./volume-routes.ts";
 
@@ -24,20 +29,62 @@ const client = fileURLToPath(new URL("./standby-client.ts", import.meta.url));
 const log = `${sharedPath}/posts.log`;
 const slowly = { withinMs: 300_000, everyMs: 1000 };
 
-const skip =
+const noLab =
   (await skipReason()) ??
   (await imagesSkipReason()) ??
   poolSkipReason() ??
   (!["/usr/sbin/haproxy", "/usr/bin/restic"].every(existsSync) && "needs the packages haproxy and restic");
+const released = noLab ? { executable: "", skip: noLab } : await release(releasedCommits.standby);
 
-test("a standby", { skip }, async (t) => {
+/** The deploy of `after.yaml` stays in progress until the volume has an index.php, as a snapshot of WordPress does. */
+const previewFiles = {
+  Dockerfile: "FROM scratch\nCOPY busybox /\n",
+  "before.yaml": `services:
+  idle:
+    build: .
+    command: /busybox sleep 1d
+    init: true
+    mem_limit: 64m
+    x-argosy: { HealthyFor: 200ms, DrainFor: 0 }`,
+  "after.yaml": `services:
+  web:
+    build: .
+    command: /busybox httpd -f -p 8080 -h /site
+    init: true
+    mem_limit: 64m
+    volumes: ["site:/site"]
+    x-argosy: { Health: http 8080 /index.php, HealthStartPeriod: 1h, HealthyFor: 200ms, DrainFor: 0 }
+volumes: { site: {} }`,
+};
+
+const databaseStart = (host: Host) =>
+  host.must("systemctl show --value -p ExecMainStartTimestampMonotonic 'db.blog@*'");
+
+/** The names in the host's pool, whether or not the leader reports them. */
+const snapshotsOn = ({ root }: Host) =>
+  readdirSync(`${root}/var/lib/argosy-volumes/.standby/blog/snapshots`).filter(isSnapshotName);
+
+const endOfMinute = (time: number) => Math.ceil(time / 60_000) * 60_000;
+
+/** The last snapshot of each minute that has ended. A pool keeps these for an hour. */
+function lastOfEachMinute(names: readonly string[]): Snapshot[] {
+  const minutes = Map.groupBy(sortedSnapshots(names), ({ time }) => endOfMinute(time));
+  return [...minutes.values()].slice(0, -1).map((snapshots) => snapshots.at(-1)!);
+}
+
+test("a standby", { skip: released.skip }, async (t) => {
   await using lab = await Lab.up(4, { drives: [1, 2, 3] });
   const [h1, h2, h3, outside] = lab.hosts;
   const servers = [h1, h2, h3];
   const steps = new Steps();
   /** The host that commands run on. */
   let desk = h1;
-  const agent = (words: string) => run(desk, `agent ${words}`);
+  /** The executable that runs them. */
+  let cli = released.executable;
+  const agent = (words: string) => run(desk, `${cli} ${words}`);
+  /** A lab host has no cgroups to give to the containers of a build. */
+  const asDeployer = (words: string) =>
+    run(h1, `BUILDAH_ISOLATION=chroot AGENT_CREDENTIALS=ci.credentials ${cli} ${words}`);
   const json = async (words: string) => JSON.parse(await agent(`${words} -o json`));
   const named = (name: string) => servers.find((host) => host.name === name)!;
   const volume = async (id = "db.blog/data") => (await json("volume list")).find((each) => each.id === id);
@@ -59,8 +106,29 @@ test("a standby", { skip }, async (t) => {
 
   function deploy(line: string, project = "blog", flags = "") {
     desk.write("/root/compose.yaml", `${line}\n${example}`);
-    return attempt(desk, `DOMAIN=${project}.internal agent deploy -p ${project} ${flags} compose.yaml`);
+    return attempt(desk, `DOMAIN=${project}.internal ${cli} deploy -p ${project} ${flags} compose.yaml`);
   }
+
+  async function deployWithStandby(t: Test, project: string): Promise<void> {
+    t.match(await deploy("x-argosy: { Standby: 1T }", project), {
+      code: 1,
+      stderr: /needs 1.* TiB of disk space.*nothing was changed/,
+    });
+    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1G }", project);
+    t.equal(code, 0, stderr);
+    t.match(stdout + stderr, "a failover can lose the last seconds of writes");
+  }
+
+  const operations = async (): Promise<OperationSummary[]> => (await json("operation list")).operations;
+
+  /** The events that the store keeps, without the routine ones. */
+  async function timeline() {
+    const lines = (await agent("events --since 1d -o json")).split("\n");
+    return lines.map((line) => JSON.parse(line)).filter(({ kind }) => kind);
+  }
+
+  /** What 0.5.0 had stored when the upgrade began. */
+  let old: { snapshots: Snapshot[]; operations: OperationSummary[]; events: object[] };
 
   let hung: Host | undefined;
 
@@ -118,7 +186,7 @@ test("a standby", { skip }, async (t) => {
     );
   }
 
-  steps.setup("the cluster forms", async () => {
+  steps.setup("0.5.0 forms the cluster", async () => {
     await installImages(servers, ["mariadb", "wordpress"]);
     for (const host of servers) {
       await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
@@ -129,19 +197,13 @@ test("a standby", { skip }, async (t) => {
       await host.drive.flush();
     }
     await agent("init");
-    for (const host of [h2, h3]) await run(host, `agent join ${await agent("token create --role server")}`);
+    for (const host of [h2, h3]) await run(host, `${cli} join ${await agent("token create --role server")}`);
     for (const name of ["db-password", "db-root-password"])
-      await run(desk, `agent secret create ${name}`, "secret");
+      await run(desk, `${cli} secret create ${name}`, "secret");
   });
 
   steps.setup("one line gives WordPress a standby", async (t) => {
-    t.match(await deploy("x-argosy: { Standby: 1T }"), {
-      code: 1,
-      stderr: /needs 1.* TiB of disk space.*nothing was changed/,
-    });
-    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1G }");
-    t.equal(code, 0, stderr);
-    t.match(stdout + stderr, "a failover can lose the last seconds of writes");
+    await deployWithStandby(t, "blog");
     const form = "weblog_title=Harbour&user_name=a&admin_password=b&admin_password2=b&admin_email=a@b.test";
     const install = `curl -sSk --noproxy '*' --resolve blog.internal:443:${h1.ip} 'https://blog.internal/wp-admin/install.php?step=2' -d '${form}'`;
     await until(
@@ -154,11 +216,114 @@ test("a standby", { skip }, async (t) => {
       [process.execPath, client, log, "1500", ...servers.map(({ ip }) => ip)],
       outside.consolePath,
     );
+  });
+
+  steps.setup("a deployer with a budget starts a deploy", async () => {
+    await run(h1, "mkdir preview; cp /bin/busybox preview");
+    for (const [name, text] of Object.entries(previewFiles)) h1.write(`/root/preview/${name}`, text);
+    await run(
+      h1,
+      `${cli} credentials create ci --role deployer --project preview --max-replicas 2 --max-memory 256M`,
+    );
+    await asDeployer("deploy --build preview/before.yaml");
+    await asDeployer("deploy --build --prune --detach preview/after.yaml");
+    await until(
+      "the replica responds to its check",
+      async () => (await agent("service status web.preview")).includes("returned 404"),
+      slowly,
+    );
+    await until(
+      "the timeline has the deploy",
+      async () => (await timeline()).some(({ service }) => service === "web.preview"),
+      slowly,
+    );
+  });
+
+  steps.setup("the upgrade from 0.5.0 keeps the database running, and the standby's snapshots", async (t) => {
     const primary = await settled();
+    const standby = named((await volume()).standby.host);
+    await until(
+      "the standby keeps a snapshot with a post",
+      () => lastOfEachMinute(snapshotsOn(standby)).some(({ time }) => time > posts()[0].endedAt),
+      slowly,
+    );
+    old = {
+      snapshots: lastOfEachMinute(snapshotsOn(standby)),
+      operations: await operations(),
+      events: await timeline(),
+    };
+    const hosts = async () => (await call(desk, "/argosy/v1/hosts")).hosts;
+    const startedAt = await databaseStart(primary);
+    t.match(await hosts(), Array(3).fill({ version: "0.5.0" }));
+
+    await agent(`upgrade ${executable} --timeout 5m`);
+    cli = executable;
+
+    t.match(await hosts(), Array(3).fill({ version: builtVersion }));
+    t.equal(await settled(), primary);
+    t.equal((await volume()).standby.host, standby.name);
+    t.equal(await databaseStart(primary), startedAt, "the database has not stopped");
+    t.same(lastOfEachMinute(snapshotsOn(standby)).slice(0, old.snapshots.length), old.snapshots);
     t.match(
       await agent("project status blog"),
       new RegExp(`${primary.name} +survives; restarts db.blog, wordpress.blog elsewhere +the last seconds`),
     );
+    await check(t);
+  });
+
+  steps.setup("the operations of 0.5.0 stay listed, and its deploy ends", async (t) => {
+    const [running, ...finished] = old.operations;
+    const services = async () => (await json("service list -p preview")).services.map(({ name }) => name);
+    t.match(running, { kind: "deploy", project: "preview", state: "running" });
+    t.same(
+      finished.map(({ project, state }) => `${project} ${state}`),
+      ["preview succeeded", "blog succeeded"],
+    );
+    const [continued, ...listed] = await operations();
+    t.same(listed, finished);
+    t.match(continued, { id: running.id, user: running.user, state: "running" });
+    t.same(await services(), ["idle.preview", "web.preview"]);
+
+    await asDeployer("exec -n web -- /busybox touch /site/index.php");
+    await asDeployer(`operation follow ${running.id}`);
+    t.match(await json(`operation status ${running.id}`), { state: "succeeded" });
+    await until("the deploy has pruned", async () => (await services()).join() === "web.preview", slowly);
+  });
+
+  steps.setup("the budget of 0.5.0 is enforced", async (t) => {
+    await t.rejects(
+      asDeployer("service scale web 3"),
+      /budget of these credentials is 2 replicas for preview/,
+    );
+    await run(h1, "sed -i s/64m/1g/ preview/after.yaml");
+    await t.rejects(
+      asDeployer("deploy preview/after.yaml"),
+      /budget of these credentials is 256 MiB of memory/,
+    );
+  });
+
+  steps.setup("the timeline of 0.5.0 is read", async (t) => {
+    const events = await timeline();
+    t.same(
+      old.events.filter((event) => !events.some((each) => isDeepStrictEqual(each, event))),
+      [],
+      `none of ${old.events.length} events is missing or changed`,
+    );
+  });
+
+  steps.setup("a snapshot of 0.5.0 fills the volume of another project", async (t) => {
+    const { time } = old.snapshots.at(-1)!;
+    const at = new Date(endOfMinute(time)).toISOString();
+    await agent(`volume restore web.preview/site --from wordpress.blog/site --at ${at}`);
+    const files = await agent("volume export web.preview/site - | tar -t");
+    const earlier = posts().filter(({ endedAt }) => endedAt < time);
+    t.same(
+      earlier.filter(({ title }) => !files.includes(`/${title}.txt`)),
+      [],
+      `it has the files of ${earlier.length} earlier posts`,
+    );
+    t.notMatch(files, `/${posts().at(-1).title}.txt`);
+    await agent("project remove preview --volumes --confirm preview");
   });
 
   steps.add("the route of promote matches the OpenAPI document", async (t) => {
@@ -172,6 +337,12 @@ test("a standby", { skip }, async (t) => {
     t.not(await settled(), primary);
     await check(t);
     t.match(await agent("volume status db.blog/data"), `failed over from ${primary.name} to `);
+    const { snapshots } = (await volume()).standby;
+    t.same(
+      old.snapshots.filter(({ time }) => !snapshots.includes(time)),
+      [],
+      "the new primary has the snapshots of 0.5.0",
+    );
     await primary.boot();
     await hostsAre(desk, { h1: "up", h2: "up", h3: "up" });
     const [copy] = (await volume("wordpress.blog/site")).copies;
@@ -243,15 +414,13 @@ test("a standby", { skip }, async (t) => {
     await check(t);
   });
 
-  steps.add("an upgrade", async (t) => {
+  steps.add("an upgrade to the next release", async (t) => {
     const primary = await settled();
-    const startedAt = () =>
-      primary.must("systemctl show --value -p ExecMainStartTimestampMonotonic 'db.blog@*'");
-    const before = await startedAt();
+    const before = await databaseStart(primary);
     writeNextRelease(`${desk.root}/tmp/next`);
     await agent("upgrade /tmp/next");
     t.equal(await settled(), primary);
-    t.equal(await startedAt(), before, "the database has not stopped");
+    t.equal(await databaseStart(primary), before, "the database has not stopped");
     await check(t);
   });
 
@@ -312,6 +481,15 @@ test("a standby", { skip }, async (t) => {
     await until(
       "no pool is left",
       () => servers.every(({ root }) => !existsSync(`${root}/var/lib/argosy-volumes/.standby/blog.img`)),
+      slowly,
+    );
+  });
+
+  steps.add("a new project starts with a standby", async (t) => {
+    await deployWithStandby(t, "shop");
+    await until(
+      "the standby is current",
+      async () => (await volume("db.shop/data")).standby?.state === "current",
       slowly,
     );
   });
