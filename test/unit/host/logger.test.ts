@@ -1,4 +1,5 @@
 /** The log as its readers find it, in files. */
+import { execFileSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "tap";
@@ -66,4 +67,25 @@ test("a field cannot forge a line or drive the terminal", async (t) => {
     t.match(text, /^[ -~]+\n$/, format);
     t.equal(text.split("\\u001b[2J\\u009b\\nFORGED").length, 4);
   }
+});
+
+test("a standard stream on a full disk loses lines, and is written again when there is space", {
+  skip: process.getuid?.() === 0 ? false : "needs root to mount a small file system",
+}, async (t) => {
+  const script = `
+    import fs from "node:fs";
+    import { createLogger } from ${JSON.stringify(import.meta.resolve("../../../src/host/logger.ts"))};
+    const logger = createLogger({ level: "info", format: "json" });
+    try { fs.writeFileSync("filler", Buffer.alloc(4 << 20)); } catch {}
+    for (let n = 0; n < 3000; n++) logger.info({}, "x".repeat(1000));
+    fs.rmSync("filler");
+    for (const message of ["x".repeat(2000), "last"]) logger.info({}, message);`;
+  const shell =
+    'mount -t tmpfs -o size=2m tmpfs "$1" && cd "$1" && "$2" --input-type=module -e "$3" 2>log && cat log';
+  const args = ["--mount", "sh", "-c", shell, "sh", t.testdir(), process.execPath, script];
+  const lines = execFileSync("unshare", args, { encoding: "utf8", maxBuffer: 4 << 20 })
+    .trimEnd()
+    .split("\n");
+  t.equal(JSON.parse(lines.at(-1)).msg, "last");
+  t.ok(lines.length < 1100, `${lines.length} lines were kept`);
 });

@@ -15,6 +15,8 @@ import { RemoteKv } from "../../../../src/client/remote-kv.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { automaticBytesMax } from "../../../../src/server/kv/full-disk.ts";
 import type { KvClient } from "../../../../src/store/kv.ts";
+import { etcdctlMissing } from "../../../compat/etcd.ts";
+import { etcdctl } from "../../../compat/etcdctl.ts";
 import { type TestAgent, testAgent } from "../../../support/agents.ts";
 import { freePorts } from "../../../support/ports.ts";
 import { until } from "../../../support/until.ts";
@@ -189,6 +191,16 @@ test("a full minority falls behind alone, sends its clients away, and catches up
   const response = await fetch(`${urls[0]}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}' });
   t.equal(response.status, 503);
   await t.rejects(response.text(), "the gateway breaks the connection");
+  await t.test("etcd's Go client", { skip: etcdctlMissing }, async (t) => {
+    // It sends its request to any one endpoint, so most of these begin at the full server.
+    const endpoints = [urls[0], urls[0], urls[0], urls[1]].join();
+    for (let n = 0; n < 8; n++) t.match(await etcdctl(endpoints, ["put", "go", `${n}`]), { exitCode: 0 });
+    t.match((await other.kv.range({ key: key("go") })).kvs, [{ version: 8 }]);
+    t.match(await etcdctl(urls[0]!, ["put", "go", "alone"]), {
+      exitCode: 1,
+      stderr: /Error: .*disk is stalled or full/,
+    });
+  });
   const cli = new ApiClient(urls.join());
   await cli.call("GET /argosy/v1/status");
   t.equal(cli.endpoint, urls[1]);
@@ -197,6 +209,83 @@ test("a full minority falls behind alone, sends its clients away, and catches up
   remove();
   await until("it catches up", () => !full.isBehind() && full.store.revision === other.store.revision);
   t.strictSame(await missing(connect(urls.slice(0, 1)), [...names, "late", "rejected"]), ["rejected"]);
+});
+
+test("a write that a full server has accepted finishes before it sends its clients away", {
+  skip,
+}, async (t) => {
+  const { agents, small, close, urls } = await cluster(512 * mebi, 1);
+  t.teardown(close);
+  const full = agents[0]!.agent.server!;
+  const remote = new RemoteKv(
+    { endpoints: urls, requestTimeoutMs: 60_000 },
+    { clock: systemClock, logger: silent },
+  );
+  t.teardown(() => remote.close());
+  // The log needs the reserve for its next segment.
+  await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
+  execFileSync("mount", ["-o", `remount,size=${512 * mebi - freeBytes(small)}`, small]);
+  await until("it has seen the disk", () => full.disk!.isLow);
+  const outcomes = new Set<string>();
+  for (let n = 0; n < 300 && (n === 0 || remote.serverUrl.startsWith(urls[0]!)); n++)
+    outcomes.add(await outcome(remote, `k${n}`, Buffer.alloc(200_000)));
+  t.strictSame([...outcomes], ["ok"]);
+  t.equal(remote.serverUrl, `${urls[1]}/`);
+});
+
+test("the only server serves its operator on a full disk, or fails with the reason", { skip }, async (t) => {
+  const small = mkdtempSync(join(tmpdir(), "argosy-full-"));
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${96 * mebi}`, "tmpfs", small]);
+  const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
+  const agent = testAgent("m1", clientPort, {
+    ...{ name: "m1", "initial-cluster": `m1=http://127.0.0.1:${peerPort}`, units: "off", network: "off" },
+    ...{ "data-dir": join(small, "data"), "listen-client-urls": `http://127.0.0.1:${clientPort}` },
+  });
+  const remote = new RemoteKv(
+    { endpoints: [agent.endpoint], requestTimeoutMs: 60_000 },
+    { clock: systemClock, logger: silent },
+  );
+  t.teardown(async () => {
+    remote.close();
+    await agent.stop();
+    execFileSync("umount", [small]);
+    rmSync(small, { recursive: true });
+  });
+  const snapshotHas = async (text: string): Promise<boolean> => {
+    const blobs: Buffer[] = [];
+    for await (const { blob } of remote.snapshot()) blobs.push(Buffer.from(blob));
+    return Buffer.concat(blobs).includes(text);
+  };
+  await agent.start();
+  // Deleting one of these takes more than its size in the database's queue, and a few bytes in the log.
+  for (let n = 0; n < 12; n++) await remote.put({ key: key(`long${n}-${"k".repeat(mebi)}`) });
+  for (const name of ["kept", "deleted"])
+    await remote.put({ key: key(name), value: key(`value of ${name}`) });
+  t.ok(await snapshotHas("value of deleted"));
+  const remove = await fill(small, 0);
+  await until("writes are rejected", async () => (await outcome(remote, "probe")) === "kv.no-space");
+
+  const { header } = await remote.deleteRange({ key: key("deleted") });
+  await remote.compact({ revision: header!.revision, physical: true });
+  t.strictSame(await missing(remote, ["kept", "deleted"]), ["deleted"]);
+  t.strictSame([await snapshotHas("value of kept"), await snapshotHas("value of deleted")], [true, false]);
+  const { hash } = await remote.call("HashKV", { revision: 0 });
+  t.type(hash, "number");
+  await t.rejects(remote.call("Defragment", {}), { code: "kv.no-space" });
+
+  const deletes = Array.from({ length: 12 }, (_, n) => ({
+    key: key(`long${n}-`),
+    range_end: key(`long${n}.`),
+  }));
+  const reason = { code: "kv.unavailable", message: /this server's disk is full/ };
+  await t.rejects(async () => {
+    for (const request of deletes) await remote.deleteRange(request);
+  }, reason);
+  t.equal((await remote.range({ key: key("kept"), serializable: true })).count, 1);
+  t.ok(await snapshotHas("value of kept"), "with a full queue");
+
+  remove();
+  await until("writes are taken", async () => (await outcome(remote, "probe")) === "ok");
 });
 
 test("the agent's own writes pass the alarm of a full disk, within a budget", { skip }, async (t) => {
@@ -252,6 +341,11 @@ test("a log whose own disk gets full refuses writes, and goes on", { skip }, asy
   const { kv } = agent.agent;
   await until("writes are refused", async () => (await outcome(kv, "probe")) === "kv.no-space");
   t.equal((await kv.range({ key: key("k1") })).kvs.length, 1, "reads go on");
+  const useUpTheLog = async (): Promise<void> => {
+    for (let n = 0; n < 100; n++) await kv.deleteRange({ key: Buffer.alloc(mebi, "x") });
+  };
+  await t.rejects(useUpTheLog(), { message: /disk is full.*may still be applied/, mayStillApply: true });
+  await t.rejects(kv.deleteRange({ key: key("k1") }), { message: /disk is full/, mayStillApply: false });
   remove();
   await until("writes are taken", async () => (await outcome(kv, "probe")) === "ok");
   const names = await writers.stop();

@@ -10,7 +10,7 @@ const unled = { ...good, match: null };
 
 type Row = [
   name: string,
-  own: "low" | "stuck" | "behind",
+  own: "low" | "stuck" | "behind" | "catching up" | "caught up",
   peers: Omit<PeerDisk, "id">[],
   isBehind: boolean,
   successor: number | null,
@@ -25,6 +25,8 @@ const rows: Row[] = [
   ["two of five", "stuck", [slow, good, good, good], true, 3],
   ["a follower", "stuck", [unled, unled], true, null],
   ["stale data stays hidden", "behind", [slow, slow], true, null],
+  ["it stays behind while it catches up", "catching up", [unled, unled], true, null],
+  ["it has caught up", "caught up", [unled, unled], false, null],
   ["a full leader", "low", [good, good], false, 2],
   ["a full leader tries each voter once", "low", [tried, tried], false, null],
   ["a stuck leader tries another", "stuck", [tried, good], true, 3],
@@ -37,8 +39,9 @@ test("a server steps aside only if the others can go on", async (t) => {
     const verdict = diskVerdict({
       configuration: configuration([1, ...peers.map((_, n) => n + 2)]),
       isLow: own === "low",
-      isStuck: own !== "low",
-      wasBehind: own === "behind",
+      isStuck: own === "stuck" || own === "behind",
+      isLagging: own !== "low" && own !== "caught up",
+      wasBehind: own !== "low" && own !== "stuck",
       peers: peers.map((peer, n) => ({ ...peer, id: m(n + 2) })),
     });
     t.strictSame(verdict, { isBehind, successor: successor && m(successor) }, name);
