@@ -22,7 +22,7 @@ const writing: readonly OfLog[] = [
     name: "short-write-accepted",
     what: "a partial write is acknowledged",
     file: "src/storage/wal/segment-writer.ts",
-    find: `if (written !== bytes.length) throw writeFailed(this.path, new Error("short write"));`,
+    find: `if (written !== bytes.length) throw writeFailed(this.path, shortWrite());`,
     replace: "",
   },
   {
@@ -74,7 +74,7 @@ const rotating: readonly OfLog[] = [
     name: "sealed-too-early",
     what: "the old segment is sealed before the next one is renamed into place",
     file: "src/storage/wal/wal.ts",
-    find: "    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head });\n    await old.write(seal);\n",
+    find: "    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head }, this.#withSpace);\n    await this.#withSpace(() => old.write(seal));\n",
     replace:
       "    await old.write(seal);\n    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head });\n",
   },

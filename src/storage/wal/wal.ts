@@ -300,9 +300,7 @@ export class Wal {
     const temporary = await this.#next.take(head.length + needed).catch((cause) => {
       throw writeFailed(this.#next.path, cause);
     });
-    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head }, (write) =>
-      this.#withSpace(write),
-    );
+    await nameSegment(this.#files, { directory: this.#directory, temporary, name, head }, this.#withSpace);
     await this.#withSpace(() => old.write(seal));
     this.#segment = this.#openSegment(name, head.length);
     this.#older.push(old.name);
@@ -310,9 +308,8 @@ export class Wal {
     this.#logger.debug({ path: this.#segment.path }, "created log segment");
   }
 
-  #withSpace(write: () => Promise<void>): Promise<void> {
-    return retryOnFullDisk(write, () => this.#room.full(writeBytesMax));
-  }
+  readonly #withSpace = (write: () => Promise<void>): Promise<void> =>
+    retryOnFullDisk(write, () => this.#room.full(writeBytesMax));
 
   /** Entries in a segment are smaller than the first index of the next one. */
   async #release(behind: Index): Promise<void> {
