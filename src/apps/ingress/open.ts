@@ -92,7 +92,6 @@ export function openIngress(context: Context): OpenIngress {
         statusOf,
         hostAddresses: context.hostAddresses,
         failingRoutes: failingRoutes.get(),
-        hasExternalEtcd: context.config.store.type === "etcd",
       });
     },
   });

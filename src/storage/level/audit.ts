@@ -86,13 +86,17 @@ async function checkLogs(
   const batches: Buffer[] = [];
   let bytes = 0;
   let next: bigint | null = null;
-  for (const [i, number] of logs.entries()) {
+  let torn: LevelError | null = null;
+  for (const number of logs) {
     const file = join(path, `${padded(number)}.log`);
     const content = await read(file);
+    // An open that fails for lack of space leaves an empty log behind the torn one.
+    if (content.length === 0) continue;
+    if (torn) throw torn;
     bytes += content.length;
     const { records, end, hole } = auditLog(content);
-    const isLast = i === logs.length - 1;
-    if (hole || (end < content.length && !isLast)) throw damaged(file, end, "corrupt record");
+    if (hole) throw damaged(file, end, "corrupt record");
+    if (end < content.length) torn = damaged(file, end, "corrupt record");
     for (const record of records) {
       // A batch begins with the number of its first row and how many rows it has.
       const first: bigint = record.length < batchHeadBytes ? -1n : record.readBigUInt64LE(0);

@@ -10,7 +10,6 @@ import { trafficReports } from "../../services/core/requests.ts";
 import { routesFeature } from "../../services/core/routes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { externalEtcdProblem } from "../../spec/external-etcd.ts";
 import {
   addressRecordIn,
   type IngressSettings,
@@ -28,7 +27,6 @@ export interface IngressOperationModules extends AdmissionModules {
   readonly secrets: Pick<Secrets, "currentVersions">;
   /** By route ID, the problems that `agent status` lists. */
   readonly failingRoutes: () => Promise<ReadonlyMap<string, string>>;
-  readonly hasExternalEtcd?: boolean;
 }
 
 export class IngressOperations {
@@ -93,7 +91,6 @@ export class IngressOperations {
 
   /** A setting that is null returns to its default. With `reset`, so do all that `changes` leaves out. */
   async configure(changes: object, reset: boolean): Promise<IngressSettings> {
-    if (this.#modules.hasExternalEtcd) assertOnlyAddress(changes);
     const changed = (): IngressSettings =>
       readIngressSettings({ ...(reset ? {} : this.#settings()), ...changes });
     await this.#controller.awaitLateHosts();
@@ -156,14 +153,5 @@ export class IngressOperations {
         status: await statusOf(machine),
       })),
     );
-  }
-}
-
-/** The ingress address also serves published ports. Any setting may return to its default. */
-function assertOnlyAddress(changes: object): void {
-  for (const [setting, value] of Object.entries(changes)) {
-    if (value === null || ["hosts", "address", "addressCommand"].includes(setting)) continue;
-    const feature = setting === "addressSecret" ? "secrets" : "routes and their certificates";
-    throw new ServiceError("services.invalid", externalEtcdProblem(feature));
   }
 }

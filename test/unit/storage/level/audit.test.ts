@@ -81,6 +81,15 @@ test("cut and missing files are found", async (t) => {
   await t.rejects(auditDatabase(path), { code: "level.damaged", message: /the file is missing/ });
   fs.writeFileSync(log, good.subarray(0, good.length - 100));
   await auditDatabase(path);
+  const later = join(path, "999999.log");
+  fs.writeFileSync(later, good);
+  await t.rejects(
+    auditDatabase(path),
+    { code: "level.damaged", message: /corrupt record/ },
+    "rows after a torn log",
+  );
+  fs.writeFileSync(later, "");
+  await t.resolves(auditDatabase(path), "the empty log of an open that found no space");
   const storage = await openLevel(path);
   t.ok(storage.appliedIndex < 3040, "a torn write log is an earlier moment");
   await storage.close();
