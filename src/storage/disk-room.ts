@@ -5,7 +5,7 @@
  */
 
 import { randomFill } from "node:crypto";
-import { open, rename, rm, stat, truncate } from "node:fs/promises";
+import { mkdir, open, rename, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { type Space, spaceOf } from "../host/disk-reserve.ts";
@@ -42,19 +42,19 @@ export class DiskRoom {
   /** Makes the reserve: random bytes, which take their full size on a file system that compresses or deduplicates. */
   async makeReserve(bytes: number): Promise<void> {
     const temporary = `${this.#reserve}.tmp`;
-    const file = await open(temporary, "w", 0o600);
-    const chunk = Buffer.allocUnsafeSlow(chunkBytes);
-    try {
-      for (let at = 0; at < bytes; ) {
-        await promisify(randomFill)(chunk);
-        const { bytesWritten } = await file.write(chunk, 0, Math.min(chunkBytes, bytes - at), at);
-        at += bytesWritten;
-      }
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await writeRandom(temporary, bytes);
     await rename(temporary, this.#reserve);
+  }
+
+  /** Writes `bytes` in several files, as LevelDB does when it opens, and removes them. Throws what the file system says. */
+  async probe(bytes: number): Promise<void> {
+    const directory = join(this.#directory, "probe.tmp");
+    try {
+      await mkdir(directory, { recursive: true });
+      for (let n = 0; n < bytes / chunkBytes; n++) await writeRandom(join(directory, String(n)), chunkBytes);
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
   }
 
   /** Gives the reserve back to the file system. A rest has the temporary name, so that it does not count as a whole reserve. */
@@ -76,6 +76,17 @@ export class DiskRoom {
     if (low) await (await open(this.#low, "a", 0o600)).close();
     else await rm(this.#low, { force: true });
   }
+}
+
+async function writeRandom(path: string, bytes: number): Promise<void> {
+  await using file = await open(path, "w", 0o600);
+  const chunk = Buffer.allocUnsafeSlow(chunkBytes);
+  for (let at = 0; at < bytes; ) {
+    await promisify(randomFill)(chunk);
+    const { bytesWritten } = await file.write(chunk, 0, Math.min(chunkBytes, bytes - at), at);
+    at += bytesWritten;
+  }
+  await file.sync();
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -13,6 +13,7 @@ import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { alignedTick } from "../../base/repeat.ts";
+import { isNoSpace } from "../../storage/no-space.ts";
 
 /** The disk, as storage/disk-room has it, or the simulation. Every call may throw what a file system says. */
 export interface DiskPort {
@@ -20,6 +21,8 @@ export interface DiskPort {
   hasReserve(): Promise<boolean>;
   makeReserve(bytes: number): Promise<void>;
   dropReserve(part?: "half"): Promise<void>;
+  /** Throws unless this much can really be written. */
+  probe?(bytes: number): Promise<void>;
   wasLow(): Promise<boolean>;
   setLow(low: boolean): Promise<void>;
 }
@@ -67,6 +70,9 @@ export class DiskSpace {
   #looking: Promise<void> | null = null;
   #closed = false;
   #blockedWriters = 0;
+  /** A write has failed, so the reported free space does not count until a probe succeeds: quotas and inodes are not part of it. */
+  #needsProbe = false;
+  #probing: Promise<void> | null = null;
   /** Bytes free at the last look. */
   freeBytes = 0;
   /** Less than the reserve is free. */
@@ -115,12 +121,18 @@ export class DiskSpace {
     return Math.max(Math.min(wanted, segmentBytesMin), Math.min(wanted, share));
   }
 
+  /** A write has failed for lack of space. */
+  writeFailed(): void {
+    this.#needsProbe = true;
+    this.#setLow();
+  }
+
   /**
    * For who was refused with ENOSPC while making a file of `bytes`: resolves when it is worth another try, at once if the
    * reserve could be given back. Rejects when the member stops.
    */
   async full(bytes: number): Promise<void> {
-    this.#setLow();
+    this.writeFailed();
     if (this.#hasReserve || this.#hasRest) return this.#dropReserve();
     this.#blockedWriters++;
     await this.#wait(bytes);
@@ -189,11 +201,25 @@ export class DiskSpace {
 
   async #measure(): Promise<void> {
     try {
-      this.freeBytes = (await this.#port.space()).freeBytes;
+      const { freeBytes } = await this.#port.space();
+      const isInDoubt = (): boolean => this.#needsProbe && freeBytes >= reserveBytesMin;
+      if (isInDoubt()) await this.#probe();
+      this.freeBytes = isInDoubt() ? 0 : freeBytes;
     } catch (error) {
       // What was seen last stands; a disk that does not answer shows itself at the next write.
       this.#logger.warn({ error: messageOf(error) }, "failed to read free disk space");
     }
+  }
+
+  #probe(): Promise<void> {
+    this.#probing ??= (async () => {
+      const error = await Promise.resolve(this.#port.probe?.(levelSlackBytes)).catch(
+        (cause: unknown) => cause,
+      );
+      this.#needsProbe = isNoSpace(error);
+      this.#probing = null;
+    })();
+    return this.#probing;
   }
 
   #setLow(): void {

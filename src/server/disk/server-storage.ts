@@ -63,6 +63,7 @@ export async function openStorage(
       logger: logger.child({ module: "level" }),
       timed: timed(clock, modules.meters.commitSeconds),
       room: (bytes, waiting) => disks.data.room(bytes, waiting),
+      outOfSpace: () => disks.data.writeFailed(),
       full: (bytes) => disks.data.full(bytes),
       diskIsLow: () => disks.data.isLow,
       failed: fatal,

@@ -54,6 +54,8 @@ export interface LevelModules {
   readonly timed?: (write: () => Promise<void>) => Promise<void>;
   /** Resolves when the disk has space for a batch of so many bytes. Calls `waiting` first if it has none now. */
   readonly room?: (bytes: number, waiting: () => void) => Promise<void>;
+  /** Called when a write has failed for lack of space, before `room` is asked again. */
+  readonly outOfSpace?: () => void;
   /** For installing a received database: see `LogRoom.full`. Without it, a full disk fails the installation. */
   readonly full?: (bytes: number) => Promise<void>;
   /**
@@ -78,7 +80,7 @@ const batchBytes = 2 * 1024 * 1024;
 const moveBytes = { min: 2 * 1024 * 1024, max: 16 * 1024 * 1024, perByteWritten: 2 };
 /** So long rows are put into a batch before the loop gets its turn: fewer than come in per turn under load must not be taken. */
 const batchTurnMs = 1;
-/** The file system can report free space and still reject a write, as under a quota. */
+/** Between attempts, because the space can be gone again when LevelDB needs it. */
 const reopenPauseMs = 500;
 
 export class LevelStorage implements StoreRecords {
@@ -90,6 +92,7 @@ export class LevelStorage implements StoreRecords {
   readonly #diskIsLow: () => boolean;
   readonly #timed: (write: () => Promise<void>) => Promise<void>;
   readonly #room: NonNullable<LevelModules["room"]>;
+  readonly #outOfSpace: () => void;
   readonly #failed: (error: LevelError | StorageError) => void;
   readonly #pendingBytesMax: number;
   readonly #overlay = new Overlay();
@@ -130,6 +133,7 @@ export class LevelStorage implements StoreRecords {
     this.#diskIsLow = modules.diskIsLow ?? (() => false);
     this.#timed = modules.timed ?? ((write) => write());
     this.#room = modules.room ?? (() => Promise.resolve());
+    this.#outOfSpace = modules.outOfSpace ?? (() => {});
     this.#failed = modules.failed ?? (() => {});
     this.#received = files.received;
     this.#appliedIndex = files.appliedIndex;
@@ -412,6 +416,7 @@ export class LevelStorage implements StoreRecords {
         if (attempt !== again)
           this.#logger.error({ path: this.path, error }, "disk full; database writes wait for free space");
       }
+      this.#outOfSpace();
       this.#setNeedsSpace();
       await delay(reopenPauseMs);
       if (this.#failure !== null || !(await this.#awaitSpace())) return false;

@@ -224,7 +224,7 @@ test("a write that a full server has accepted finishes before it sends its clien
   t.teardown(() => remote.close());
   // The log needs the reserve for its next segment.
   await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
-  execFileSync("mount", ["-o", `remount,size=${512 * mebi - freeBytes(small)}`, small]);
+  await fill(small, 0);
   await until("it has seen the disk", () => full.disk!.isLow);
   const outcomes = new Set<string>();
   for (let n = 0; n < 300 && (n === 0 || remote.serverUrl.startsWith(urls[0]!)); n++)
@@ -286,6 +286,27 @@ test("the only server serves its operator on a full disk, or fails with the reas
 
   remove();
   await until("writes are taken", async () => (await outcome(remote, "probe")) === "ok");
+});
+
+test("a disk without inodes counts as full, and the database stays readable", { skip }, async (t) => {
+  const { agents, small, close } = await cluster(256 * mebi, 1);
+  t.teardown(close);
+  const { kv, server } = agents[0]!.agent;
+  await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
+  execFileSync("mount", ["-o", "remount,nr_inodes=200", small]);
+  for (let n = 0; statfsSync(small).ffree > 0; n++) mkdirSync(join(small, `empty${n}`));
+  // A large value needs a new value file.
+  t.equal(await outcome(kv, "large", Buffer.alloc(100_000)), "ok");
+  await until("the disk is reported", () => server!.disk!.isLow && server!.disk!.freeBytes === 0);
+  const blobs: Buffer[] = [];
+  for await (const { blob } of server!.admin.snapshot()) blobs.push(Buffer.from(blob));
+  t.ok(Buffer.concat(blobs).includes("large"), "a snapshot works");
+  execFileSync("mount", ["-o", "remount,nr_inodes=10000", small]);
+  await until(
+    "it recovers",
+    () => !server!.disk!.isLow && agents[0]!.said.includes("database is writing again"),
+  );
+  t.strictSame(await missing(kv, ["large"]), []);
 });
 
 test("the agent's own writes pass the alarm of a full disk, within a budget", { skip }, async (t) => {
