@@ -137,13 +137,13 @@ const checksOf = (subnet: string): Readonly<Record<string, readonly Check[]>> =>
         'labels: ["traefik.enable=true", "traefik.http.routers.a.rule=Host(`a.test`)", "traefik.http.services.a.loadbalancer.server.port=80"]',
     }),
   ],
-  Routes: [
-    unit("Route=a.test:80"),
-    "agent ingress set --acme-email ops@a.test",
-    "agent certificate renew a.test",
-    "agent certificate ca",
+  "Proxy settings": ["agent ingress set --acme-email ops@a.test"],
+  Routes: [unit("Route=a.test:80"), "agent certificate renew a.test", "agent certificate ca"],
+  Secrets: [
+    unit("Secret=key"),
+    "echo value | agent secret create key",
+    "agent ingress set --address-secret key",
   ],
-  Secrets: [unit("Secret=key"), "echo value | agent secret create key"],
   "Mounted files with a relative path": [
     `touch FILE; ${planned({ service: 'volumes: ["./FILE:/file:ro"]' })}`,
   ],

@@ -1,11 +1,12 @@
 /** `agent route list` and the `agent ingress` commands. */
 import { readFileSync, statSync } from "node:fs";
 import type { AddressView, ProxyView } from "../../apps/ingress/core/views.ts";
+import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
 import { defaultAcmeDirectory, type IngressSettings } from "../../apps/spec/ingress.ts";
 import { errnoOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
-import { connect } from "../connect.ts";
+import { connect, hasExternalEtcd } from "../connect.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { columns } from "../table.ts";
@@ -41,6 +42,9 @@ export const handleStatus: Handler = async (given, terminal) => {
   });
 };
 
+const addressSettings: readonly string[] = ["hosts", "address", "addressCommand"];
+const secretSettings: readonly string[] = ["addressSecret", "dnsSecret", "eabSecret"];
+
 export const handleSet: Handler = async (given, terminal) => {
   const changes: Record<string, unknown> = {};
   for (const [setting, [flag, { type }]] of Object.entries(settingFlags)) {
@@ -52,6 +56,14 @@ export const handleSet: Handler = async (given, terminal) => {
   if (Object.keys(changes).length === 0 && !reset)
     throw usageError("agent ingress set: no setting is given; see agent ingress set --help");
   const client = await connect(given, terminal);
+  // The ingress address also serves published ports, so it works without the proxy.
+  const ofProxy = Object.keys(changes).filter(
+    (name) => changes[name] !== null && !addressSettings.includes(name),
+  );
+  if (ofProxy.length > 0 && (await hasExternalEtcd(client))) {
+    if (ofProxy.some((name) => secretSettings.includes(name))) throw failure(externalEtcdProblem("secrets"));
+    terminal.complain(`agent: note: ${externalEtcdProblem("routes and their certificates")}`);
+  }
   const settings = await client.call("PUT /argosy/v1/ingress", { body: { changes, reset } }).catch(withFlag);
   return show(given, terminal, settings, () => settingsText(settings));
 };
