@@ -8,7 +8,7 @@ import { AssertionFailure } from "../../base/assert.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import type { Http2Options } from "../../http/http2/options.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
@@ -59,8 +59,8 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly inflater = new Inflater();
   readonly #connections = new Set<GrpcConnection>();
   readonly #streaming = new Set<GrpcCall>();
-  /** Addresses whose new connections are closed. */
-  readonly #sentAway = new Set<string>();
+  /** By address, one timer for each connection that was sent away and whose client has not reconnected. */
+  readonly #sentAway = new Map<string, Timer[]>();
   readonly #announceClosing: () => void;
   readonly #bridge: HttpBridge | undefined;
   /** Of connections that are closed. */
@@ -119,7 +119,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   }
 
   accept(socket: Socket, user: string | null = null): void {
-    if (this.#sentAway.has(socket.remoteAddress ?? "")) {
+    if (this.#takeSentAway(socket.remoteAddress ?? "")) {
       socket.destroy();
       return;
     }
@@ -160,11 +160,19 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   }
 
   sendAway(client: Client): void {
-    const { address } = client;
-    client.shutdown();
-    if (address === undefined || this.#sentAway.has(address)) return;
-    this.#sentAway.add(address);
-    this.#clock.at(Instant(this.#clock.now() + sentAwayMs), () => this.#sentAway.delete(address));
+    const { address = "" } = client;
+    if (!client.shutdown()) return;
+    const timers = this.#sentAway.get(address) ?? [];
+    timers.push(this.#clock.at(Instant(this.#clock.now() + sentAwayMs), () => this.#takeSentAway(address)));
+    this.#sentAway.set(address, timers);
+  }
+
+  /** Only one connection is closed for each that was sent away, because other clients may share the address. */
+  #takeSentAway(address: string): boolean {
+    const timers = this.#sentAway.get(address);
+    timers?.shift()?.cancel();
+    if (timers?.length === 0) this.#sentAway.delete(address);
+    return timers !== undefined;
   }
 
   done(call: GrpcCall): void {

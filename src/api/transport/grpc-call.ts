@@ -75,8 +75,8 @@ export interface Client {
   readonly user: string | null;
   readonly address: string | undefined;
   readonly account: Account;
-  /** Sends GOAWAY, and closes once the open calls have ended. */
-  shutdown(): void;
+  /** Sends GOAWAY, and closes once the open calls have ended. False if it was closing already. */
+  shutdown(): boolean;
 }
 
 class ClientMetadata implements Metadata {

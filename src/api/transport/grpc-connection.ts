@@ -133,8 +133,10 @@ export class GrpcConnection implements Http2Sink, InputReader {
   }
 
   /** Lets the open calls finish, then closes. */
-  shutdown(): void {
+  shutdown(): boolean {
+    const wasOpen = this.http2.state === "open";
     this.http2.shutdown();
+    return wasOpen;
   }
 
   /** Closes at once. The statuses of open writes leave first, if the socket takes them. */

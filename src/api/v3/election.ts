@@ -14,7 +14,7 @@ import {
 } from "../../store/wire/concurrency-messages.ts";
 import type { ResponseHeader } from "../../store/wire/messages.ts";
 import type { StreamMethod, UnaryMethod } from "../transport/grpc-method.ts";
-import { enter, leaseOf, leave, onBehalf, stillThere, untilFirst } from "./concurrency/line.ts";
+import { enter, giveUp, leaseOf, leave, onBehalf, stillThere, untilFirst } from "./concurrency/line.ts";
 import { leaderOf, observe } from "./concurrency/observe.ts";
 import { plainly } from "./concurrency/plainly.ts";
 import type { Gate } from "./gate.ts";
@@ -85,8 +85,7 @@ async function campaign(
     try {
       await proclaim(kv, leader, value, options);
     } catch (error) {
-      await leave(kv, place, options).catch(() => {});
-      throw error;
+      throw await giveUp(kv, place, options, error);
     }
   }
   if (!entry.first) await untilFirst(kv, place, options);

@@ -101,6 +101,18 @@ test("the code says whether a write may have been proposed, also through a worke
   }
 });
 
+test("a lock whose key may remain is not repeated, although its last request has not run", async (t) => {
+  const entered = {
+    header: { revision: 2 },
+    responses: [{}, { response_range: { kvs: [{ create_revision: 1 }] } }],
+  };
+  const responses = [{ ID: 1n }, entered];
+  const handle = async () =>
+    responses.shift() ?? Promise.reject(new NotProposedError("kv.unavailable", serverBehind));
+  const { port } = await openPort(t, methodsOver(handle));
+  t.equal(await statusOf(t, port, "/v3lockpb.Lock/Lock", { "client-api-version": "3.7" }), UNKNOWN);
+});
+
 test("a deadline that passes on the server", async (t) => {
   const server = await openPort(t, methodsOver(hang));
   const worker = await openWorker(t, server.port);
@@ -192,7 +204,7 @@ test("each client gets the rejection after which it takes its next endpoint", as
   t.equal(response.header.revision, 7, "our own client");
 });
 
-test("a client that moves only when it cannot connect is disconnected, for a moment", async (t) => {
+test("a client that moves only when it cannot connect is disconnected, and loses its next connection", async (t) => {
   const { port } = await openPort(
     t,
     methodsOver(hang, rejecting(new KvError("kv.unavailable", serverBehind))),
@@ -210,8 +222,11 @@ test("a client that moves only when it cannot connect is disconnected, for a mom
     message: /REFUSED_STREAM/,
   });
   t.equal((await goaway)[0], constants.NGHTTP2_NO_ERROR);
-  await until("it can connect again", connects);
-  t.ok(performance.now() - sentAt >= 1000, "not within a second");
+  t.ok(
+    !(await connects()) || performance.now() - sentAt >= 1000,
+    "the next one is closed, unless it comes late",
+  );
+  t.ok(await connects(), "another client at that address connects");
 });
 
 test("a real learner, and a real server without a leader", async (t) => {

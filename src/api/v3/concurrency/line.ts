@@ -9,6 +9,7 @@
  * Everybody waits for the key right in front and for no other, so a release wakes one waiter however many there are.
  */
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
+import { NotProposedError } from "../../../store/errors.ts";
 import { type CallOptions, type Init, type KvClient, KvError } from "../../../store/kv.ts";
 import {
   type Compare,
@@ -122,9 +123,19 @@ export async function untilFirst(
       await untilGone(kv, [ahead.key, place.key], (header?.revision ?? 0) + 1, options);
     }
   } catch (error) {
-    await leave(kv, place, options).catch(() => {});
-    throw error;
+    throw await giveUp(kv, place, options, error);
   }
+}
+
+/** Leaves after `error`, and returns the error of the whole call. If the place may remain, the call has had an effect. */
+export function giveUp(kv: KvClient, place: Place, options: CallOptions, error: unknown): Promise<unknown> {
+  return leave(kv, place, options).then(
+    () => error,
+    () =>
+      error instanceof NotProposedError
+        ? new KvError("kv.timeout-connection-lost", undefined, { cause: error })
+        : error,
+  );
 }
 
 /** Deletes the place if it is still there. */
