@@ -15,6 +15,8 @@ import type { GrpcMethod, Metadata } from "./grpc-method.ts";
 /** Only etcd's Go client sends it. */
 const versionHeader = "client-api-version";
 
+const snapshotPath = "/etcdserverpb.Maintenance/Snapshot";
+
 const repeatedCodes: readonly number[] = [
   GrpcCode.CANCELED,
   GrpcCode.DEADLINE_EXCEEDED,
@@ -23,12 +25,16 @@ const repeatedCodes: readonly number[] = [
 
 export interface CallFacts {
   readonly kind: GrpcMethod["kind"];
+  readonly path: string;
   readonly metadata: Metadata;
   readonly mayHaveWritten: boolean;
 }
 
 /** The status that ends a call for `error`. The text never changes, because clients recognize errors by it. */
-export function statusForClient(error: KvError, { kind, metadata, mayHaveWritten }: CallFacts): GrpcStatus {
+export function statusForClient(
+  error: KvError,
+  { kind, path, metadata, mayHaveWritten }: CallFacts,
+): GrpcStatus {
   const status = statusOfKvError(error);
   const { message } = status;
   if (mayHaveWritten && error.mayStillApply)
@@ -38,8 +44,10 @@ export function statusForClient(error: KvError, { kind, metadata, mayHaveWritten
   if (version === undefined || kind === "bidi_stream") return status;
   if (error.code === "kv.learner-unsupported" && isFrom36(version))
     return { code: GrpcCode.FAILED_PRECONDITION, message };
-  if (message === serverBehind && kind === "unary") return { code: GrpcCode.CANCELED, message };
-  return status;
+  if (message !== serverBehind) return status;
+  // A snapshot is requested from a single endpoint, where the Go client would repeat the request for ever.
+  if (path === snapshotPath) return { code: GrpcCode.FAILED_PRECONDITION, message };
+  return kind === "unary" ? { code: GrpcCode.CANCELED, message } : status;
 }
 
 /** The client's deadline may still be ahead when the server's has passed, because their clocks run at different rates. */

@@ -91,7 +91,7 @@ export function answerWithStream<Request, Response>(
 }
 
 function fail(stream: GrpcStream, kind: StreamMethod["kind"], error: unknown): void {
-  const call = { kind, metadata: stream.metadata, mayHaveWritten: false };
+  const call = { kind, path: stream.path, metadata: stream.metadata, mayHaveWritten: false };
   stream.end(error instanceof KvError ? statusForClient(error, call) : streamStatus(error));
 }
 

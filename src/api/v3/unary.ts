@@ -124,9 +124,9 @@ function decoded<Request>(codec: Codec<Request>, message: Uint8Array, refusal: s
 }
 
 /** KvError in etcd's words; everything else as it is. */
-function toGrpcError(error: unknown, { metadata, mayHaveWritten = false }: UnaryCall): unknown {
+function toGrpcError(error: unknown, { path, metadata, mayHaveWritten = false }: UnaryCall): unknown {
   if (!(error instanceof KvError)) return error;
-  const { code, message } = statusForClient(error, { kind: "unary", metadata, mayHaveWritten });
+  const { code, message } = statusForClient(error, { kind: "unary", path, metadata, mayHaveWritten });
   return new GrpcError(code, message, { cause: error });
 }
 
