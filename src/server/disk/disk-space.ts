@@ -6,7 +6,7 @@
  *
  *     free >= reserve                 ok
  *     free < reserve                  low: writes are rejected if the quorum needs this member (disk-alarm.ts)
- *     ENOSPC for a new log segment    the reserve file goes; then the log waits here, as level does
+ *     ENOSPC for a new log segment    half of the reserve file goes; then the log waits here, as level does
  *     free >= 1.5 reserve             ok again; the reserve file is made anew
  */
 import { messageOf } from "../../base/errors.ts";
@@ -133,7 +133,7 @@ export class DiskSpace {
    */
   async full(bytes: number): Promise<void> {
     this.writeFailed();
-    if (this.#hasReserve || this.#hasRest) return this.#dropReserve();
+    if (this.#hasReserve || this.#hasRest) return this.#releaseHalf();
     this.#blockedWriters++;
     await this.#wait(bytes);
     this.#blockedWriters--;
@@ -170,7 +170,10 @@ export class DiskSpace {
     this.#reserveAt = Instant(this.#clock.now() + reserveAfterMs);
     await this.#measure();
     // The program that filled the disk takes what this start leaves, and the next start needs space too.
-    if (this.freeBytes < levelSlackBytes) await this.#dropReserve("half");
+    if (this.freeBytes < levelSlackBytes) {
+      await this.#releaseHalf();
+      this.#hasRest = true;
+    }
     await this.#look();
   }
 
@@ -247,12 +250,13 @@ export class DiskSpace {
     }
   }
 
-  async #dropReserve(part?: "half"): Promise<void> {
+  /** The other half stays, because LevelDB needs space to open. */
+  async #releaseHalf(): Promise<void> {
     this.#hasReserve = false;
-    this.#hasRest = part !== undefined;
+    this.#hasRest = false;
     try {
-      await this.#port.dropReserve(part);
-      this.#logger.warn({ bytes: this.#reserveFileBytes, part }, "disk full; released the disk reserve");
+      await this.#port.dropReserve("half");
+      this.#logger.warn({}, "disk full; released half of what is left of the disk reserve");
     } catch (error) {
       this.#logger.warn({ error: messageOf(error) }, "failed to release the disk reserve");
     }

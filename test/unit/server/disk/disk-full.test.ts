@@ -200,6 +200,8 @@ test("a full minority falls behind alone, sends its clients away, and catches up
       exitCode: 1,
       stderr: /Error: .*disk is stalled or full/,
     });
+    const snapshot = await etcdctl(urls[0]!, ["snapshot", "save", join(t.testdir(), "db")]);
+    t.match(snapshot.stderr, /Error: .*disk is stalled or full/);
   });
   const cli = new ApiClient(urls.join());
   await cli.call("GET /argosy/v1/status");
@@ -231,6 +233,16 @@ test("a write that a full server has accepted finishes before it sends its clien
     outcomes.add(await outcome(remote, `k${n}`, Buffer.alloc(200_000)));
   t.strictSame([...outcomes], ["ok"]);
   t.equal(remote.serverUrl, `${urls[1]}/`);
+
+  await until("its log is full too", async () => {
+    await outcome(remote, "large", Buffer.alloc(mebi));
+    return full.disk!.isBlocking || full.shell.isStalled;
+  });
+  await agents[0]!.stop();
+  const remove = await fill(small, 0);
+  await t.resolves(agents[0]!.start(), "the log has left a reserve for the next start");
+  remove();
+  await until("it catches up", async () => (await outcome(agents[0]!.agent.kv, "probe")) === "ok");
 });
 
 test("the only server serves its operator on a full disk, or fails with the reason", { skip }, async (t) => {
