@@ -156,7 +156,7 @@ const checksOf = (subnet: string): Readonly<Record<string, readonly Check[]>> =>
   ],
   "Registry logins": ["echo secret | agent registry login 127.0.0.1:5000 --username alice --password-stdin"],
   Backups: [
-    "RESTIC_PASSWORD=secret agent backup setup /var/backup",
+    "agent backup setup /var/backup",
     "agent volume backup web.shop/data",
     "agent volume restore web.wiki/data --at 1s",
   ],

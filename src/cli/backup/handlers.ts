@@ -4,12 +4,13 @@ import { removableBackups, removalMax } from "../../apps/backup/core/removal.ts"
 import { backupOf, isoTime } from "../../apps/backup/core/snapshots.ts";
 import type { BackupStatus, BackupView, JobView } from "../../apps/backup/core/views.ts";
 import { calendarOf } from "../../apps/spec/cron.ts";
+import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
 import { deployProject } from "../../apps/spec/grant.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import { ownGrant } from "../access/own-grant.ts";
 import type { Arguments, Handler } from "../command.ts";
-import { connect } from "../connect.ts";
+import { connect, hasExternalEtcd } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
@@ -38,6 +39,9 @@ export const handleSetup: Handler = async (given, terminal) => {
   const freezeLimitMs = limit === undefined ? undefined : Math.round(durationMs("freeze-limit", limit));
   if (freezeLimitMs !== undefined && (freezeLimitMs < 1000 || freezeLimitMs > 3_600_000))
     throw usageError("--freeze-limit must be from 1s to 1h");
+  const client = await connect(given, terminal);
+  // Before the credentials, so that a missing password does not hide the cause.
+  if (await hasExternalEtcd(client)) throw failure(externalEtcdProblem("backups and snapshot restores"));
   const rules = ["last", "hourly", "daily", "weekly", "monthly"];
   const body = {
     ...{
@@ -50,7 +54,6 @@ export const handleSetup: Handler = async (given, terminal) => {
     adopt: given.flag("adopt"),
     credentials: await credentialsOf(repository, given, terminal),
   };
-  const client = await connect(given, terminal);
   const { problems } = await followJob(await client.call("PUT /argosy/v1/backup", { body }), {
     client,
     given,
