@@ -4,6 +4,7 @@ import { silent } from "../base/ports.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { systemClock } from "../host/clock.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
+import { behindAdvice, serverBehind } from "../store/wire/status.ts";
 import { endpointsOf, unreachable } from "./client.ts";
 import { accessOf } from "./cluster-kind.ts";
 import type { Arguments } from "./command.ts";
@@ -48,6 +49,8 @@ export async function withRemote<Result>(
     if (problem !== null) {
       throw new CliError(`${endpoints[0]} ${problem}`, { code: "cli.refused", status }, { cause: error });
     }
+    if (error instanceof KvError && error.message === serverBehind)
+      throw new KvError(error.code, behindAdvice);
     // The servers' own `kv.unavailable` has no cause; a connection's says what the system said in its own.
     if (error instanceof KvError && error.code === "kv.unavailable" && error.cause !== undefined)
       throw unreachable(

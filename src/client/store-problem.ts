@@ -37,7 +37,8 @@ export function storeProblem(error: unknown, prefix?: string): string {
 /** `storeProblem` as a whole sentence, for a failure that has not been introduced. */
 export function storeFailure(error: unknown, prefix: string): string {
   const what = lacksRights(error) ? "the store denied access to this agent" : "the store is unavailable";
-  return `${what}: ${storeProblem(error, prefix)}`;
+  const isFull = error instanceof KvError && error.code === "kv.no-space";
+  return `${what}: ${isFull ? "it is out of space" : storeProblem(error, prefix)}`;
 }
 
 function isNotHttp2(error: unknown): boolean {

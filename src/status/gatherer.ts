@@ -97,11 +97,13 @@ export class StatusGatherer implements StatusSource {
     if (passProblem) problems.push(problemIn("units", passProblem));
     const hostFault = this.#modules.hostFault?.();
     if (hostFault) problems.push(problemOfText(hostFault));
-    else if (
-      this.#modules.server?.disk?.isLow &&
-      !problems.some(({ problem }) => problem.includes("NOSPACE"))
-    )
+    else if (this.#modules.server?.disk?.isLow)
       problems.push({ problem: "store: this server's disk is almost full", advice: "free some space" });
+    if (this.#modules.server?.isBehind())
+      problems.push({
+        problem: "store: this server is behind because of its disk, and sends its clients to the others",
+        advice: "stop no other server until it has caught up",
+      });
     const network = this.#modules.network();
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)

@@ -181,6 +181,10 @@ export const responseRejected =
 /** The message of `kv.unavailable` from a server that has not run the request, which another server can therefore take. */
 export const serverBehind = "argosy: this server's disk is stalled or full; use another server";
 
+/** For an operator, whose credentials may be valid on this host only. */
+export const behindAdvice =
+  "this server is behind because its disk is stalled or full; free some space on it, or log in to another server and run the command there";
+
 /** The message of `kv.unavailable` from a server that can apply nothing more until it has disk space. */
 export const diskFull = "argosy: this server's disk is full; free some space on it";
 

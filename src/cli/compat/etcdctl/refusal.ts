@@ -2,7 +2,7 @@
 import { messageOf } from "../../../base/errors.ts";
 import { KvError } from "../../../store/errors.ts";
 import { grpcCodeName } from "../../../store/wire/grpc-code.ts";
-import { statusOfKvError } from "../../../store/wire/status.ts";
+import { behindAdvice, serverBehind, statusOfKvError } from "../../../store/wire/status.ts";
 import type { Terminal } from "../../terminal.ts";
 import { exitCode } from "./exit.ts";
 
@@ -22,9 +22,10 @@ export function refusalOf(error: KvError): string {
     : `rpc error: code = ${grpcCodeName(code)} desc = ${message}`;
 }
 
-/** Says why nobody answered, which etcd's own words do not; nothing for a refusal. */
+/** Adds the cause or the remedy where the error's own text lacks it. */
 export function sayWhy(error: KvError, terminal: Terminal): void {
   if (isSilence(error)) terminal.complain(`warning: ${causeOf(error)}`);
+  else if (error.message === serverBehind) terminal.complain(`warning: ${behindAdvice}`);
 }
 
 export function explain(error: KvError, terminal: Terminal): number {

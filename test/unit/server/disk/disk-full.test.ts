@@ -203,6 +203,8 @@ test("a full minority falls behind alone, sends its clients away, and catches up
     const snapshot = await etcdctl(urls[0]!, ["snapshot", "save", join(t.testdir(), "db")]);
     t.match(snapshot.stderr, /Error: .*disk is stalled or full/);
   });
+  const { problems } = await new ApiClient(urls[0]!).call("GET /argosy/v1/status");
+  t.match(problems.join("\n"), /disk is almost full.*this server is behind/s);
   const cli = new ApiClient(urls.join());
   await cli.call("GET /argosy/v1/status");
   t.equal(cli.endpoint, urls[1]);
