@@ -12,7 +12,7 @@ const alternatives = {
   "registry logins": "run podman login as root on each host",
   "image updates (AutoUpdate=, --pull)": "deploy a new tag or digest",
   "backups and snapshot restores":
-    "use agent volume export and agent volume import for volumes, and agent snapshot save for the store",
+    "use agent volume export VOLUME FILE and agent volume import VOLUME FILE, and agent snapshot save FILE for the store",
   alerts: "run agent status --check-all from your monitoring system",
   "join tokens and host records":
     "add a host by starting its agent with the same flag, and remove it with agent leave or agent machine forget",
