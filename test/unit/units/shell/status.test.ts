@@ -21,6 +21,7 @@ test("the status shows units also while no engine is known", async (t) => {
   });
   const kv = new MemoryKv();
   const config = {
+    store: { type: "member" },
     units: "off",
     name: "h1",
     metadata: {},
