@@ -52,6 +52,9 @@ const kvService = "/etcdserverpb.KV/";
 const kvCallBytes = 2048;
 const otherCallBytes = 6 * 1024;
 
+/** A write outlives its deadline by this much, so that the client's own timer ends it first, with the status that the client expects. */
+const writeGraceMs = 2000;
+
 /** What the calls of one connection share. */
 export interface CallContext {
   /** Longest request message (etcd.md section 1). */
@@ -166,8 +169,10 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
 
   /** Ends the call after `timeoutMs` (grpc-timeout). */
   expireAfter(timeoutMs: number, clock: Clock): void {
+    const expire = (): void => this.end(deadlineStatus(this.mayHaveWritten));
     this.deadline = clock.at(Instant(clock.now() + timeoutMs), () => {
-      this.end(deadlineStatus(this.mayHaveWritten));
+      if (this.mayHaveWritten) this.deadline = clock.at(Instant(clock.now() + writeGraceMs), expire);
+      else expire();
     });
   }
 
