@@ -8,6 +8,7 @@ import { join, posix, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transform } from "esbuild";
 import { test } from "tap";
+import { releasedCommits } from "./upgrade/releases.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -163,6 +164,14 @@ function mutableState(text: string): string[] {
   return [...text.matchAll(/^(?:export )?(?:let|var) (\w+)/gm)].map((match) => match[1] ?? "");
 }
 
+/** The commits of releases that the text names outside comments. Users know a release by its version, and early ones print no commit. */
+async function releaseCommitsIn(file: string, text: string): Promise<string[]> {
+  const loader = file.endsWith(".tsx") ? "tsx" : "ts";
+  const { code } = await transform(text, { loader, minifyWhitespace: true });
+  const prefixes = Object.values(releasedCommits).map((commit) => commit.slice(0, 7));
+  return prefixes.filter((prefix) => code.includes(prefix));
+}
+
 const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
 const bundled = JSON.parse(await readFile(join(root, "build/bundled/package.json"), "utf8"));
 const dependencies = Object.keys(bundled.dependencies);
@@ -278,6 +287,17 @@ test("no module keeps state that can change", async (t) => {
   t.same(mutableState("let count = 0;\nexport let other;\nfunction f() {\n  let local = 1;\n}"), [
     "count",
     "other",
+  ]);
+});
+
+test("messages name releases by version, not by commit", async (t) => {
+  const found: string[] = [];
+  for (const [file, text] of sources) {
+    for (const commit of await releaseCommitsIn(file, text)) found.push(`${file}: ${commit}`);
+  }
+  t.same(found, []);
+  t.same(await releaseCommitsIn("a.ts", 'export const a = "such as 85aac275; upgrade it"; // 8cc71c6'), [
+    "85aac27",
   ]);
 });
 

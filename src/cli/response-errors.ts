@@ -38,7 +38,7 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
   [
     /\/v1\/upgrade/,
     (endpoint) =>
-      `the agent at ${endpoint} runs a release without agent upgrade, such as 85aac275; on one host after the other, replace the executable by hand and run systemctl restart argosy`,
+      `the agent at ${endpoint} runs release 0.2.0 or earlier, which lacks agent upgrade; on one host at a time, replace the executable by hand and run systemctl restart argosy`,
   ],
   [/\/v1\/logs/, (endpoint) => `the agent at ${endpoint} is too old to serve logs; upgrade it`],
   [

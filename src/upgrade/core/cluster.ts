@@ -56,7 +56,7 @@ export function hostProblem(
 ): string | null {
   if (response === "unreachable") return null;
   if (response === "unsupported")
-    return `${name} runs a release without agent upgrade, such as 85aac275; first replace its executable by hand and run systemctl restart argosy there`;
+    return `${name} runs release 0.2.0 or earlier, which lacks agent upgrade; first replace its executable by hand and run systemctl restart argosy there`;
   if (runsOneOf(response, executables)) return null;
   if (response.obstacle) return `${name} ${response.obstacle}, or pass --skip ${name}`;
   if (executables.some(({ architecture }) => architecture === response.architecture)) return null;

@@ -131,7 +131,7 @@ test("clusters", async (t) => {
   for (const [cluster, message, canSkip] of [
     [clusterWith({ state: "down" }, "unreachable"), /h is down; start it, or pass --skip h/, true],
     [clusterWith({}, "unreachable"), /h does not respond/, true],
-    [clusterWith({}, "unsupported"), /h runs a release without agent upgrade, such as 85aac275/, true],
+    [clusterWith({}, "unsupported"), /h runs release 0.2.0 or earlier, which lacks agent upgrade/, true],
     [clusterWith({}, packaged), /h was installed from a Debian package/, true],
     [clusterWith({}, { ...report, architecture: "arm64" }), /h is an arm64 host, and no file/, true],
     [clusterWith({ role: "server", state: "down" }), /h is down; start or remove it/, false],
