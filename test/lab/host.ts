@@ -180,7 +180,7 @@ export class Host {
 
   /** Runs a command line (for `sh`) or a list of words in the host, and waits for its end. */
   exec(command: string | readonly string[], options: CommandOptions = {}): Promise<Outcome> {
-    return attempt(this.#inside(command), options);
+    return attempt(this.inside(command), options);
   }
 
   /** As `exec`; an exit code other than 0 rejects. Gives the standard output. */
@@ -194,7 +194,7 @@ export class Host {
   /** Starts a command in the host and leaves it running; its output goes to `logPath` on this machine. */
   spawn(command: string | readonly string[], logPath: string): Spawned {
     const log = openSync(logPath, "a");
-    const [program, ...args] = this.#inside(command);
+    const [program, ...args] = this.inside(command);
     const env = { ...process.env, ...patientEtcdctl };
     const child = spawn(program!, args, { detached: true, env, stdio: ["ignore", log, log] });
     closeSync(log);
@@ -210,7 +210,7 @@ export class Host {
 
   /** Starts a program in the host that answers each line with a line. */
   talk(...words: readonly string[]): Dialogue {
-    const [program, ...args] = this.#inside(words);
+    const [program, ...args] = this.inside(words);
     const child = spawn(program!, args, { detached: true, stdio: ["pipe", "pipe", "inherit"] });
     child.unref();
     return new Dialogue(child);
@@ -328,7 +328,8 @@ export class Host {
     return this.#switch.cable(this.#number, "up");
   }
 
-  #inside(command: string | readonly string[]): string[] {
+  /** The words that run `command` in the host. */
+  inside(command: string | readonly string[]): string[] {
     const words = typeof command === "string" ? ["sh", "-c", command] : command;
     return [
       "nsenter",

@@ -136,9 +136,9 @@ export class Lab implements AsyncDisposable {
     }
   }
 
-  /** Gives process `pid`, which must have a network namespace of its own, a port of the switch. */
-  uplink(pid: number): Promise<void> {
-    return this.#switch.uplink(pid);
+  /** Gives the network namespace of process `pid` a port of the switch. A test's process must have a namespace of its own. */
+  uplink(pid: number, device = "lab0"): Promise<void> {
+    return this.#switch.uplink(pid, device);
   }
 
   /** Adds a TAP device to the switch, and returns its network namespace. */

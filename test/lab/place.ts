@@ -146,7 +146,7 @@ function takeOver(dir: string, dead: string): boolean {
 }
 
 /** Removes what labs of dead processes left behind. */
-async function sweep(): Promise<void> {
+export async function sweep(): Promise<void> {
   for (const name of readdirSync(tmpdir()).filter((entry) => entry.startsWith(prefix))) {
     const dir = join(tmpdir(), name);
     let owner = "";

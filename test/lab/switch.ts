@@ -103,16 +103,13 @@ export class Switch {
     };
   }
 
-  /**
-   * A port for process `pid`, which must have a network namespace of its own: `lab0` there, with address `<net>.253`. It goes
-   * with either namespace.
-   */
-  async uplink(pid: number): Promise<void> {
-    await this.#ip("link", "add", port("up"), "type", "veth", "peer", "name", "lab0", "netns", String(pid));
+  /** A port for the network namespace of process `pid`: `device` there, with address `<net>.253`. It goes with either namespace. */
+  async uplink(pid: number, device: string): Promise<void> {
+    await this.#ip("link", "add", port("up"), "type", "veth", "peer", "name", device, "netns", String(pid));
     await this.#ip("link", "set", port("up"), "master", "br0", "up");
     const inside = (...words: string[]) => must(["nsenter", "-t", String(pid), "-n", "ip", ...words]);
-    await inside("addr", "add", `${this.net}.253/24`, "dev", "lab0");
-    await inside("link", "set", "lab0", "up");
+    await inside("addr", "add", `${this.net}.253/24`, "dev", device);
+    await inside("link", "set", device, "up");
     await inside("link", "set", "lo", "up");
   }
 

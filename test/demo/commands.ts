@@ -1,0 +1,103 @@
+/** The commands for a second terminal: `npm run demo -- off`, `on` and `shell`. */
+import { spawnSync } from "node:child_process";
+import process from "node:process";
+import { until } from "../support/until.ts";
+import { DemoError, type DemoState, send } from "./control.ts";
+import { isLive, readEntries, readVolume, standbyHasWritesOf } from "./observe.ts";
+import { programDirectories } from "./requirements.ts";
+
+/** Cuts the power of `name`, or of the host that has the volume. Unless `now` is set, the standby first gets the latest writes. */
+export async function powerOff(name: string | undefined, now: boolean): Promise<void> {
+  const { url, hosts } = await runningDemo(name);
+  const off = hosts.filter(({ on }) => !on).map((host) => host.name);
+  if (name !== undefined && off.includes(name)) throw new DemoError(`${name} is already off`);
+  if (off.length > 0) {
+    if (name === undefined)
+      throw new DemoError(
+        `the cluster cannot lose another server while ${off.join(" and ")} is off; run npm run demo -- on, or name a host to cut it anyway`,
+      );
+    await send({ type: "power", host: name, on: false });
+    console.log(
+      `Cut the power of ${name}. The cluster has no quorum, and the guest book stops until you run: npm run demo -- on`,
+    );
+    return;
+  }
+
+  const before = await until("the guest book responds", () => readEntries(url));
+  const { host: primary } = await until("the cluster lists the volume", readVolume);
+  const target = name ?? primary;
+  console.log(`The guest book has ${count(before)}, in a volume on ${primary}.`);
+  if (target === primary && !now) {
+    console.log(
+      "A power cut can lose the last seconds of writes. Waiting until the standby has them (--now skips this) ...",
+    );
+    await standbyHasWritesOf(Date.now());
+  }
+  await send({ type: "power", host: target, on: false });
+  const cutAt = performance.now();
+  console.log(`Cut the power of ${target}.${target === primary ? " The failover takes about 40 s ..." : ""}`);
+
+  const after = await until("the guest book responds", () => readEntries(url), { everyMs: 500 });
+  const seconds = Math.round((performance.now() - cutAt) / 1000);
+  const { host } = await until("the cluster lists the volume", readVolume);
+  const lost = before.filter((entry, at) => after[at] !== entry);
+  const outcome =
+    lost.length === 0
+      ? `No entry was lost.`
+      : `${count(lost)} had not reached the standby; only the disk of ${target} has that data.`;
+  console.log(
+    target === primary
+      ? `The guest book is back after ${seconds} s, on ${host}. ${outcome}`
+      : `The guest book still runs on ${host}. ${outcome}`,
+  );
+  printEntries(after);
+  console.log(`To switch ${target} on again: npm run demo -- on`);
+}
+
+/** Boots `name`, or every host that is off. */
+export async function powerOn(name: string | undefined): Promise<void> {
+  const { hosts } = await runningDemo(name);
+  const chosen = hosts.filter((host) => !host.on && (name ?? host.name) === host.name);
+  if (chosen.length === 0) console.log(name === undefined ? "All hosts are on." : `${name} is already on.`);
+  let state: DemoState | null = null;
+  for (const host of chosen) state = await send({ type: "power", host: host.name, on: true });
+  if (state === null) return;
+  if (state.hosts.filter(({ on }) => on).length < 2) {
+    console.log(`${name} has booted. The cluster needs a second host for a quorum.`);
+    return;
+  }
+  for (const host of chosen) {
+    await until(`${host.name} has rejoined`, () => isLive(host.name));
+    console.log(`${host.name} has booted, and has rejoined the cluster.`);
+  }
+}
+
+/** Returns the shell's exit code. */
+export async function openShell(name: string): Promise<number> {
+  const { hosts } = await runningDemo(name);
+  const [program, ...words] = hosts.find((host) => host.name === name)!.enter;
+  if (program === undefined) throw new DemoError(`${name} is off; run npm run demo -- on`);
+  const env = { PATH: programDirectories.join(":"), HOME: "/root", TERM: process.env.TERM };
+  return spawnSync(program, [...words, "sh", "-c", "cd; exec bash"], { env, stdio: "inherit" }).status ?? 1;
+}
+
+async function runningDemo(name: string | undefined): Promise<DemoState & { url: string }> {
+  const state = await send({ type: "state" });
+  if (!state) throw new DemoError("no demo is running; start it with npm run demo in another terminal");
+  const { url, hosts } = state;
+  if (url === null)
+    throw new DemoError("the demo is still starting; wait until it prints the guest book's URL");
+  if (name !== undefined && !hosts.some((host) => host.name === name))
+    throw new DemoError(
+      `there is no host ${JSON.stringify(name)}; use ${hosts.map((host) => host.name).join(", ")}`,
+    );
+  return { url, hosts };
+}
+
+function count({ length }: readonly string[]): string {
+  return length === 1 ? "1 entry" : `${length} entries`;
+}
+
+function printEntries(entries: readonly string[]): void {
+  for (const entry of entries.slice(-10)) console.log(`  ${entry.replaceAll(/\p{Cc}/gu, "")}`);
+}

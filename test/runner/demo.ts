@@ -1,0 +1,78 @@
+/** `npm run demo`. */
+import process from "node:process";
+import { parseArgs } from "node:util";
+import { DemoError } from "../demo/control.ts";
+import { missingKernelFeatures, missingPrograms } from "../demo/requirements.ts";
+import { runTask } from "./task.ts";
+
+const usage = `
+npm run demo
+    Start a cluster of three hosts on this machine, with a guest book whose volume has a standby. Requires root.
+    It replaces a demo that is running. Ctrl-C removes it.
+
+npm run demo -- off [HOST] [--now]
+    Cut the power of HOST, or of the host with the guest book's volume, and wait until the guest book responds.
+    --now        Do not wait until the standby has the latest writes
+
+npm run demo -- on [HOST]
+    Boot HOST, or every host that is off.
+
+npm run demo -- shell [HOST]
+    Open a root shell on HOST (default: h1), or run the script on standard input there. Requires root.
+
+npm run demo -- stop
+    Remove the demo, also one that was killed. Requires root.
+`;
+
+async function start(): Promise<void> {
+  const missing = missingPrograms();
+  if (missing) throw new DemoError(missing);
+  // Also without root, so that the files in dist belong to the owner of the checkout.
+  await (await import("../../build/up-to-date.ts")).bringUpToDate();
+  requireRoot("");
+  const unsupported = await missingKernelFeatures();
+  if (unsupported) throw new DemoError(unsupported);
+  await (await import("../demo/run.ts")).runDemo();
+}
+
+function requireRoot(words: string): void {
+  if (process.getuid?.() !== 0)
+    throw new DemoError(
+      `the hosts are namespaces, which need root; run: sudo env "PATH=$PATH" npm run demo${words}`,
+    );
+}
+
+async function main(): Promise<void> {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { now: { type: "boolean" } },
+  });
+  const [command, host, ...more] = positionals;
+  const takesHost = command === "off" || command === "on" || command === "shell";
+  if ((takesHost ? more.length > 0 : host !== undefined) || (values.now && command !== "off"))
+    throw new DemoError("too many arguments; see npm run demo -- --help");
+  switch (command) {
+    case undefined:
+      return start();
+    case "off":
+      return (await import("../demo/commands.ts")).powerOff(host, values.now === true);
+    case "on":
+      return (await import("../demo/commands.ts")).powerOn(host);
+    case "shell":
+      requireRoot(" -- shell");
+      process.exitCode = await (await import("../demo/commands.ts")).openShell(host ?? "h1");
+      return;
+    case "stop":
+      requireRoot(" -- stop");
+      return (await import("../demo/run.ts")).removeDemo();
+    default:
+      throw new DemoError(`unknown command ${JSON.stringify(command)}; use off, on, shell or stop`);
+  }
+}
+
+await runTask(usage, main).catch((error: Error) => {
+  console.error(`npm run demo: ${error.message}`);
+  process.exitCode = 1;
+});
+// The balancer and the dashboard end with this process.
+process.exit();
