@@ -21,7 +21,7 @@ export async function skipReason(): Promise<string | undefined> {
   const reason = await labSkipReason();
   if (reason) return reason;
   if (!existsSync(executable)) return "dist/agent is not there; make it with: npm run build";
-  if (!existsSync("/usr/bin/etcdctl")) return "the ride needs Debian's etcdctl (package etcd-client)";
+  if (!existsSync("/usr/bin/etcdctl")) return "needs Debian's etcdctl (package etcd-client)";
   if (!existsSync("/usr/bin/curl")) return "needs curl";
   return undefined;
 }
@@ -124,16 +124,6 @@ export class Cluster {
   /** kill -9 of the agent alone; it is started again. */
   killAgent(host: Host): Promise<void> {
     return serviceOf(host).kill(host);
-  }
-
-  /** The host where the unit runs, once the cluster says that it is active. */
-  runsOn(unit: string, from: Host, except?: Host): Promise<Host> {
-    return until(`${unit} is active${except ? ` elsewhere than on ${except.name}` : ""}`, async () => {
-      const found = (await this.status(from))?.units.find(({ name }) => name === unit);
-      if (found?.active !== "active") return undefined;
-      const host = this.lab.hosts.find(({ machineId }) => machineId === found.machine);
-      return host !== except ? host : undefined;
-    });
   }
 
   /** All logs, for a failed test's report. */

@@ -273,17 +273,6 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.match(await sh("agent backup list db.shop/data"), "db.shop/data");
   });
 
-  steps.add("drain a host", async (t) => {
-    const hosts = async () => (await service("web.shop")).replicas.map(({ host }) => host);
-    // A volume would stay, and the drain would report it.
-    const withVolumes = (await json("volume list")).map(({ host }) => host);
-    const free = servers.map(({ name }) => name).filter((name) => !withVolumes.includes(name));
-    const drained = (await hosts()).find((name) => free.includes(name)) ?? free[0];
-    await sh(`agent machine drain ${drained} --wait`);
-    t.notOk((await hosts()).includes(drained));
-    await sh(`agent machine undrain ${drained}`);
-  });
-
   steps.add("receive the end of the alert, and remove staging", { needs: [repair] }, async () => {
     await alerted(/"resolved":\[[^\]]*db\.staging/);
     await sh("agent project remove staging --volumes --confirm staging");

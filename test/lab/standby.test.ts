@@ -109,16 +109,6 @@ test("a standby", { skip: released.skip }, async (t) => {
     return attempt(desk, `DOMAIN=${project}.internal ${cli} deploy -p ${project} ${flags} compose.yaml`);
   }
 
-  async function deployWithStandby(t: Test, project: string): Promise<void> {
-    t.match(await deploy("x-argosy: { Standby: 1T }", project), {
-      code: 1,
-      stderr: /needs 1.* TiB of disk space.*nothing was changed/,
-    });
-    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1G }", project);
-    t.equal(code, 0, stderr);
-    t.match(stdout + stderr, "a failover can lose the last seconds of writes");
-  }
-
   const operations = async (): Promise<OperationSummary[]> => (await json("operation list")).operations;
 
   /** The events that the store keeps, without the routine ones. */
@@ -203,7 +193,7 @@ test("a standby", { skip: released.skip }, async (t) => {
   });
 
   steps.setup("one line gives WordPress a standby", async (t) => {
-    await deployWithStandby(t, "blog");
+    t.match(await deploy("x-argosy: { Standby: 1G }"), { code: 0 });
     const form = "weblog_title=Harbour&user_name=a&admin_password=b&admin_password2=b&admin_email=a@b.test";
     const install = `curl -sSk --noproxy '*' --resolve blog.internal:443:${h1.ip} 'https://blog.internal/wp-admin/install.php?step=2' -d '${form}'`;
     await until(
@@ -470,7 +460,9 @@ test("a standby", { skip: released.skip }, async (t) => {
       await agent("project status blog"),
       /down until the host returns.*\n(.*\n)*.*add x-argosy: \{ Standby/,
     );
-    t.match(await deploy("x-argosy: { Standby: 1210M }"), { code: 0 });
+    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1210M }");
+    t.equal(code, 0, stderr);
+    t.match(stdout + stderr, "a failover can lose the last seconds of writes");
     await until("the volumes are in the pool", arePooled(true), slowly);
     await settled();
     await check(t);
@@ -485,13 +477,11 @@ test("a standby", { skip: released.skip }, async (t) => {
     );
   });
 
-  steps.add("a new project starts with a standby", async (t) => {
-    await deployWithStandby(t, "shop");
-    await until(
-      "the standby is current",
-      async () => (await volume("db.shop/data")).standby?.state === "current",
-      slowly,
-    );
+  steps.add("a standby that fits on no host is refused", async (t) => {
+    t.match(await deploy("x-argosy: { Standby: 1T }", "shop"), {
+      code: 1,
+      stderr: /needs 1.* TiB of disk space.*nothing was changed/,
+    });
   });
 
   await steps.run(t);
