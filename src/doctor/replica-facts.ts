@@ -13,7 +13,7 @@ import { projectOf } from "../apps/spec/names.ts";
 import { serviceOfName } from "../apps/spec/replica-unit.ts";
 import { errnoOf, messageOf, unlessMissing } from "../base/errors.ts";
 import { errnoName } from "../host/errno.ts";
-import { primaryAddress } from "../host/primary-address.ts";
+import { allInterfaces, primaryAddress } from "../host/primary-address.ts";
 import { readOrEmpty } from "../host/read-file.ts";
 import { cutOffTable } from "../network/core/firewall/service-table.ts";
 import { openLibc } from "../network/host/netlink/libc.ts";
@@ -55,22 +55,36 @@ export async function replicaFacts(
     // The services of other projects may be isolated from it.
     const own = services.filter(({ name }) => projectOf(name) === projectOf(serviceOfName(unit) ?? ""));
     if (own.length === 0) return { unknown: `this host's DNS server has not listed the service of ${unit}` };
-    const targets = serviceTargets(own, units, primaryAddress());
-    const direct = await Promise.all(
-      targets.map(({ backend }) => tcpConnect(backend.address, backend.port, timeoutMs)),
+    const addresses = Object.values(allInterfaces()).flatMap((list = []) =>
+      list.map(({ address }) => address),
     );
-    const [dns, outcomes] = await inNamespace(files.namespace, () =>
+    const targets = serviceTargets(own, { units, primaryAddress: primaryAddress(), addresses });
+    const fromHost = await Promise.all(
+      targets.map(async (target) => {
+        const [direct, outcome] = await Promise.all([
+          connect(target.backend),
+          target.kind === "loopback port" ? connect(target) : null,
+        ]);
+        return { ...target, direct, outcome };
+      }),
+    );
+    const [dns, probes] = await inNamespace(files.namespace, () =>
       Promise.all([
         probeDns(server, `${own[0]!.name}.${serviceDomain}`),
-        Promise.all(targets.map(({ address, port }) => tcpConnect(address, port, timeoutMs))),
+        Promise.all(
+          fromHost.map(async (probe) => ({ ...probe, outcome: probe.outcome ?? (await connect(probe)) })),
+        ),
       ]),
     );
     if (!existsSync(files.address)) return { unknown: `${unit} stopped during the test` };
-    const probes = targets.map((target, at) => ({ ...target, outcome: outcomes[at]!, direct: direct[at]! }));
     return { unit, dns, probes };
   } catch (error) {
     return { unknown: `cannot test from a replica: ${messageOf(error)}` };
   }
+}
+
+function connect({ address, port }: { address: string; port: number }): ReturnType<typeof tcpConnect> {
+  return tcpConnect(address, port, timeoutMs);
 }
 
 /** The DNS server's copy. Unlike the API, it can be read on a worker and without a quorum. */

@@ -49,7 +49,7 @@ export function hasIngressAddress(): boolean {
 }
 
 /** Empty where netlink sockets are forbidden, for example by systemd's RestrictAddressFamilies=. */
-function allInterfaces(): ReturnType<typeof networkInterfaces> {
+export function allInterfaces(): ReturnType<typeof networkInterfaces> {
   try {
     return networkInterfaces();
   } catch {

@@ -354,6 +354,11 @@ const replicas: Check = ({ replica, isSecured }, report) => {
       report.skipped.push(
         `the ${kind} of ${service}, because its replica refuses connections to port ${backend.port}`,
       );
+    else if (kind === "loopback port")
+      report.fail(
+        `this host cannot connect to the ${kind} of ${service}, ${address}:${port}: ${connectionErrors[outcome]}`,
+        `see agent service status ${service}, and allow traffic from this host to ${backend.address}:${backend.port} in the hosts' firewalls${command}`,
+      );
     else
       report.fail(
         `${unit} cannot connect to the ${kind} of ${service}, ${address}:${port}: ${connectionErrors[outcome]}`,
@@ -361,7 +366,9 @@ const replicas: Check = ({ replica, isSecured }, report) => {
       );
   }
   const reached = (kind: string): string => count(probes.filter((probe) => probe.kind === kind).length, kind);
-  return `${unit} reaches DNS, ${reached("virtual IP")} and ${reached("published port")}`;
+  const hasLoopback = probes.some(({ kind }) => kind === "loopback port");
+  const fromHost = hasLoopback ? `; this host reaches ${reached("loopback port")}` : "";
+  return `${unit} reaches DNS, ${reached("virtual IP")} and ${reached("published port")}${fromHost}`;
 };
 
 const ingress: Check = ({ ingress }, report) => {

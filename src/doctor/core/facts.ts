@@ -105,7 +105,8 @@ export interface OverlayPeer {
 }
 
 export interface ServiceTarget {
-  readonly kind: "virtual IP" | "published port";
+  /** A loopback port is tested from the host, because a replica has a loopback address of its own. */
+  readonly kind: "virtual IP" | "published port" | "loopback port";
   readonly service: string;
   readonly address: string;
   readonly port: number;

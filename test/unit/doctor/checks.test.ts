@@ -36,11 +36,12 @@ const web = (ports, port = 0) => ({
   replicas: [{ unit: "web@1.service", addresses: ["10.5.2.2"], ports }],
 });
 const published = { hostPort: 80, port: 8080, protocol: "tcp", localOnly: false };
+const host = { units: [], primaryAddress: "10.0.0.1", addresses: ["127.0.0.1", "10.0.0.1", "192.0.2.1"] };
 const replica = (dns, outcome = "open", direct = "open", service = web([published])) => ({
   replica: {
     unit: "app@1.service",
     dns: { server: "10.5.1.1", name: "web.argosy.internal", error: null, acceptsTcp: true, ...dns },
-    probes: serviceTargets([service], [], "10.0.0.1").map((target) => ({ ...target, outcome, direct })),
+    probes: serviceTargets([service], host).map((target) => ({ ...target, outcome, direct })),
   },
 });
 
@@ -128,6 +129,10 @@ const cases = [
   [replica({ acceptsTcp: false }), { replicas: /^failed.*on TCP port 53/ }],
   [replica({ error: "ENOTFOUND" }), { replicas: /^failed.*cannot resolve web/ }],
   [replica({}, "closed"), { replicas: /^failed.*241.0.0.1:8080: connection refused.*10.0.0.1:80:/s }],
+  [
+    replica({}, "closed", "open", web([{ ...published, address: "127.0.0.1" }])),
+    { replicas: /^failed.*this host cannot connect to the loopback port of web, 127.0.0.1:80: /s },
+  ],
   [replica({}, "closed", "closed"), { replicas: /^skipped.*refuses connections to port 8080/ }],
   [replica({}, "silent", "open", web([{ ...published, protocol: "udp" }], 8080)), {}],
   [
@@ -235,6 +240,17 @@ test("each change of the facts affects only its own checks", async (t) => {
     );
     t.match(Object.fromEntries(texts), expected, name);
   }
+});
+
+test("a published port is tested on the address that it is bound to", async (t) => {
+  const targetsOf = (address?: string): string[] =>
+    serviceTargets([web([{ ...published, address }])], host)
+      .filter(({ kind }) => kind !== "virtual IP")
+      .map(({ kind, address, port }) => `${kind} ${address}:${port}`);
+  t.same(targetsOf(), ["published port 10.0.0.1:80"]);
+  t.same(targetsOf("127.0.0.1"), ["loopback port 127.0.0.1:80"]);
+  t.same(targetsOf("192.0.2.1"), ["published port 192.0.2.1:80"]);
+  t.same(targetsOf("10.0.0.2"), [], "an address of another host");
 });
 
 test("the IDs are stable, also without a configuration", async (t) => {
