@@ -4,7 +4,7 @@
 #   docker run -d --name argosy -v argosy:/data argosy
 #   docker exec argosy agent status
 #
-# For a secured cluster, and for units and the overlay on the host, see "Run in a container" in docs/guide/installation.md.
+# For a secured cluster, and for units and the overlay on the host, see "Run in a container" in docs/reference/platforms.md.
 
 FROM node:20-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends binutils ca-certificates nftables && rm -rf /var/lib/apt/lists/*

@@ -151,7 +151,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   });
   certificateMetrics(metrics.registry, certificateFiles(config));
   const status = new StatusGatherer(
-    { name: config.name, role: config.role, openAddresses: openAddressesOf(config) },
+    { name: config.name, role: config.role, openAddresses: openAddressesOf(config), config },
     {
       kv,
       server,

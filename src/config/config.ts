@@ -82,6 +82,8 @@ export interface AgentConfig {
   readonly agentTtlMs: number;
   readonly metadata: Readonly<Record<string, string>>;
   readonly units: "auto" | "off";
+  /** True if a flag or `agent init` asks for units, so that a host that cannot run them has a problem before one is submitted. */
+  readonly areUnitsRequested: boolean;
   /** Who runs them. auto: systemd where it is process 1, our own supervisor elsewhere. */
   readonly unitDriver: "auto" | "systemd" | "embedded";
   /** Whether units run on when the agent is told to stop, or go to other machines first. */
@@ -147,10 +149,11 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     agentTtlMs: read(flags, "agent-ttl"),
     metadata: parseMetadata(flags.metadata ?? ""),
     units,
+    areUnitsRequested: Boolean(rules.isSecured || flags.units || flags["unit-driver"]),
     unitDriver: read(flags, "unit-driver"),
     fleet,
     onStop: read(flags, "on-stop"),
-    network: parseNetwork(flags),
+    network: parseNetwork(flags, rules),
     cniSocket: parseCniSocket(flags),
     servesDns: read(flags, "dns") && parseCniSocket(flags) !== null,
     servesSkydnsAlone: flags.dns !== undefined || flags["admin-socket"] !== undefined,

@@ -10,8 +10,19 @@ import { parseFirewall } from "./firewall.ts";
 import { type FlagName, type RunFlags, read } from "./flags.ts";
 import { ConfigError } from "./values.ts";
 
+const overlayFlags: readonly FlagName[] = [
+  "network",
+  "network-prefix",
+  "subnet-file",
+  "iface",
+  "iface-regex",
+  "iface-can-reach",
+  "public-ip",
+  "public-ipv6",
+];
+
 /** Throws ConfigError. */
-export function parseNetwork(flags: RunFlags): NetworkFlags {
+export function parseNetwork(flags: RunFlags, { isSecured }: { readonly isSecured?: boolean }): NetworkFlags {
   const usual: NetworkPlace = {
     name: "default",
     prefix: parsePrefix(flags),
@@ -31,6 +42,10 @@ export function parseNetwork(flags: RunFlags): NetworkFlags {
   }
   return {
     mode: isOff ? "off" : "auto",
+    // A secured host always has --iface and --public-ip, also after `agent init --network off`.
+    isRequested: isSecured
+      ? flags.network !== undefined
+      : overlayFlags.some((flag) => flags[flag] !== undefined),
     places: [first, ...others],
     choice: parseChoice(flags),
     publicIps: {

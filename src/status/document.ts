@@ -38,6 +38,8 @@ export interface AgentStatus {
   readonly subnets: readonly SubnetStatus[];
   /** What does not work here now, one line each: "units are off: no systemd". */
   readonly problems: readonly string[];
+  /** Why this host runs no units or has no overlay, where that is not a problem. Absent from older releases. */
+  readonly off?: { readonly units?: string; readonly network?: string };
   /** `problems` and `warnings` with their advice in a field of its own. Absent from older releases. */
   readonly findings?: { readonly problems: readonly Problem[]; readonly warnings: readonly Problem[] };
 }

@@ -34,6 +34,7 @@ interface StatusOptions {
   readonly name: string;
   readonly role: "server" | "worker";
   readonly openAddresses?: readonly string[];
+  readonly config?: Pick<AgentConfig, "units" | "areUnitsRequested" | "network">;
 }
 
 type Probe = (clientUrls: readonly string[]) => Promise<boolean | null>;
@@ -69,11 +70,13 @@ interface StatusModules {
 export class StatusGatherer implements StatusSource {
   readonly #self: Pick<StatusOptions, "name" | "role">;
   readonly #openAddresses: readonly string[];
+  readonly #config: StatusOptions["config"];
   readonly #modules: StatusModules;
 
-  constructor({ name, role, openAddresses = [] }: StatusOptions, modules: StatusModules) {
+  constructor({ name, role, openAddresses = [], config }: StatusOptions, modules: StatusModules) {
     this.#self = { name, role };
     this.#openAddresses = openAddresses;
+    this.#config = config;
     this.#modules = modules;
   }
 
@@ -92,6 +95,13 @@ export class StatusGatherer implements StatusSource {
       this.#modules.security?.status(),
       this.#warnings(signal),
     ]).catch(throwExplained);
+    const off: { units?: string; network?: string } = {};
+    if (this.#config?.units === "off") off.units = "disabled by --units off";
+    if (this.#config?.network.mode === "off") off.network = "disabled by --network off";
+    const driverProblem = isOwnHostOnly ? null : this.#modules.units?.problem;
+    const areUnitsWanted = this.#config?.areUnitsRequested || units.units.length > 0;
+    if (driverProblem && areUnitsWanted) problems.push(problemIn("units", driverProblem));
+    else if (driverProblem) off.units = driverProblem;
     problems.push(...(secured?.problems ?? []).map(problemOfText));
     const passProblem = this.#modules.pass?.problem;
     if (passProblem) problems.push(problemIn("units", passProblem));
@@ -108,6 +118,7 @@ export class StatusGatherer implements StatusSource {
     for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
       if (isWanted && problem !== null)
         problems.push(problemIn(name === "default" ? "network" : `network ${name}`, problem));
+      else if (problem !== null && name === "default") off.network = problem;
     if (this.#modules.dns?.problem) problems.push(problemIn("DNS server", this.#modules.dns.problem));
     const balancer = this.#modules.balancer?.report;
     if (balancer?.problem) problems.push(problemIn("service balancer", balancer.problem));
@@ -152,6 +163,7 @@ export class StatusGatherer implements StatusSource {
             self: lease.self,
           }),
         ),
+      off,
       problems: [...distinct.keys()],
       findings: { problems: [...distinct.values()], warnings },
     };
@@ -253,7 +265,6 @@ export class StatusGatherer implements StatusSource {
   async #unitStatus(problems: Problem[]): Promise<UnitsPart> {
     const units = this.#modules.units;
     if (!units) return unitsUnavailable;
-    if (units.problem) problems.push(problemIn("units", units.problem));
     try {
       const { problem, ...status } = await units.status();
       if (problem) problems.push(problemIn("units", problem));

@@ -109,6 +109,12 @@ export const status: Schema<AgentStatus> = object(
       }),
     ),
     problems: list(text("units are off: no systemd")),
+    off: optional(
+      object({
+        units: optional(text("disabled by --units off")),
+        network: optional(text("disabled by --network off")),
+      }),
+    ),
     findings: optional(object({ problems, warnings: problems })),
   },
   "Status",

@@ -50,6 +50,10 @@ test("the image's default command publishes no open store", { skip }, async (t) 
 
   await start("plain");
   t.match(await host.must("podman exec plain agent get greeting"), "hello");
+  const status = await until("the status has no problem", () =>
+    host.must("podman exec plain agent status --check-all").catch(() => null),
+  );
+  t.match(status, /^units are off .*--units off\nthe overlay network is off .*CAP_NET_ADMIN/m);
   const listeners = (await host.must("ss -Hltn | awk '{ print $4 }'")).trim().split("\n");
   t.ok(listeners.includes("127.0.0.1:2379"));
   t.strictSame(
@@ -62,6 +66,9 @@ test("the image's default command publishes no open store", { skip }, async (t) 
   const init = `init --no-service --data-dir /data --advertise ${host.ip} --network off`;
   await host.must(`podman run --rm ${shared} -v secured:/data argosy ${init}`);
   await start("secured");
+  await until("a secured cluster without an overlay has no problem", async () => {
+    return (await host.exec("podman exec secured agent status --check-all")).code === 0;
+  });
   const curl = (path, flags = "") =>
     host.must(
       `curl -sk --noproxy '*' -o /dev/null -w '%{http_code}' ${flags} https://${host.ip}:2379${path}`,

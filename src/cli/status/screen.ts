@@ -9,7 +9,7 @@ import { historyCells, historyHeader } from "../unit/history.ts";
 
 /** A paragraph about the cluster, then one table each; a part that has nothing says so in one line. */
 export function screen(status: AgentStatus, found: readonly ClusterProblem[] = []): string {
-  const { self, cluster } = status;
+  const { self, cluster, off = {} } = status;
   const leader = status.members.find((member) => member.leader);
   const leads = leader ? leader.name || leader.id : (cluster.leader ?? "none");
   const head = [
@@ -19,6 +19,8 @@ export function screen(status: AgentStatus, found: readonly ClusterProblem[] = [
       ? "cluster status unavailable"
       : `cluster ${cluster.id}, leader ${leads}, term ${cluster.term}, revision ${cluster.revision}`,
     ...memoryLine(status),
+    ...(off.units ? [`units are off on this host: ${off.units}`] : []),
+    ...(off.network ? [`the overlay network is off on this host: ${off.network}`] : []),
     ...problemLines(status, found).map((problem) => `problem: ${problem}`),
   ]
     .map(printable)

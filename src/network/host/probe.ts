@@ -67,7 +67,7 @@ export async function probeNetwork(
 }
 
 /** Reads the effective capabilities of this process. Where /proc does not tell, the first change will. */
-function mayAdminister(): boolean {
+export function mayAdminister(): boolean {
   try {
     const match = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"));
     return match === null || ((BigInt(`0x${match[1]}`) >> capNetAdmin) & 1n) === 1n;

@@ -206,8 +206,11 @@ class Network implements NetworkModule {
   }
 
   #report(kind: "store" | "config" | "lease", problem: string | null): void {
-    if (problem !== null && problem !== this.#problems[kind] && !this.#preparation.isProgress(problem))
-      this.#modules.logger.warn({ problem }, "network problem detected");
+    if (problem !== null && problem !== this.#problems[kind] && !this.#preparation.isProgress(problem)) {
+      if (kind === "config" && !this.#isWanted)
+        this.#modules.logger.info({ reason: problem }, "waiting for a network configuration");
+      else this.#modules.logger.warn({ problem }, "network problem detected");
+    }
     this.#problems[kind] = problem;
   }
 

@@ -3,10 +3,12 @@
 import type { TunnelStatistics } from "../core/udp-tunnel/counters.ts";
 import { probeNetwork } from "../host/probe.ts";
 import { Firewall } from "./firewall.ts";
+import { NetworkKeys } from "./keys.ts";
 import type { NetworkModule, NetworkStatus } from "./module.ts";
 import type { NetworkModules, NetworkOptions } from "./network.ts";
 import { startNetworks } from "./networks.ts";
 import type { NetworkFlags } from "./options.ts";
+import { StoreView, type StoreViewSink } from "./store-view.ts";
 
 export interface OpenNetwork extends NetworkModule {
   /** What the tunnels of the udp backend count, by device. */
@@ -19,10 +21,7 @@ export async function openNetwork(
   modules: Omit<NetworkModules, "kernel" | "firewall">,
 ): Promise<OpenNetwork> {
   const verdict = await probeNetwork(options, modules);
-  if (!verdict.ok) {
-    modules.logger.warn({ problem: verdict.problem }, "overlay network disabled");
-    return absentNetwork(verdict.problem);
-  }
+  if (!verdict.ok) return unavailableNetwork(verdict.problem, options, modules);
   const { kernel, tunnels, prepare } = verdict;
   const firewall = new Firewall(options.firewall, {
     ...modules,
@@ -45,6 +44,43 @@ export async function openNetwork(
       firewall.close();
       await kernel.close();
     },
+  };
+}
+
+/** The network of a host that cannot run one. It is wanted only if a flag asks for it or the store has a configuration. */
+export function unavailableNetwork(
+  problem: string,
+  options: Pick<NetworkFlags, "isRequested" | "places"> & Pick<NetworkOptions, "restrictsIngress">,
+  modules: Pick<NetworkModules, "kv" | "clock" | "logger">,
+): OpenNetwork {
+  const { logger } = modules;
+  const absent = absentNetwork(problem);
+  const warn = (): void => logger.warn({ problem }, "overlay network disabled");
+  if (options.isRequested) {
+    warn();
+    return absent;
+  }
+  logger.info({ reason: problem }, "overlay network disabled");
+  /** Null until the store has been read. */
+  let isConfigured: boolean | null = null;
+  const sink: StoreViewSink = {
+    configured(text) {
+      if (text !== null && !isConfigured) warn();
+      isConfigured = text !== null;
+    },
+    leased() {},
+    rotated() {},
+    setBack() {},
+    problem() {},
+  };
+  const lifetime = new AbortController();
+  const keys = new NetworkKeys(options.places[0].prefix);
+  new StoreView({ keys }, { logger, sink }).follow(lifetime.signal, modules);
+  return {
+    ...absent,
+    // `agent init` stores a configuration by default, so a secured host expects one.
+    status: () => ({ ...absent.status(), isWanted: isConfigured ?? Boolean(options.restrictsIngress) }),
+    close: async () => lifetime.abort(),
   };
 }
 

@@ -14,6 +14,8 @@ export interface NetworkPlace {
 
 export interface NetworkFlags {
   readonly mode: "auto" | "off";
+  /** True if a flag asks for an overlay, so that a host that cannot run one has a problem before one is configured. */
+  readonly isRequested: boolean;
   /** At least one, also where the overlay is off: others' configuration can be read and written here all the same. */
   readonly places: readonly [NetworkPlace, ...NetworkPlace[]];
   readonly choice: ExternalChoice;
