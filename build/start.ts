@@ -5,6 +5,8 @@
 import { spawn } from "node:child_process";
 import process from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
+import { mayAdminister } from "../src/network/host/probe.ts";
+import type { AgentStatus } from "../src/status/document.ts";
 import { root } from "./platform.ts";
 import { bringUpToDate } from "./up-to-date.ts";
 
@@ -22,9 +24,12 @@ if (process.argv.length === 2 && (await fetch(`${endpoint}/version`).catch(() =>
   );
   process.exit(1);
 }
+// Only root can manage systemd's units, but any user can run the embedded supervisor.
+const defaults = process.getuid?.() === 0 ? {} : { AGENT_UNIT_DRIVER: "embedded" };
 // A process group of its own, so that Ctrl-C reaches it once, through us, and not a second time from the terminal.
 const agent = spawn(`${root}dist/agent`, ["run", ...process.argv.slice(2)], {
   cwd: root,
+  env: { ...defaults, ...process.env },
   stdio: "inherit",
   detached: true,
 });
@@ -52,24 +57,44 @@ function forwardSignals(): void {
   }
 }
 
+/** Null until the agent knows whether it can run units. */
+async function settledStatus(): Promise<AgentStatus | null> {
+  const response = await fetch(`${endpoint}/argosy/v1/status`, { signal: ended.signal });
+  if (!response.ok) return null;
+  const status = (await response.json()) as AgentStatus;
+  const cannotRunUnits = status.off?.units || status.problems.length > 0;
+  return status.machines.length > 0 || (cannotRunUnits && status.unavailable?.length === 0) ? status : null;
+}
+
 async function hint(): Promise<void> {
-  for (const deadline = performance.now() + 30_000; performance.now() < deadline; await delay(50)) {
+  for (const deadline = performance.now() + 30_000; performance.now() < deadline; await delay(100)) {
+    const status = await settledStatus().catch(() => null);
     if (ended.signal.aborted) return;
-    const answer = await fetch(`${endpoint}/version`, { signal: ended.signal }).catch(() => undefined);
-    if (answer?.ok !== true) continue;
-    if (ended.signal.aborted) return;
-    console.log(
-      [
-        "",
-        `The agent is listening on ${endpoint} and stores its data in ./data. Press Ctrl-C to stop it. In another terminal, try:`,
-        "",
-        "  dist/agent status                             members, machines, units, subnets",
-        "  ETCDCTL_API=3 etcdctl put greeting hello      (Debian: apt-get install etcd-client)",
-        "  ETCDCTL_API=3 etcdctl get greeting",
-        `  curl ${endpoint}/version`,
-        "",
-      ].join("\n"),
-    );
-    return;
+    if (status)
+      return console.log(hintText({ runsUnits: status.machines.length > 0, runsOverlay: mayAdminister() }));
   }
+}
+
+function hintText({ runsUnits, runsOverlay }: { runsUnits: boolean; runsOverlay: boolean }): string {
+  const units = `Run a unit, and read its output:
+  dist/agent unit start examples/hello.service
+  dist/agent logs hello.service`;
+  const overlay = `Create a VXLAN overlay. This enables IP forwarding and adds the device flannel.1 and firewall rules, which stay until a reboot:
+  dist/agent net config set '{"Network":"10.5.0.0/16"}'
+  dist/agent net status`;
+  return `
+The agent is listening on ${endpoint} and stores its data in ./data. Press Ctrl-C to stop it. In another terminal, try:
+
+Store a key:
+  dist/agent put greeting hello
+  dist/agent get greeting
+
+${runsUnits ? units : "This agent cannot run units; dist/agent status says why."}
+
+${runsOverlay ? overlay : "The overlay network is off, because it requires root (CAP_NET_ADMIN)."}
+
+Show the status, and read the key through the HTTP API:
+  dist/agent status
+  curl ${endpoint}/v3/kv/range -d '{"key":"Z3JlZXRpbmc="}'
+`;
 }
