@@ -8,7 +8,7 @@ import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { importImage } from "./podman.ts";
-import { run } from "./secured-hosts.ts";
+import { passesChecks, run } from "./secured-hosts.ts";
 import { allowSsh, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
 
@@ -62,6 +62,7 @@ test("examples", { skip }, async (t) => {
 
   const notes = steps.add("notes keeps its rows through a migration and new code", async (t) => {
     t.match(await shell(scriptOf("notes")), 'added\n[{"id":1,"text":"hello"}]');
+    await passesChecks(h1);
     h1.write("/root/notes/app/migrations/002-done.sql", "alter table notes add done boolean default false;");
     edit("notes/app/web.py", '"added', '"stored');
     await redeploy("notes");
@@ -83,6 +84,7 @@ test("examples", { skip }, async (t) => {
     await shell(scriptOf("prometheus"));
     t.match(await curl(`-i ${url}`), /^HTTP\S+ 401/);
     await scraped("notes");
+    await passesChecks(h1);
     t.equal(await query("sum(notes_added_total)"), "1");
     edit("prometheus/prometheus.yml", "job_name: notes", "job_name: renamed");
     await redeploy("prometheus");
@@ -94,6 +96,7 @@ test("examples", { skip }, async (t) => {
     await shell(scriptOf("wordpress"));
     const form = "weblog_title=Harbour&user_name=a&admin_password=b&admin_password2=b&admin_email=a@b.test";
     t.match(await curl(`'https://blog.internal/wp-admin/install.php?step=2' -d '${form}'`), "Success!");
+    await passesChecks(h1);
     await shell("agent exec -n wordpress -- sh -c 'echo kept >wp-content/uploads/file.txt'");
     edit("wordpress/compose.yaml", "    depends_on:", "    scale: 2\n    depends_on:");
     await redeploy("wordpress");
@@ -143,6 +146,7 @@ test("examples", { skip }, async (t) => {
     await runJob("production", "ci");
     await runJob("preview", "previews");
     t.equal(await curl("--resolve pr-7.internal:443:127.0.0.1 https://pr-7.internal"), "Hello");
+    await passesChecks(h1);
     t.match(await as("ci", "agent backup run"), "site.shop/data");
     t.match(await as("previews", "agent project status pr-7 -o json"), "expiresAt");
     await t.rejects(

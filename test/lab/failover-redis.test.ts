@@ -2,7 +2,7 @@
 import tap, { test } from "tap";
 import { commandsOf, FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
 import { Lab, until } from "./hosts.ts";
-import { attempt } from "./secured-hosts.ts";
+import { attempt, passesChecks } from "./secured-hosts.ts";
 
 tap.setTimeout(1_200_000);
 
@@ -20,6 +20,7 @@ test("Redis with Sentinel", { skip: (await failoverSkipReason()) ?? false }, asy
   await cluster.create("redis");
   await cluster.shell(commandsOf("Run Redis"));
   await responds("redis", "set before 1\nwait 2 0\n", "OK\n2\n");
+  await passesChecks(...cluster.servers);
 
   const first = await cluster.primary("redis.cache");
   const { slot } = (await cluster.replicas("redis.cache")).find(({ host }) => host === first.name)!;

@@ -12,7 +12,7 @@ import { commandsOf, FailoverCluster, failoverSkipReason } from "./failover-clus
 import { sharedPath } from "./host-script.ts";
 import { Lab } from "./hosts.ts";
 import { imagesSkipReason } from "./images.ts";
-import { call } from "./secured-hosts.ts";
+import { call, passesChecks } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
 tap.setTimeout(2_400_000);
@@ -106,6 +106,7 @@ test("failover", { skip: released.skip }, async (t) => {
       "0",
       "no database depends on a version of glibc's collations",
     );
+    await passesChecks(...servers);
   });
 
   steps.add("another major version of PostgreSQL does not start on the volume", (t) =>

@@ -5,7 +5,7 @@ import { skipReason } from "./cluster.ts";
 import { formCluster } from "./dashboard-cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
-import { attempt, copy, run } from "./secured-hosts.ts";
+import { attempt, copy, passesChecks, run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
 tap.setTimeout(1_200_000);
@@ -122,6 +122,7 @@ test("last night", { skip }, async (t) => {
         .concat("HealthyFor=200ms\n"),
     );
     await run(h1, deploy);
+    await passesChecks(h1);
     const deployAs = (user: string, script: string) => {
       outside.write("/root/site.service", site(script));
       return as(user, `deploy -p blog site.service --endpoint https://${h3.ip}:2379`);

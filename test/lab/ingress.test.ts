@@ -9,7 +9,7 @@ import { readQuickStart } from "../support/drill/page.ts";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, type Spawned, stockRootSkipReason, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
-import { attempt, call, run, statusOf } from "./secured-hosts.ts";
+import { attempt, call, passesChecks, run, statusOf } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 import { clearLog, requestsOn } from "./traffic.ts";
 
@@ -150,6 +150,9 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
       const typed = command.replace(/(?<=join )TOKEN(\d)/, (_, number) => tokens[number - 1]);
       outputs.push(await run(lab.host(host), `export CURL_CA_BUNDLE=${roots}\n${typed}`));
       if (command.startsWith("agent token")) tokens.push(outputs.at(-1));
+      // Each section of the README ends with one of these commands.
+      if (command.startsWith("curl http:")) await passesChecks(h1);
+      if (/^(agent service rebalance|curl https:)/.test(command)) await passesChecks(...servers);
     }
     t.match(outputs[3], "Welcome to nginx!", "one host serves the fourth command");
     t.match(outputs.at(-2), /^web\.shop: https:\/\/shop\.example\.com, certificate /m);

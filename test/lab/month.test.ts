@@ -14,7 +14,7 @@ import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
 import { laptopSkipReason, setUpLaptop, withClient } from "./laptop.ts";
 import { s3SkipReason, startS3, useCheapKeysInBucket } from "./s3.ts";
-import { call, run } from "./secured-hosts.ts";
+import { call, passesChecks, run } from "./secured-hosts.ts";
 import { allowSsh, sshCounts, sshdSkipReason } from "./sshd.ts";
 import { Steps } from "./steps.ts";
 import { clearLog, requestsOn } from "./traffic.ts";
@@ -127,6 +127,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.equal((await fetch("shop", "/users")).stdout, "0 users", "the migration has run");
     t.match(await sh("agent exec web -- python -m django check --deploy"), "no issues");
     t.notMatch(await sh("agent secret list"), "token", "the build secret stays on the laptop");
+    await passesChecks(...servers);
+    await sh("agent status --check-all");
   });
 
   steps.add("open the dashboard", async (t) => {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { dirname } from "node:path";
+import type { CheckResult } from "../../src/doctor/core/checks.ts";
 import { identityOf } from "../../src/trust/core/identity.ts";
 import { trustPrefix } from "../../src/trust/core/records.ts";
 import { issue, newKeyPair } from "../../src/trust/host/ca.ts";
@@ -79,6 +80,34 @@ export function isHealthy(host: Host) {
     const { cluster, problems } = await call(host, "/argosy/v1/status");
     return cluster.leader !== null && problems.length === 0;
   });
+}
+
+/** These checks of `agent doctor` measure the test machine, whose disk may really be slow or full. */
+const machineChecks = ["fsync", "disk"];
+
+/** Waits until `agent status --check-all` passes on the first of these servers, and `agent doctor` on each. */
+export async function passesChecks(...servers: readonly Host[]): Promise<void> {
+  let failures: string[] = [];
+  const passes = async (): Promise<boolean> => {
+    const { code, stderr } = await attempt(servers[0]!, "agent status --check-all");
+    const found = await Promise.all(servers.map(doctorFailures));
+    failures = [...(code === 0 ? [] : [stderr]), ...found.flat()];
+    return failures.length === 0;
+  };
+  await until("agent status --check-all and agent doctor pass", passes, { everyMs: 1000 }).catch(
+    (cause: unknown) => {
+      throw new Error(`the checks fail:\n${failures.join("\n")}`, { cause });
+    },
+  );
+}
+
+async function doctorFailures(host: Host): Promise<string[]> {
+  const { stdout, stderr } = await attempt(host, "agent doctor -o json");
+  if (stdout === "") return [`${host.name}: ${stderr}`];
+  const { checks } = JSON.parse(stdout) as { checks: CheckResult[] };
+  return checks
+    .filter(({ id, status }) => status === "failed" && !machineChecks.includes(id))
+    .flatMap(({ id, findings }) => findings.map(({ problem }) => `${host.name}: ${id}: ${problem}`));
 }
 
 /** Everything that `agent init` or `agent join` may install on a host. */
