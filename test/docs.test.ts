@@ -121,3 +121,7 @@ test("the changelog has fewer than 2,000 words", async (t) => {
   const words = read("CHANGELOG.md").trim().split(/\s+/).length;
   t.ok(words < 2000, `it has ${words} words; of earlier releases, keep only the security fixes`);
 });
+
+test("the README is short", async (t) => {
+  t.ok(read("README.md").split("\n").length < 130, "it has fewer than 130 lines");
+});
