@@ -8,7 +8,7 @@ import { exemptions } from "./edits/exemptions.ts";
 import { nextFault } from "./edits/generator.ts";
 import { Model } from "./edits/model.ts";
 import { simulate } from "./edits/simulate.ts";
-import type { Command, ComposeFile, Service, Step } from "./edits/steps.ts";
+import type { Command, ComposeFile, Fault, Service, Step } from "./edits/steps.ts";
 
 function service(name: string, volumes: string[], more: Partial<Service> = {}): Service {
   const mounts = volumes
@@ -34,6 +34,19 @@ const scale = (name: string, replicas: number): Command => ({
 const project = (verb: "stop" | "start" | "rollback"): Command => ({
   type: `project ${verb}`,
   project: "shop",
+});
+const backUp = (volume: string): Command => ({ type: "backup", volume });
+const restore = (volume: string, copy: "backup" | number = "backup"): Command => ({
+  type: "restore",
+  volume,
+  copy,
+});
+const newLeader = (when: Partial<Fault>): Fault => ({
+  type: "leader change",
+  host: "h1",
+  afterMs: 0,
+  forMs: 0,
+  ...when,
 });
 const withImageVolume = service("web", [], { hasImageVolume: true });
 const drain: Command = { type: "drain", host: "h1" };
@@ -236,6 +249,28 @@ const regressions: Record<string, (Command | Step)[]> = {
     deployAs({ project: null, directory: "new/app" }, cron),
   ],
   "the first slot returns to a drained host": [deploy(db), drain, scale("db", 0), scale("db", 2)],
+  "a replica stays stopped while a new leader repeats its restore": [
+    deploy({ ...twoWebs, port: 9000 }),
+    {
+      command: backUp("web.shop/uploads@2"),
+      fault: { type: "partition", host: "h1", afterMs: 52, forMs: 90_000 },
+    },
+    { command: restore("web.shop/uploads@2"), fault: newLeader({ afterMs: 28 }) },
+  ],
+  "a replica stays stopped while a new leader waits for a lost host": [
+    deploy({ ...cron, replicas: 2 }, service("worker", ["data:/a"])),
+    backUp("cron.shop/uploads"),
+    {
+      command: { type: "drain", host: "h2" },
+      fault: { type: "power loss", host: "h3", afterMs: 408, forMs: 90_000 },
+    },
+    { command: restore("cron.shop/uploads"), fault: newLeader({ afterWrites: 7 }) },
+  ],
+  "a replica stays stopped while a new leader repeats its return to a kept copy": [
+    deploy(cron),
+    { type: "move", volume: "cron.shop/uploads", to: "h4" },
+    { command: restore("cron.shop/uploads", 1), fault: newLeader({ afterMs: 74 }) },
+  ],
   "an advised move avoids a drained host": [
     deploy(service("db", ["data:/a"]), web),
     drain,

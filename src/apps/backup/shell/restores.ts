@@ -208,7 +208,7 @@ export class VolumeRestore {
   #addPart(decide: (cluster: Cluster) => RestorePlan): Promise<unknown> {
     const operation = this.#operation;
     let plan: RestorePlan;
-    const record: TaskRecorder = ({ cluster, write }, task) => {
+    const save: TaskRecorder["save"] = ({ cluster, write }, task) => {
       operation.signal.throwIfAborted();
       const first = plan.volumes[0]!;
       if (this.#isInherited && operation.record.request.live.includes(first.machine))
@@ -223,7 +223,7 @@ export class VolumeRestore {
       const backups = [...this.#result.backups, ...plan.backups.map(backupView)];
       operation.save(write, { parts: [...this.#result.parts, part], backups }, ...planLines(plan, task.host));
     };
-    return this.#startTask(({ cluster }) => (plan = decide(cluster)), record);
+    return this.#startTask(({ cluster }) => (plan = decide(cluster)), { save });
   }
 
   #startTask(choose: TaskRequest["choose"], record: TaskRecorder): Promise<unknown> {

@@ -4,6 +4,7 @@
  *     copying ─► stopping ─► finishing ─► done
  *        └──────────┴───────────┴───────► failed
  *
+ * A task that replaces an interrupted one begins at `stopping` if that one had stopped the replicas.
  * Only `commit` changes which data a volume has, so a task that fails at any point leaves the old data in use.
  */
 
@@ -18,6 +19,7 @@ import type { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Write } from "../../services/core/writes.ts";
 import { conflict } from "../../spec/errors.ts";
 import {
+  isHeld,
   isHostPath,
   isRunning,
   type Place,
@@ -58,6 +60,12 @@ export function replacesData(kind: TaskKind): boolean {
   return kind !== "export" && kind !== "remove";
 }
 
+/** True if the task has stopped the replicas, and the data that it installs would lack whatever they wrote after another start. */
+export function mustStayStopped(volume: Volume): boolean {
+  const kind = volume.task?.kind;
+  return isHeld(volume) && (kind === "restore" || kind === "reset" || kind === "failover");
+}
+
 export function assertNoTask(volumes: readonly Volume[], kind: TaskKind): void {
   for (const volume of volumes) {
     const id = volumeId(volume);
@@ -90,7 +98,7 @@ export function begin(
   volumes: readonly Volume[],
   kind: TaskKind,
   to: string,
-  inTurn = false,
+  { inTurn = false, phase = "copying" }: { inTurn?: boolean | undefined; phase?: TaskPhase } = {},
 ): Volume[] {
   assertNoTask(volumes, kind);
   const { wallMs } = cluster;
@@ -98,7 +106,7 @@ export function begin(
   const task: Task = {
     id,
     kind,
-    phase: "copying",
+    phase,
     to,
     startedAt: wallMs,
     problem: null,

@@ -103,6 +103,17 @@ export interface TaskProgress {
 
 export const noTask: TaskProgress = { task: null, attempts: [] };
 
+/** The part of an operation's result whose current task is the volume's. A restore of volumes has one part for each replica. */
+export function progressOn(
+  { id, task }: { readonly id: string; readonly task: { readonly id: number } | null },
+  operationResult: unknown,
+): TaskProgress | undefined {
+  const result = operationResult as (TaskProgress & { parts?: TaskProgress[] }) | null;
+  return [...(result?.parts ?? []), result ?? noTask].find(
+    (each) => each.task?.task === task?.id && each.task?.volumes.includes(id),
+  );
+}
+
 export interface VolumeMove {
   readonly volume: string;
   /** Null if it has not moved. */

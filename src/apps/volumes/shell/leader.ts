@@ -1,6 +1,6 @@
 /**
  * Runs the tasks on volumes while this agent leads. A task is not resumed after a change of leader: the next one records it as failed,
- * which restarts its replicas on the old data. Its operation then starts another (task-operation.ts).
+ * and its operation starts another (task-operation.ts). If the replicas must stay stopped, one transaction does both.
  */
 
 import { AgentError, messageOf } from "../../../base/errors.ts";
@@ -9,6 +9,7 @@ import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
+import { isActive } from "../../operations/core/records.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
@@ -42,10 +43,11 @@ import {
   type Change,
   commit,
   fail,
+  mustStayStopped,
   replacesData,
   volumeLimits,
 } from "../core/tasks.ts";
-import { leaderChangedProblem, type TaskStart } from "../core/views.ts";
+import { leaderChangedProblem, progressOn, type TaskStart } from "../core/views.ts";
 import type { Directory, Transfer, VolumeHosts } from "./ports.ts";
 
 export interface VolumeModules {
@@ -66,8 +68,13 @@ export interface RunningTask extends Transfer {
   stopReplicas(): Promise<void>;
 }
 
-/** Adds to the transaction that records a task. It is not called for a dry run. */
-export type TaskRecorder = (change: Change, task: TaskStart) => void;
+/** Connects a task to its operation. */
+export interface TaskRecorder {
+  /** The operation's previous attempt, which a change of leader has interrupted. */
+  readonly replaces?: TaskStart | null;
+  /** Adds to the transaction that records the task. It is not called for a dry run. */
+  save(change: Change, task: TaskStart): void;
+}
 
 export interface TaskRequest {
   readonly record?: TaskRecorder;
@@ -240,15 +247,20 @@ export class VolumeLeader {
   async start(request: TaskRequest, procedure: (task: RunningTask) => Promise<void>): Promise<TaskStart> {
     const { kind, dryRun, choose } = request;
     const own: OwnTask = { volumes: [], bytes: 0, ended: new AbortController() };
+    let interrupted: Volume[] = [];
     const decide = (change: Change): TaskStart => {
-      const { volumes, to, inTurn } = choose(change);
+      const { volumes: chosen, to, inTurn } = choose(change);
+      interrupted = this.#orphansOf(request.record?.replaces);
+      fail(change, interrupted, leaderChangedProblem);
+      const volumes = chosen.map((volume) => change.records.current(volume) ?? volume);
+      const phase = interrupted.some(mustStayStopped) ? "stopping" : "copying";
       assertNoTask(volumes, kind);
       if (kind !== "remove" && kind !== "failover") assertNotPaused(volumes, change.cluster);
       if (replacesData(kind)) this.#assertUpgraded(to, change.cluster);
       if (dryRun) change.records.changed.clear();
-      own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, inTurn);
+      own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, { inTurn, phase });
       const start = startOf(request, own.volumes, to, change.cluster);
-      if (!dryRun) request.record?.(change, start);
+      if (!dryRun) request.record?.save(change, start);
       return start;
     };
     if (this.#tasks.size >= volumeLimits.runningTasks)
@@ -259,6 +271,7 @@ export class VolumeLeader {
       this.#tasks.delete(own);
       throw error;
     });
+    this.#deleteStaged(interrupted);
     if (!dryRun) void this.#run(own, procedure).finally(() => this.#tasks.delete(own));
     return start;
   }
@@ -290,11 +303,34 @@ export class VolumeLeader {
     );
   }
 
-  /** Ends the tasks of earlier leaders, and any whose first write succeeded without a response. */
+  /** True for the task of an earlier leader, and for one whose first write succeeded without a response. */
+  isOrphan(volume: Volume): boolean {
+    return isRunning(volume.task) && !this.#taskOn(volume);
+  }
+
+  #orphansOf(attempt: TaskStart | null | undefined): Volume[] {
+    const isPart = (volume: Volume): boolean =>
+      volume.task?.id === attempt?.task && attempt!.volumes.includes(volumeId(volume));
+    return attempt
+      ? this.cluster.catalog.allVolumes().filter((each) => isPart(each) && this.isOrphan(each))
+      : [];
+  }
+
+  /** Ends an interrupted attempt that its operation does not repeat, which restarts the replicas. */
+  async abandon(attempt: TaskStart): Promise<void> {
+    const volumes = this.#orphansOf(attempt);
+    if (volumes.length > 0) await this.#fail(volumes, leaderChangedProblem);
+  }
+
+  /** Leaves a task to its operation if the replicas must stay stopped until the next attempt. */
   async failOrphans(): Promise<void> {
+    const operations = this.controller.operations.all().filter(isActive);
+    const awaitsAttempt = (volume: Volume): boolean =>
+      mustStayStopped(volume) &&
+      operations.some(({ result }) => progressOn({ id: volumeId(volume), task: volume.task }, result));
     const orphans = this.cluster.catalog
       .allVolumes()
-      .filter((volume) => isRunning(volume.task) && this.bytesOf(volume) === null);
+      .filter((volume) => this.isOrphan(volume) && !awaitsAttempt(volume));
     for (const volumes of Map.groupBy(orphans, ({ task, machine }) => `${task!.id} ${machine}`).values())
       await this.#fail(volumes, leaderChangedProblem);
   }

@@ -150,7 +150,7 @@ export class VolumeOperations {
   /** Records the operation together with its first task. */
   async #begin(id: string, request: Command, user: string | undefined, grant?: Grant): Promise<TaskStart> {
     let operation: number | undefined;
-    const start = await this.#start(id, request, ({ write, cluster }, task) => {
+    const save: TaskRecorder["save"] = ({ write, cluster }, task) => {
       const [project, ...others] = new Set(task.volumes.map(projectOfVolume));
       operation = this.leader.controller.operations.begin<Command, TaskProgress>(write, {
         kind: request.kind,
@@ -161,7 +161,8 @@ export class VolumeOperations {
         request,
         result: { task, attempts: [task.task!] },
       });
-    });
+    };
+    const start = await this.#start(id, request, { save });
     return { ...start, ...(operation && { operation }) };
   }
 

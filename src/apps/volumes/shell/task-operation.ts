@@ -1,8 +1,9 @@
 /** Runs a task on volumes as a step of an operation. A task that a change of leader has aborted is started again. */
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { conflict } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
 import { isLive } from "../core/groups.ts";
+import { mustStayStopped } from "../core/tasks.ts";
 import { leaderChangedProblem, phaseText, type TaskProgress, type TaskStart } from "../core/views.ts";
 import type { TaskRecorder, VolumeLeader } from "./leader.ts";
 
@@ -19,22 +20,28 @@ export async function finishTask(
   leader: VolumeLeader,
   start: (record: TaskRecorder) => Promise<unknown>,
 ): Promise<TaskStart> {
-  const record: TaskRecorder = ({ write }, task) => {
+  const save: TaskRecorder["save"] = ({ write }, task) => {
     operation.signal.throwIfAborted();
     const { attempts } = operation.record.result;
     const lines =
       attempts.length > 0 ? [`${task.volumes.join(", ")}: the leader changed; starting again`] : [];
     operation.save(write, { task, attempts: [...attempts, task.task!] }, ...lines);
   };
-  if (!operation.record.result.task) await start(record);
+  if (!operation.record.result.task) await start({ save });
   for (;;) {
     const { task, attempts } = operation.record.result;
     const { problem } = await operation.untilDone(() => followTask(task!, operation, leader));
     if (problem === null) return task!;
-    operation.signal.throwIfAborted();
-    if (problem !== leaderChangedProblem || attempts.length >= attemptsMax) throw conflict(problem);
-    await awaitSource(task!, operation, leader);
-    await start(record);
+    try {
+      operation.signal.throwIfAborted();
+      if (problem !== leaderChangedProblem || attempts.length >= attemptsMax) throw conflict(problem);
+      await awaitSource(task!, operation, leader);
+      await start({ save, replaces: task });
+    } catch (error) {
+      // After a failure of the store or a change of leader, the procedure runs again.
+      if (error instanceof ServiceError && !leader.signal.aborted) await leader.abandon(task!);
+      throw error;
+    }
   }
 }
 
@@ -72,6 +79,7 @@ function followTask(
     };
   const { problem } = task;
   if (!isRunning(task)) return { problem };
+  if (leader.isOrphan(volume) && mustStayStopped(volume)) return { problem: leaderChangedProblem };
   // Half a deletion is of no use.
   if (signal.aborted && (task.kind !== "remove" || task.phase === "stopping"))
     leader.abort(volume, "it was cancelled; the data is as it was");

@@ -133,6 +133,59 @@ test("a move that fails at any step leaves the replica on its data", async (t) =
       });
 });
 
+/** The first attempt to empty db/data has stopped the replica, and hangs. */
+async function worldWithHangingReset(t) {
+  const world = await worldWithDb(t);
+  const { awaitUnused } = world.volumeHosts;
+  world.volumeHosts.awaitUnused = () => new Promise(() => {});
+  const started = world.volumes().reset("db", {});
+  await world.pass();
+  t.equal(world.hostsOf("db"), "");
+  return {
+    world,
+    operation: (await started).operation,
+    resume: () => Object.assign(world.volumeHosts, { awaitUnused }),
+  };
+}
+
+test("a new leader keeps the replica stopped until it has repeated a reset", async (t) => {
+  const { world, operation, resume } = await worldWithHangingReset(t);
+  const before = world.events("db").length;
+  await world.replaceLeader();
+  t.notMatch(world.events("db").slice(before).join("\n"), /db@/, "no replica is created");
+  resume();
+  await world.replaceLeader();
+  await world.pass();
+  t.match(world.controller().operations.find(operation), { state: "succeeded" });
+  isOn(t, world, "h1", []);
+});
+
+test("the replica returns to its data if an interrupted reset is not repeated", async (t) => {
+  const endings = {
+    "the last attempt is interrupted": async (world) => {
+      for (let count = 0; count < 3; count++) await world.replaceLeader();
+    },
+    "it is cancelled": async (world, operation) => {
+      const cancelled = world.controller().operations.cancel(operation);
+      await world.pass();
+      await cancelled;
+      await world.replaceLeader();
+    },
+    "the host is down": async (world) => {
+      world.powerOff("h1");
+      await world.replaceLeader(60_000);
+      await world.addHost("h1", { offer });
+    },
+  };
+  for (const [title, end] of Object.entries(endings)) {
+    const { world, operation } = await worldWithHangingReset(t);
+    await end(world, operation);
+    await world.pass(lostMs);
+    t.match(await world.volume("status", "db", false), { task: { phase: "failed" } }, title);
+    isOn(t, world, "h1", ["row"], title);
+  }
+});
+
 test("a lost host has two ways out, and its copy is never used again", async (t) => {
   const world = await worldWithDb(t);
   world.powerOff("h1");
