@@ -271,6 +271,13 @@ const regressions: Record<string, (Command | Step)[]> = {
     { type: "move", volume: "cron.shop/uploads", to: "h4" },
     { command: restore("cron.shop/uploads", 1), fault: newLeader({ afterMs: 74 }) },
   ],
+  "a replica that returns from a power loss may start before its restore stops it": [
+    deploy(service("db", [], { replicas: 2 }), twoWebs),
+    backUp("web.shop/uploads@2"),
+    deploy(service("db", [], { replicas: 2 }), twoWebs, service("cron", ["uploads:/a:ro"])),
+    { command: project("rollback"), fault: { type: "power loss", host: "h4", afterMs: 1404, forMs: 8000 } },
+    { command: restore("web.shop/uploads@2"), fault: newLeader({ afterWrites: 1 }) },
+  ],
   "an advised move avoids a drained host": [
     deploy(service("db", ["data:/a"]), web),
     drain,

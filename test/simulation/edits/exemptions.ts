@@ -123,6 +123,21 @@ export const exemptions = {
       { isMountedTogether, hasFault }: { isMountedTogether: boolean; hasFault: boolean },
     ) => id === volume || (isMountedTogether && (copy !== null || hasFault)),
   },
+  /** A replica that a fault had stopped may return on its old data before the restore stops it. That data may equal the backup. */
+  startBeforeRestore: {
+    quotes: {
+      "reference/backups.md": ["directories while the replica runs, and then restarts the replica on them."],
+    },
+    applies: ({
+      hadFault,
+      wasStopped,
+      startsAgain,
+    }: {
+      hadFault: boolean;
+      wasStopped: boolean;
+      startsAgain: boolean;
+    }) => hadFault && !wasStopped && startsAgain,
+  },
   /** After a restore of these volumes, replicas may wait for the user. The sequence ends there. */
   pathOnLostHost: {
     quotes: {

@@ -544,11 +544,23 @@ export class Model {
       other.mounts.some((each) => each.source === source);
     if (numbers.length > 1 && [...events, ...this.#running.values()].find(isFirstSlot)?.host !== host)
       numbers.reverse();
+    const index = events.findIndex((each) => each.id === id);
+    const mayPrecedeRestore = exemptions.startBeforeRestore.applies({
+      hadFault: this.#hadFault,
+      wasStopped: events.slice(0, index).some((each) => each.type === "stop" && found.includes(each.id)),
+      startsAgain: events
+        .slice(index + 1)
+        .some((each) => each.type === "start" && each.service === service && each.slot === slot),
+    });
     for (const number of numbers) {
       const directory = this.#directory(volume, number);
       if (directory.isExact && directory.restored?.every((copy) => !isSame(copy, found))) continue;
+      const isOld = mayPrecedeRestore && isSame(directory.tokens, found);
       // A kept copy also has the tokens that were written while its task ran.
-      if (directory.restored?.some((copy) => isSame(copy, found.slice(0, copy.length || undefined)))) {
+      if (
+        !isOld &&
+        directory.restored?.some((copy) => isSame(copy, found.slice(0, copy.length || undefined)))
+      ) {
         directory.restored = null;
         directory.tokens = [...found];
         volume.announced = Math.max(volume.announced, number);
