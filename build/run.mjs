@@ -68,7 +68,9 @@ async function main() {
   if (!existsSync(node))
     throw new Error(`no pinned Node for ${process.arch}: only x64 and arm64 are supported`);
   const path = `${root}node_modules/.bin:${process.env.PATH ?? ""}`;
-  return run(node, [script, ...args], { ...process.env, PATH: path });
+  // These two connect only to loopback, which Node would send to the proxy too.
+  const direct = task === "demo" || task === "start" ? { NODE_USE_ENV_PROXY: "0" } : {};
+  return run(node, [script, ...args], { ...process.env, PATH: path, ...direct });
 }
 
 main().then(

@@ -3,6 +3,7 @@
  * only, unless FLAGS (those of `agent run`) say otherwise. Prints what to try next once it serves.
  */
 import { spawn } from "node:child_process";
+import { statSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
 import { mayAdminister } from "../src/network/host/probe.ts";
@@ -22,6 +23,11 @@ if (process.argv.length === 2 && (await fetch(`${endpoint}/version`).catch(() =>
   console.error(
     `argosy: ${endpoint} is already in use; stop the process that is listening on it, or choose other ports (see npm start -- --help)`,
   );
+  process.exit(1);
+}
+const owner = statSync(`${root}data`, { throwIfNoEntry: false })?.uid;
+if (process.argv.length === 2 && owner !== undefined && ![0, owner].includes(process.getuid!())) {
+  console.error('argosy: ./data belongs to another user; run sudo chown -R "$USER" data, or delete it');
   process.exit(1);
 }
 // Only root can manage systemd's units, but any user can run the embedded supervisor.

@@ -13,6 +13,7 @@ const inherited = [
   "/etc/containers/containers.conf.d",
   "/etc/systemd/system/argosy*",
   "/etc/argosy",
+  "/etc/default/argosy",
   "/root/.config/argosy",
   "/root/.config/containers",
   "/root/guestbook",

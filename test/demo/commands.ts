@@ -1,6 +1,7 @@
 /** The commands for a second terminal: `npm run demo -- off`, `on` and `shell`. */
 import { spawnSync } from "node:child_process";
 import process from "node:process";
+import { setTimeout } from "node:timers/promises";
 import { until } from "../support/until.ts";
 import { DemoError, type DemoState, send } from "./control.ts";
 import { isLive, readEntries, readVolume, standbyHasWritesOf } from "./observe.ts";
@@ -14,11 +15,11 @@ export async function powerOff(name: string | undefined, now: boolean): Promise<
   if (off.length > 0) {
     if (name === undefined)
       throw new DemoError(
-        `the cluster cannot lose another server while ${off.join(" and ")} is off; run npm run demo -- on, or name a host to cut it anyway`,
+        `the cluster cannot lose another server while ${off[0]} is off; run npm run demo -- on, or name a host to cut it anyway`,
       );
     await send({ type: "power", host: name, on: false });
     console.log(
-      `Cut the power of ${name}. The cluster has no quorum, and the guest book stops until you run: npm run demo -- on`,
+      `Cut the power of ${name}. The cluster has no quorum, so the guest book stops within about 20 s. To bring it back: npm run demo -- on`,
     );
     return;
   }
@@ -33,8 +34,8 @@ export async function powerOff(name: string | undefined, now: boolean): Promise<
     );
     await standbyHasWritesOf(Date.now());
   }
-  await send({ type: "power", host: target, on: false });
   const cutAt = performance.now();
+  await send({ type: "power", host: target, on: false });
   console.log(`Cut the power of ${target}.${target === primary ? " The failover takes about 40 s ..." : ""}`);
 
   const after = await until("the guest book responds", () => readEntries(url), { everyMs: 500 });
@@ -81,6 +82,21 @@ export async function openShell(name: string): Promise<number> {
   return spawnSync(program, [...words, "sh", "-c", "cd; exec bash"], { env, stdio: "inherit" }).status ?? 1;
 }
 
+export async function printLink(): Promise<void> {
+  await runningDemo(undefined);
+  console.log((await send({ type: "link" }))?.link);
+}
+
+/** Rejects once the demo that runs now has ended. Another program may then have its port. */
+export async function demoEnds(): Promise<never> {
+  const { pid } = await runningDemo(undefined);
+  for (;;) {
+    await setTimeout(250);
+    const state = await send({ type: "state" });
+    if (state?.pid !== pid || state.url === null) throw new DemoError("the demo has stopped");
+  }
+}
+
 async function runningDemo(name: string | undefined): Promise<DemoState & { url: string }> {
   const state = await send({ type: "state" });
   if (!state) throw new DemoError("no demo is running; start it with npm run demo in another terminal");
@@ -91,7 +107,7 @@ async function runningDemo(name: string | undefined): Promise<DemoState & { url:
     throw new DemoError(
       `there is no host ${JSON.stringify(name)}; use ${hosts.map((host) => host.name).join(", ")}`,
     );
-  return { url, hosts };
+  return { ...state, url };
 }
 
 function count({ length }: readonly string[]): string {

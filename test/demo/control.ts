@@ -11,9 +11,14 @@ export const credentialsPath = `${stateDirectory}/credentials`;
 export type Order =
   | { readonly type: "state" }
   | { readonly type: "stop" }
+  | { readonly type: "link" }
   | { readonly type: "power"; readonly host: string; readonly on: boolean };
 
 export interface DemoState {
+  /** Tells this run from a later one. */
+  readonly pid: number;
+  /** A new login link of the dashboard, if that was ordered. */
+  readonly link?: string | undefined;
   /** Of the guest book. Null while the demo starts. */
   readonly url: string | null;
   readonly hosts: readonly HostState[];

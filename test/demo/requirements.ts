@@ -1,5 +1,5 @@
 /** What the demo needs of this machine. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statfsSync } from "node:fs";
 import { attempt } from "../lab/command.ts";
 
 /** The search path of the lab's hosts, which run this machine's programs. */
@@ -11,6 +11,8 @@ export const programDirectories = [
   "/sbin",
   "/bin",
 ];
+
+const diskMb = 200;
 
 /** By Debian package. */
 const programs: Readonly<Record<string, readonly string[]>> = {
@@ -42,8 +44,13 @@ export function missingPrograms(): string | undefined {
   apt-get update && apt-get install -y --no-install-recommends ${packages.join(" ")}`;
 }
 
-/** Loads the kernel modules of the hosts' disks. Returns an error message if the kernel lacks one. */
-export async function missingKernelFeatures(): Promise<string | undefined> {
+/** Loads the kernel modules of the hosts' disks. Returns an error message if the machine cannot have the hosts. */
+export async function machineProblem(): Promise<string | undefined> {
+  if ((await attempt([findProgram("unshare")!, "--mount", "--net", "true"])).code !== 0)
+    return "cannot create namespaces; run the demo in a virtual machine, not in a container";
+  const { bavail, bsize } = statfsSync("/tmp");
+  const freeMb = Math.floor((bavail * bsize) / 1e6);
+  if (freeMb < diskMb) return `/tmp has ${freeMb} MB free, and the demo needs ${diskMb} MB; free some space`;
   const lists = (type: string): boolean => readFileSync("/proc/filesystems", "utf8").includes(`\t${type}\n`);
   const checks = {
     btrfs: () => lists("btrfs"),

@@ -1,9 +1,10 @@
 /** `npm run demo`: runs the cluster until a signal or an order stops it, and then removes it. */
 import { spawn } from "node:child_process";
-import { chownSync, existsSync, mkdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { executable } from "../lab/cluster.ts";
+import { attempt } from "../lab/command.ts";
 import { Lab } from "../lab/hosts.ts";
 import { sweep } from "../lab/place.ts";
 import { inTime, until } from "../support/until.ts";
@@ -22,6 +23,7 @@ import {
 import { readEntries, standbyHasWritesOf } from "./observe.ts";
 import { programDirectories } from "./requirements.ts";
 
+const usesProxy = Boolean(process.env.http_proxy || process.env.all_proxy || process.env.ALL_PROXY);
 const guestbookPort = 8080;
 /** Connects this machine to the hosts. It disappears with them. */
 const deviceName = "argosy-demo";
@@ -39,6 +41,8 @@ export async function removeDemo(): Promise<void> {
 
 export async function runDemo(): Promise<void> {
   await removeDemo();
+  // The hosts' own users must be able to read their root directories.
+  process.umask(0o022);
   const demo = new Demo();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => demo.stop());
   // A closed terminal must not interrupt the removal.
@@ -61,6 +65,7 @@ class Demo {
   #lab: Lab | undefined;
   #balancer: Balancer | undefined;
   #url: string | null = null;
+  #nextLink: (() => Promise<string>) | undefined;
   /** Hosts are switched one at a time, and not during the removal. */
   #switching: Promise<unknown> = Promise.resolve();
 
@@ -91,7 +96,8 @@ class Demo {
       on: host.on,
       enter: host.on ? host.inside([]) : [],
     }));
-    return { url: this.#url, hosts };
+    const link = order.type === "link" ? await this.#nextLink?.() : undefined;
+    return { pid: process.pid, url: this.#url, hosts, link };
   }
 
   async #start(lab: Lab): Promise<void> {
@@ -99,6 +105,12 @@ class Demo {
     await deployGuestbook(lab.host(1));
 
     await lab.uplink(process.pid, deviceName);
+    const { ip } = lab.host(1);
+    const device = / dev (\S+)/.exec((await attempt(["ip", "route", "get", ip])).stdout)?.[1];
+    if (device !== deviceName)
+      throw new DemoError(
+        `cannot reach the hosts, because ${ip} is routed through ${device ?? "no device"}; disconnect the VPN, and try again`,
+      );
     this.#balancer = new Balancer(lab.hosts, guestbookPort);
     const url = await this.#balancer.listen();
     writeFileSync(credentialsPath, await createCredentials(lab.host(1)), { mode: 0o600 });
@@ -108,7 +120,8 @@ class Demo {
     await (await fetch(url, { method: "POST", body: "text=The demo has started" })).text();
     console.log("Waiting for the standby's first copy ...");
     const { host, standby } = await standbyHasWritesOf(Date.now());
-    const dashboard = await startDashboard();
+    this.#nextLink = startDashboard();
+    const dashboard = await this.#nextLink();
     this.#url = url;
     console.log(`
 A guest book runs on ${host}, and ${standby!.host} keeps a copy of its volume.
@@ -118,10 +131,11 @@ A guest book runs on ${host}, and ${standby!.host} keeps a copy of its volume.
 
 In a second terminal, in this directory:
 
-  curl -d text=hello ${url}
+  curl ${usesProxy ? "--noproxy '*' " : ""}-d text=hello ${url}
   npm run demo -- off       # cut the power of the host with the data
   npm run demo -- on        # switch it on again
-  npm run demo -- shell h1  # work on a host
+  npm run demo -- shell h1  # work on a host, as root
+  npm run demo -- dashboard # print another link; each works once
 
   export AGENT_CREDENTIALS=${credentialsPath}
   dist/agent status
@@ -139,18 +153,24 @@ Press Ctrl-C here to remove everything.`);
   }
 }
 
-/** `agent ui` runs on this machine, so that it outlasts any host. Returns its login link. */
-async function startDashboard(): Promise<string> {
+/** `agent ui` runs on this machine, so that it outlasts any host. Returns the function that gets its next login link. */
+function startDashboard(): () => Promise<string> {
   // It ends with this process, also after a kill -9, and does not receive the terminal's Ctrl-C.
   const words = ["--pdeathsig", "KILL", executable, "ui", "--credentials", credentialsPath];
-  const ui = spawn("setpriv", words, { detached: true, stdio: ["ignore", "pipe", "inherit"] });
-  const link = Promise.withResolvers<string>();
-  createInterface(ui.stdout).on("line", (line) => {
-    const found = /http:\S+login=\S+/.exec(line);
-    if (found) link.resolve(found[0]);
-  });
-  ui.on("exit", (code) => link.reject(new DemoError(`agent ui exited with ${code}`)));
-  return inTime("agent ui prints a link", link.promise);
+  const ui = spawn("setpriv", words, { detached: true, stdio: ["pipe", "pipe", "inherit"] });
+  ui.stdin.on("error", () => {});
+  const lines = createInterface(ui.stdout)[Symbol.asyncIterator]();
+  let isFirst = true;
+  return async () => {
+    if (!isFirst) ui.stdin.write("\n");
+    isFirst = false;
+    for (;;) {
+      const { value, done } = await inTime("agent ui prints a link", lines.next());
+      if (done) throw new DemoError("agent ui has exited; start the demo again");
+      const link = /http:\S+login=\S+/.exec(value);
+      if (link) return link[0];
+    }
+  };
 }
 
 /** After `sudo npm run demo`, the second terminal needs no sudo. */
@@ -168,5 +188,10 @@ function clearEnvironment(): void {
 
 function removeState(): void {
   for (const path of [credentialsPath, socketPath]) rmSync(path, { force: true });
-  if (existsSync(stateDirectory)) rmdirSync(stateDirectory);
+  if (!existsSync(stateDirectory)) return;
+  if (readdirSync(stateDirectory).length > 0)
+    throw new DemoError(
+      `${stateDirectory} has other files; remove them, or set ARGOSY_DEMO_DIR to a new directory`,
+    );
+  rmdirSync(stateDirectory);
 }

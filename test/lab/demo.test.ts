@@ -115,7 +115,11 @@ test("the demo", { skip }, async (t) => {
     async () => (await attempt(onMachine("dist/agent status --check-all"))).code === 0,
   );
 
+  t.match(await demo("dashboard"), /^http:.*login=/);
+  const interrupted = t.rejects(demo("off --now"), /the demo has stopped/);
+  await until("the power is cut again", () => running.output().match(/ is off\./g).length === 2);
   killGroup(running.child, "SIGINT");
+  await interrupted;
   await inTime("the demo ends after Ctrl-C", running.closed);
   t.match(running.output(), "The demo has been removed");
   t.same(await remainsOf(running.lab), []);

@@ -37,6 +37,10 @@ const trimSystemd = `rm -rf /lib/systemd/system-generators
 find /lib/systemd/system/*.target.wants -type l ! -name '*dbus*' ! -name 'systemd-journal*' ! -name systemd-tmpfiles-setup.service \\
   ! -name systemd-user-sessions.service ! -name systemd-sysctl.service -delete`;
 
+/** Only the network's settings belong to a host's namespaces. The others would change this machine's kernel. */
+const limitSysctl = `mkdir -p /etc/systemd/system/systemd-sysctl.service.d
+printf '[Service]\\nExecStart=\\nExecStart=/lib/systemd/systemd-sysctl --prefix=/net\\n' >/etc/systemd/system/systemd-sysctl.service.d/lab.conf`;
+
 /** bash reads this file whenever its input is a socket, as it is under `exec`. Version managers in it take a second, and can leave a lock. */
 const removeShellSettings = "rm -f /root/.bashrc";
 
@@ -79,7 +83,7 @@ export function hostScript(options: HostScriptOptions): string {
   const volatile = skipsSyncs && !hasDrive ? "volatile," : "";
   const isStock = system !== "local";
   // On the first boot only, so that services enabled on the host start after a reboot.
-  const disableServices = `grep -qs ${machineId} etc/machine-id || rm -rf etc/systemd/system/*.wants`;
+  const disableServices = `grep -qs ${machineId} etc/machine-id || rm -rf etc/systemd/system/*.wants etc/systemd/system/*.requires`;
   // The layers of containers cannot be stored on overlayfs.
   const mountStorage = `mkdir -p ${files}/disk/containers ${files}/disk/docker var/lib/containers/storage var/lib/docker
 mount --bind ${files}/disk/containers var/lib/containers/storage
@@ -95,9 +99,10 @@ mount -t sysfs sysfs sys
 mount -t tmpfs tmpfs run
 ${newBootId}
 mount -t tmpfs tmpfs tmp
-mkdir -p .${project}
-mount --bind ${project} .${project}
-mount -o remount,bind,ro .${project}
+mkdir -p ".${project}"
+mount --bind "${project}" ".${project}"
+mount -o remount,bind,ro ".${project}"
+mkdir -p -m 1777 var/tmp
 mkdir -p .${diskPath} .${sharedPath} ${files}/disk ${base}/../shared
 mount --bind ${files}/disk .${diskPath}
 mount --bind ${base}/../shared .${sharedPath}
@@ -119,6 +124,7 @@ umount -l /old
 ${removeShellSettings}
 ${isStock ? "mount --make-rshared /" : ""}
 ${!isStock && init === "systemd" ? trimSystemd : ""}
+${init === "systemd" ? limitSysctl : ""}
 ${hasDrive ? "sync --file-system /" : ""}
 ip link set lo up
 exec env -i container=lab PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin ${initWords[init]}

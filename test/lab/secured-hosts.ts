@@ -14,7 +14,7 @@ export const dataDir = "/var/lib/argosy";
 const identityPath = `${dataDir}/tls/host.pem`;
 const dayMs = 86_400_000;
 
-const inHome = (script: string) => `set -e; cd /root; PATH=${dirname(executable)}:$PATH\n${script}`;
+const inHome = (script: string) => `set -e; cd /root; PATH="${dirname(executable)}:$PATH"\n${script}`;
 
 /** Runs a script as root in /root, with `agent` on the path. */
 export const attempt = (host: Host, script: string, input = "") => host.exec(inHome(script), { input });

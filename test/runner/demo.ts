@@ -2,7 +2,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { DemoError } from "../demo/control.ts";
-import { missingKernelFeatures, missingPrograms } from "../demo/requirements.ts";
+import { machineProblem, missingPrograms } from "../demo/requirements.ts";
 import { runTask } from "./task.ts";
 
 const usage = `
@@ -20,6 +20,9 @@ npm run demo -- on [HOST]
 npm run demo -- shell [HOST]
     Open a root shell on HOST (default: h1), or run the script on standard input there. Requires root.
 
+npm run demo -- dashboard
+    Print a new login link of the dashboard. Each link works once.
+
 npm run demo -- stop
     Remove the demo, also one that was killed. Requires root.
 `;
@@ -30,7 +33,7 @@ async function start(): Promise<void> {
   // Also without root, so that the files in dist belong to the owner of the checkout.
   await (await import("../../build/up-to-date.ts")).bringUpToDate();
   requireRoot("");
-  const unsupported = await missingKernelFeatures();
+  const unsupported = await machineProblem();
   if (unsupported) throw new DemoError(unsupported);
   await (await import("../demo/run.ts")).runDemo();
 }
@@ -55,18 +58,27 @@ async function main(): Promise<void> {
     case undefined:
       return start();
     case "off":
-      return (await import("../demo/commands.ts")).powerOff(host, values.now === true);
-    case "on":
-      return (await import("../demo/commands.ts")).powerOn(host);
+    case "on": {
+      const { demoEnds, powerOff, powerOn } = await import("../demo/commands.ts");
+      return Promise.race([
+        command === "on" ? powerOn(host) : powerOff(host, values.now === true),
+        demoEnds(),
+      ]);
+    }
     case "shell":
-      requireRoot(" -- shell");
+      requireRoot(` -- shell ${host ?? ""}`.trimEnd());
       process.exitCode = await (await import("../demo/commands.ts")).openShell(host ?? "h1");
       return;
     case "stop":
       requireRoot(" -- stop");
-      return (await import("../demo/run.ts")).removeDemo();
+      await (await import("../demo/run.ts")).removeDemo();
+      return console.log("Nothing is left of the demo.");
+    case "dashboard":
+      return (await import("../demo/commands.ts")).printLink();
     default:
-      throw new DemoError(`unknown command ${JSON.stringify(command)}; use off, on, shell or stop`);
+      throw new DemoError(
+        `unknown command ${JSON.stringify(command)}; use off, on, shell, dashboard or stop`,
+      );
   }
 }
 
