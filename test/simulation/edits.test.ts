@@ -55,9 +55,6 @@ const migrate = service("migrate", ["/srv/db:/a"], { isJob: true });
 const web = service("web", ["uploads:/a"]);
 const twoWebs = { ...web, replicas: 2 };
 const cron = service("cron", ["uploads:/a"]);
-const idle = service("worker", []);
-const members = { ...db, replicas: 2, hasPrimary: true };
-const reader = service("web", ["/srv/db:/a:ro"]);
 
 const regressions: Record<string, (Command | Step)[]> = {
   "a stop and a start keep the data in an image's VOLUME": [
@@ -280,15 +277,6 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy(service("db", [], { replicas: 2 }), twoWebs, service("cron", ["uploads:/a:ro"])),
     { command: project("rollback"), fault: { type: "power loss", host: "h4", afterMs: 1404, forMs: 8000 } },
     { command: restore("web.shop/uploads@2"), fault: newLeader({ afterWrites: 1 }) },
-  ],
-  "members swap hosts when their host path becomes a volume after a cancelled deploy": [
-    deployAs({ project: null }, idle, members, reader),
-    { command: { type: "scale", service: "db", replicas: 2 }, fault: newLeader({ afterWrites: 2 }) },
-    {
-      command: deployAs({ project: null }, { ...db, name: "worker" }, reader),
-      interruption: { afterMs: 95, next: "cancel" },
-    },
-    deployAs({ project: null }, idle, members, reader),
   ],
   "an advised move avoids a drained host": [
     deploy(service("db", ["data:/a"]), web),

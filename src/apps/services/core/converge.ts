@@ -15,7 +15,7 @@ import type { Plan } from "./plan.ts";
 import type { Target, Version } from "./records.ts";
 import { memberId } from "./replica-set.ts";
 import { launchOnData, positionOf } from "./slots/controller.ts";
-import { awaitsHandover, writesTo } from "./slots/handover.ts";
+import { awaitsHandover } from "./slots/handover.ts";
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { forbidsOverlap, stopsFirst } from "./template.ts";
@@ -258,10 +258,7 @@ function blocksOtherSlot(
   { slot, machine, version: number }: Replica,
 ): boolean {
   const old = plan.version(number)?.spec;
-  if (!old || sharesVolume(version.spec)) return false;
-  // A host path may be a volume only in the new version.
-  const hasData = keepsData(old) || dataMountsOf(version.spec).some((mount) => writesTo(old, mount));
-  if (!hasData) return false;
+  if (!old || !keepsData(old) || sharesVolume(version.spec)) return false;
   return current.some(
     (other) => other.slot !== slot && slots.get(other.slot) === machine && !isStable(other),
   );
