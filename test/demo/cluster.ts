@@ -40,7 +40,7 @@ export async function formCluster(lab: Lab): Promise<void> {
 }
 
 export async function deployGuestbook(host: Host): Promise<void> {
-  const directory = `${host.root}/root/guestbook`;
+  const directory = host.resolve("/root/guestbook");
   await must(["cp", "-r", join(import.meta.dirname, "guestbook"), directory]);
   const busybox = findProgram("busybox")!;
   // ldd prints no path for a static program.

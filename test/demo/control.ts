@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, request, type Server } from "node:h
 import process from "node:process";
 import { json } from "node:stream/consumers";
 
-export const stateDirectory = process.env.ARGOSY_DEMO_DIR ?? "/run/argosy-demo";
+export const stateDirectory = `${process.env.ARGOSY_DEMO_DIR ?? "/run"}/argosy-demo`;
 export const socketPath = `${stateDirectory}/control.sock`;
 export const credentialsPath = `${stateDirectory}/credentials`;
 

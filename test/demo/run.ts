@@ -190,8 +190,6 @@ function removeState(): void {
   for (const path of [credentialsPath, socketPath]) rmSync(path, { force: true });
   if (!existsSync(stateDirectory)) return;
   if (readdirSync(stateDirectory).length > 0)
-    throw new DemoError(
-      `${stateDirectory} has other files; remove them, or set ARGOSY_DEMO_DIR to a new directory`,
-    );
+    throw new DemoError(`${stateDirectory} has files that are not the demo's; remove them`);
   rmdirSync(stateDirectory);
 }

@@ -29,11 +29,11 @@ test("the demo names the missing programs, and the command that installs them", 
 
 test("the demo", { skip }, async (t) => {
   using scratch = mkdtempDisposableSync(join(tmpdir(), "argosy-demo-"));
-  const directory = join(scratch.path, "state");
+  const directory = join(scratch.path, "argosy-demo");
   const holder = spawn("unshare", ["--net", "sh", "-c", "ip link set lo up; echo; read line"]);
   t.teardown(() => holder.kill());
   await once(holder.stdout, "data");
-  const settings = `cd ${root}; export ARGOSY_DEMO_DIR=${directory} AGENT_CREDENTIALS=${directory}/credentials`;
+  const settings = `cd ${root}; export ARGOSY_DEMO_DIR=${scratch.path} AGENT_CREDENTIALS=${directory}/credentials`;
   const onMachine = (script) => [
     "nsenter",
     "-t",

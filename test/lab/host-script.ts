@@ -102,7 +102,6 @@ mount -t tmpfs tmpfs tmp
 mkdir -p ".${project}"
 mount --bind "${project}" ".${project}"
 mount -o remount,bind,ro ".${project}"
-mkdir -p -m 1777 var/tmp
 mkdir -p .${diskPath} .${sharedPath} ${files}/disk ${base}/../shared
 mount --bind ${files}/disk .${diskPath}
 mount --bind ${base}/../shared .${sharedPath}
@@ -110,17 +109,21 @@ ${volumes ? `mkdir -p ${volumes} .${volumesDirectory}; mount --bind ${volumes} .
 mount --rbind /dev dev
 mount -t tmpfs tmpfs dev/shm
 mount -t cgroup2 none sys/fs/cgroup
+${isStock ? mountStorage : ""}
+mkdir -p old
+pivot_root . old
+umount -l /old
+# From here on, no absolute link leads to this machine's files.
 hostname ${name}
-echo ${name} >etc/hostname
-${isStock ? mountStorage : disableServices}
+${isStock ? "" : disableServices}
 ${skipKernelLog}
+mkdir -p -m 1777 var/tmp
+rm -f etc/hostname etc/hosts
+echo ${name} >etc/hostname
 echo ${machineId} >etc/machine-id
 cat >etc/hosts <<'END'
 ${hosts.join("\n")}
 END
-mkdir -p old
-pivot_root . old
-umount -l /old
 ${removeShellSettings}
 ${isStock ? "mount --make-rshared /" : ""}
 ${!isStock && init === "systemd" ? trimSystemd : ""}

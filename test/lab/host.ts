@@ -9,6 +9,7 @@ import {
   closeSync,
   copyFileSync,
   existsSync,
+  lstatSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -216,9 +217,27 @@ export class Host {
     return new Dialogue(child);
   }
 
+  /** A path of the host as this machine sees it. Below `root`, the kernel would follow an absolute link to this machine's own files. */
+  resolve(path: string): string {
+    const rest = path.split("/");
+    let resolved = "/";
+    for (let links = 0; rest.length > 0; ) {
+      const next = join(resolved, rest.shift()!);
+      if (next === "/" || !lstatSync(this.root + next, { throwIfNoEntry: false })?.isSymbolicLink())
+        resolved = next;
+      else {
+        if (++links > 40) throw new Error(`${this.name}: too many links in ${path}`);
+        const target = readlinkSync(this.root + next);
+        if (target.startsWith("/")) resolved = "/";
+        rest.unshift(...target.split("/"));
+      }
+    }
+    return this.root + resolved;
+  }
+
   /** Copies a file of this machine into the host. */
   put(source: string, destination: string): void {
-    const target = join(this.root, destination);
+    const target = this.resolve(destination);
     mkdirSync(dirname(target), { recursive: true });
     copyFileSync(source, target);
   }
@@ -230,7 +249,7 @@ export class Host {
 
   /** Writes a file in the host. */
   write(destination: string, text: string): void {
-    const target = join(this.root, destination);
+    const target = this.resolve(destination);
     mkdirSync(dirname(target), { recursive: true });
     writeFileSync(target, text);
   }

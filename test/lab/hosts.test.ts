@@ -25,6 +25,13 @@ test("hosts with a bare init", { skip: reason ?? false }, async (t) => {
     t.equal((await one.exec(["no-such-program"])).code, 127);
   });
 
+  await t.test("a write through an absolute link stays in the host", async (t) => {
+    await one.must(`mkdir /tmp/inner; ln -s /tmp/inner /srv/link; ln -s /etc/passwd /tmp/inner/other`);
+    one.write("/srv/link/file", "the host's");
+    t.equal(await one.must("cat /tmp/inner/file"), "the host's");
+    t.equal(one.resolve("/srv/link/other"), `${one.root}/etc/passwd`);
+  });
+
   await t.test("each has its own processes, names and files", async (t) => {
     t.equal(await two.must("cat /proc/1/comm"), "sleep\n");
     t.not(await one.must("cat /etc/machine-id"), await two.must("cat /etc/machine-id"));

@@ -5,6 +5,7 @@
  */
 import {
   existsSync,
+  lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -82,7 +83,8 @@ export class Place {
   static async claim(tag: string): Promise<Place> {
     await sweep();
     const dir = join(tmpdir(), prefix + tag);
-    mkdirSync(dir);
+    // The hosts' disks hold the keys of a cluster whose units run as root.
+    mkdirSync(dir, { mode: 0o700 });
     writeFileSync(join(dir, "owner"), signature());
     return new Place(tag, await cgroupRoot(dir));
   }
@@ -149,6 +151,9 @@ function takeOver(dir: string, dead: string): boolean {
 export async function sweep(): Promise<void> {
   for (const name of readdirSync(tmpdir()).filter((entry) => entry.startsWith(prefix))) {
     const dir = join(tmpdir(), name);
+    // Any user can create such a name, with links in it that root would follow.
+    const found = lstatSync(dir, { throwIfNoEntry: false });
+    if (!found?.isDirectory() || found.uid !== 0) continue;
     let owner = "";
     try {
       owner = readFileSync(join(dir, "owner"), "utf8");

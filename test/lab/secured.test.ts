@@ -144,6 +144,7 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
     "the cluster survives a power cut, and reports a host that stays off",
     { needs: [commands, workloads] },
     async (t) => {
+      await run(h2, "for i in 1 2 3 4 5; do agent put last/$i written; done");
       await Promise.all([...servers, worker].map((host) => host.cutPower()));
       await Promise.all([h1, h2, worker].map((host) => host.boot()));
       await hostsAre(h1, { ...allUp, h3: "down" });
@@ -152,6 +153,12 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
       await h3.boot();
       await hostsAre(h3, allUp);
       t.equal(await run(h3, "agent get --print-value-only greeting"), "hello");
+      for (const host of servers)
+        t.equal(
+          (await run(host, "agent get --prefix last/")).match(/written/g)?.length,
+          5,
+          "no write is lost",
+        );
       await eventually("the unit runs again", async () => (await unitPid()) !== "0");
       await overlayCarries(worker, h3);
     },
