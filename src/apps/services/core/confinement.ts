@@ -8,7 +8,6 @@
  */
 
 import type { Grant } from "../../../api/core/access.ts";
-import type { Application } from "../../spec/application.ts";
 import { type Violation, violationOf } from "../../spec/baseline.ts";
 import { diffOf } from "../../spec/diff.ts";
 import { assertProject, forbidden, projectOfRepository } from "../../spec/grant.ts";
@@ -22,7 +21,7 @@ import { assertWithinBudget } from "./budget.ts";
 import type { Catalog } from "./catalog.ts";
 import { assertClaimsFree } from "./claims.ts";
 import type { Cluster } from "./observe.ts";
-import { type ProjectDeploy, selectionOf } from "./projects.ts";
+import { type ProjectDeploy, selectedSpecs } from "./projects.ts";
 import { type Version, withReplicas } from "./records.ts";
 import { otherVersions } from "./routes.ts";
 import { changesStandby } from "./standby.ts";
@@ -98,7 +97,7 @@ export function assertUnprotected(name: string, catalog: Catalog): void {
 }
 
 /** A deployer's file may have a protected service as it is deployed. `spec` has its stored names. */
-export function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
+function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
   const state = catalog.state(spec.name)!;
   const deployed = state.removing ? undefined : catalog.version(spec.name, state.stable?.version);
   // The number may be that of the operator's file, or that of a later scale.
@@ -113,18 +112,32 @@ export function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
   );
 }
 
-/** Comes before the checks for all callers, whose errors and notes name the services of other projects. */
-export function assertDeployAllowed(
-  deploy: ProjectDeploy,
-  application: Application,
-  grant: Grant,
-  catalog: Catalog,
-): void {
-  const selection = selectionOf(deploy, application, catalog);
-  for (const spec of deploy.specs.filter(({ name }) => selection?.has(name) ?? true))
-    assertClaimsFree(spec, grant, catalog, application.labelRoutes);
+export function assertDeployAllowed(deploy: ProjectDeploy, grant: Grant, catalog: Catalog): void {
+  const { labelRoutes, prune } = deploy.application;
+  for (const spec of selectedSpecs(deploy)) assertClaimsFree(spec, grant, catalog, labelRoutes);
   // The ports and routes of pruned services count as free.
-  for (const name of application.prune ? deploy.orphans : []) assertUnprotected(name, catalog);
+  for (const name of prune ? deploy.orphans : []) assertUnprotected(name, catalog);
+}
+
+/**
+ * Checks a deployer's settings, and leaves out the services that its file has as an operator deployed them. `bound` are the specs with their
+ * mounts bound, because a mount can get its owner from a service that is not selected.
+ */
+export function confineDeploy(
+  deploy: ProjectDeploy,
+  bound: readonly ServiceSpec[],
+  catalog: Catalog,
+): ProjectDeploy {
+  const selection = new Map(deploy.selection ?? deploy.specs.map(({ name, replicas }) => [name, replicas]));
+  const kept = bound.filter(({ name }) => selection.has(name) && protectionOf(name, catalog));
+  for (const spec of kept) {
+    assertUnchanged(spec, catalog);
+    selection.delete(spec.name);
+  }
+  for (const spec of selectedSpecs({ specs: [...deploy.specs, ...bound], selection }))
+    assertAllowed({ spec, network: spec.network ?? "overlay" }, catalog);
+  const notes = kept.map(({ name }) => `${name} is unchanged, and stays as an operator deployed it`);
+  return kept.length > 0 ? { ...deploy, selection, notes: [...deploy.notes, ...notes] } : deploy;
 }
 
 /** The last check of every command, on what it is about to write. */

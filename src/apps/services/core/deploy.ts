@@ -13,7 +13,8 @@ import { invalid } from "./guards.ts";
 import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, type PlanFacts, planRollout } from "./project-plan.ts";
-import { goalOf, type ServiceState, type Target, unitVersionOf, type Version } from "./records.ts";
+import type { ProjectDeploy } from "./projects.ts";
+import { goalOf, type ServiceState, unitVersionOf, type Version } from "./records.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
 import { type PathSearch, withoutEmptyCopies } from "./slots/first-hosts.ts";
 import { contested, withSharers } from "./slots/handover.ts";
@@ -33,8 +34,7 @@ export interface DeployFacts extends PlanFacts {
   readonly pull?: ReadonlyMap<string, PullPolicy>;
   /** Makes a new version even if nothing differs. */
   readonly force?: boolean;
-  /** See `selectionOf`. The other specs only say which services may share a volume. */
-  readonly selection?: ReadonlyMap<string, Target["replicas"]> | undefined;
+  readonly selection?: ProjectDeploy["selection"];
 }
 
 export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Outcome {

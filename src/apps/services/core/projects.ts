@@ -11,11 +11,18 @@ import { earlierClaims } from "./claims.ts";
 import { invalid } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
 import { chooseProject, orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
+import type { Lifetime } from "./project-record.ts";
 import type { Provenance } from "./records.ts";
 
 export interface ProjectDeploy {
   readonly project: string;
+  readonly application: Application;
+  /** All of the files. Those outside `selection` only say which services may share a volume. */
   readonly specs: readonly ServiceSpec[];
+  /** The services to deploy, each with its number of replicas. Undefined selects all. */
+  readonly selection: ReadonlyMap<string, ServiceSpec["replicas"]> | undefined;
+  /** The project's from now on. */
+  readonly lifetime?: Lifetime;
   readonly provenance: Provenance;
   readonly orphans: readonly string[];
   readonly notes: readonly string[];
@@ -87,7 +94,9 @@ export function planProject(
   const provenance = { ...provenanceOf(application, project, catalog), ...(isolates && { isolates }) };
   return {
     project,
+    application,
     specs,
+    selection: selectionOf(specs, context),
     provenance,
     orphans: orphansOf(application, project, catalog),
     notes: [...context.notes],
@@ -153,12 +162,17 @@ export function keptSpecs(service: string, catalog: Catalog): ServiceSpec[] {
     .reverse();
 }
 
-/** The services that `application.only` selects, each with its number of replicas. Undefined selects all. */
-export function selectionOf(
-  { project, specs }: ProjectDeploy,
-  { only, keepsCount }: Application,
-  catalog: Catalog,
-): ReadonlyMap<string, ServiceSpec["replicas"]> | undefined {
+export function selectedSpecs({
+  specs,
+  selection,
+}: Pick<ProjectDeploy, "specs" | "selection">): ServiceSpec[] {
+  return specs.filter(({ name }) => selection?.has(name) ?? true);
+}
+
+function selectionOf(
+  specs: readonly ServiceSpec[],
+  { application: { only, keepsCount }, project, catalog }: Context,
+): ProjectDeploy["selection"] {
   if (!only) return undefined;
   const named = only.map((name) => fullName(name, project));
   const countOf = (name: string): ServiceSpec["replicas"] => catalog.state(name)?.stable?.replicas ?? 0;

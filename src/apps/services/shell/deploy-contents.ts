@@ -5,11 +5,12 @@ import { type Application, fileLimits } from "../../spec/application.ts";
 import { conflict } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
+import { checkedSpecs } from "../../spec/validate.ts";
 import type { Catalog } from "../core/catalog.ts";
 import { assertSecretUnprotected } from "../core/confinement.ts";
 import { invalid } from "../core/guards.ts";
 import { prunedKey, prunedService, prunedVersions } from "../core/project-record.ts";
-import { keptSpecs, type ProjectDeploy } from "../core/projects.ts";
+import { keptSpecs, type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
 
 /** Methods reject with ServiceError or KvError. */
 export interface SecretStore {
@@ -34,6 +35,8 @@ export interface Contents {
   readonly specs: readonly ServiceSpec[];
   /** The versions of the deploy's own secrets. */
   readonly secretVersions: ReadonlyMap<string, number>;
+  /** False if a dry run has left something to write. */
+  readonly isStored: boolean;
 }
 
 /** Stands for a version that a dry run has not written. */
@@ -51,9 +54,11 @@ export class DeployContents {
   }
 
   /** Returns the specs with the stored names and versions. What has not changed keeps its version. */
-  async store(deploy: ProjectDeploy, application: Application, dryRun: boolean): Promise<Contents> {
+  async store(deploy: ProjectDeploy, dryRun: boolean): Promise<Contents> {
+    const { application } = deploy;
+    const selected = selectedSpecs(deploy);
     const own = (name: string): string => fullName(name, deploy.project);
-    const used = deploy.specs.flatMap(secretNamesOf).map(own);
+    const used = selected.flatMap(secretNamesOf).map(own);
     const needsNames = deploy.project !== defaultProject || application.secrets.length > 0;
     const secretVersions = new Map(needsNames ? await this.#store.currentVersions(used) : []);
     for (const secret of application.secrets.filter(({ name }) => used.includes(own(name)))) {
@@ -62,7 +67,7 @@ export class DeployContents {
       if (current && (await this.#store.holds(name, current, value))) continue;
       this.#store.check(name, value);
       if (this.#grant) assertSecretUnprotected(name, deploy.project, this.#catalog);
-      if (current && !application.replace) this.#assertOwnSecret(name, deploy, application);
+      if (current && !application.replace) this.#assertOwnSecret(name, deploy);
       secretVersions.set(
         name,
         dryRun ? unwritten : (await this.#store.set(name, value, this.#grant)).version,
@@ -71,7 +76,7 @@ export class DeployContents {
     }
     const specs: ServiceSpec[] = [];
     const contested = await this.#contestedNames([...secretVersions.keys()], deploy.project, application);
-    for (const spec of deploy.specs) {
+    for (const spec of selected) {
       const bind = (name: string): string => {
         if (!secretVersions.has(own(name))) return name;
         return contested.has(name) ? this.#boundName(name, own(name), spec) : own(name);
@@ -87,7 +92,12 @@ export class DeployContents {
         ...(spec.files && { files: await this.#storeFiles(spec, application, dryRun) }),
       });
     }
-    return { specs, secretVersions };
+    const files = specs.flatMap(({ files = [] }) => files.map(({ content }) => content));
+    return {
+      specs: checkedSpecs(deploy.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec)),
+      secretVersions,
+      isStored: ![...secretVersions.values(), ...files].includes(unwritten),
+    };
   }
 
   /** The names of an operator's secrets that one of `own`, which a deployer has written, would hide. */
@@ -179,13 +189,13 @@ export class DeployContents {
     );
   }
 
-  #assertOwnSecret(name: string, { project, orphans }: ProjectDeploy, { services }: Application): void {
+  #assertOwnSecret(name: string, { project, orphans, application }: ProjectDeploy): void {
     const users = [...this.#catalog.names].filter((service) =>
       keptSpecs(service, this.#catalog).some((spec) => secretNamesOf(spec).includes(name)),
     );
     const isOwn =
       project === defaultProject
-        ? users.length > 0 && users.every((user) => [...services, ...orphans].includes(user))
+        ? users.length > 0 && users.every((user) => [...application.services, ...orphans].includes(user))
         : users.every((user) => projectOf(user) === project);
     if (isOwn) return;
     throw conflict(

@@ -1,13 +1,12 @@
-/** A deploy on the leader: gathers images, secrets and the hosts' files, and writes what core/deploy.ts decides. */
+/** A deploy on the leader: gathers images, secrets and the hosts' files, and commits what core/deploy.ts decides. */
 
-import { isDeepStrictEqual } from "node:util";
 import type { Grant } from "../../../api/core/access.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import type { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { type Application, readApplication, withDependencies } from "../../spec/application.ts";
+import { type Application, withDependencies } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { deployProject, hasProject, projectOfImage } from "../../spec/grant.ts";
+import { hasProject, projectOfImage } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
@@ -15,23 +14,17 @@ import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import type { Volume } from "../../spec/volumes.ts";
 import { assertDiskWithinBudget } from "../core/budget.ts";
-import {
-  assertAllowed,
-  assertDeployAllowed,
-  assertUnchanged,
-  protectionOf,
-  pullsFrom,
-} from "../core/confinement.ts";
+import { confineDeploy, pullsFrom } from "../core/confinement.ts";
 import { boundSpecs, type DeployFacts, decideDeploy } from "../core/deploy.ts";
+import { type CheckedDeploy, checkDeploy, completeDeploy, type DeployCommand } from "../core/deploy-steps.ts";
 import { checkForExternalEtcd } from "../core/external-etcd.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
-import { withLabelRoutes } from "../core/label-routes.ts";
-import { lifetimeAfterDeploy, lifetimeNote } from "../core/lifetime.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
-import { type ProjectDeploy, planProject, selectionOf } from "../core/projects.ts";
-import { settingOf, standbyNotes, withPresentStandby } from "../core/standby.ts";
-import type { DeployRequest, DeployResponse } from "../core/views.ts";
+import { type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
+import { bindMounts } from "../core/slots/binding.ts";
+import { settingOf, withPresentStandby } from "../core/standby.ts";
+import type { DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
@@ -86,12 +79,24 @@ function dependsOnHosts(spec: ServiceSpec): boolean {
   return keepsData(spec) || spec.replicas === "all";
 }
 
-/** The error of a binding may name the services of other projects. */
-function boundIfPossible(...request: Parameters<typeof boundSpecs>): readonly ServiceSpec[] {
+function isDeploy({ cause }: Intent): boolean {
+  return cause === "deploy" || cause === "auto-update";
+}
+
+/** What a command says about its specs. */
+type Intent = Omit<DeployFacts, keyof GatheredFacts> & Pick<RolloutIntent, "lifetime" | "project">;
+type GatheredFacts = Pick<
+  DeployFacts,
+  "grant" | "secretVersions" | "hasOverlay" | "lacksClusterKey" | "paths" | "agentPorts" | "serverNames"
+>;
+type SpecsOf = (cluster: Cluster) => readonly ServiceSpec[];
+
+/** The error of a binding may name the services of other projects, so a deployer gets the errors of its grant first. */
+function boundIfPossible(deploy: ProjectDeploy, cluster: Cluster): readonly ServiceSpec[] {
   try {
-    return boundSpecs(...request);
+    return bindMounts(deploy.specs, deploy, cluster);
   } catch (error) {
-    if (error instanceof ServiceError) return request[0];
+    if (error instanceof ServiceError) return deploy.specs;
     throw error;
   }
 }
@@ -109,145 +114,61 @@ export class Deploys {
     this.#grant = grant;
   }
 
-  async deploy(
-    services: unknown,
-    dryRun: boolean,
-    policies?: Readonly<Record<string, PullPolicy>>,
-    application?: unknown,
-    user?: unknown,
-    force?: unknown,
-    digests?: DeployRequest["digests"],
-  ): Promise<DeployResponse> {
-    if (application || this.#grant)
-      return this.deployApplication(services, dryRun, policies, application ?? {}, user, force, digests);
-    const specs = checkedSpecs(services);
-    const pull = new Map(Object.entries(policies ?? {}));
-    const notes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(specs, pull) : [];
+  async deploy(command: DeployCommand): Promise<DeployResponse> {
+    const request = checkDeploy(command, this.#grant);
+    const { specs, application, dryRun = false, pull, user } = request;
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
-    await awaitRecords(this.#controller);
-    const standby = ({ catalog }: Cluster): readonly ServiceSpec[] =>
-      settingOf(specs) ? specs : checkedSpecs(withPresentStandby(specs, [], catalog));
-    const response = await this.apply(standby, {
-      cause: "deploy",
-      user: userName(user),
-      skipsDownMembers: force === true,
-      dryRun,
-      pull,
-      images: await this.#lookUpImages(specs, { pull, digests }, dryRun),
-    });
-    return { ...response, ...(notes.length > 0 && { notes }) };
-  }
-
-  async deployApplication(
-    services: unknown,
-    dryRun: boolean,
-    policies?: Readonly<Record<string, PullPolicy>>,
-    json?: unknown,
-    user?: unknown,
-    force?: unknown,
-    digests?: DeployRequest["digests"],
-  ): Promise<DeployResponse> {
-    const [given, application] = [checkedSpecs(services), this.#applicationOf(json)];
-    // With `never`, each host would run its own image of that name.
-    const pull = new Map(
-      Object.entries(policies ?? {}).filter(([, policy]) => !this.#grant || policy !== "never"),
-    );
-    if (given.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
-    const images = await this.#lookUpImages(
-      application.only ? withDependencies(application.only, given) : given,
-      { pull, digests },
-      dryRun,
-      this.#grant && application.project,
-    );
+    const images = await this.#lookUpImages(request);
     await this.#measureForBudget();
     await awaitRecords(this.#controller);
-    return this.#queue.run(async () => {
-      const { cluster } = this.#controller;
-      const unrouted = planProject(given, application, cluster, this.#grant !== undefined);
-      if (this.#grant) assertDeployAllowed(unrouted, application, this.#grant, cluster.catalog);
-      const routed = withLabelRoutes(unrouted, application, cluster, this.#ports);
-      const standby = this.#withStandby(routed.specs, unrouted.orphans, application);
-      const plan = {
-        ...unrouted,
-        specs: standby.specs,
-        notes: [...unrouted.notes, ...routed.notes, ...standby.notes],
-      };
-      const { project, provenance, orphans, notes } = plan;
-      assertNoneOf(operationsOn(project, this.#controller, "remove"));
-      const lifetime = lifetimeAfterDeploy(
-        project,
-        application,
-        { ...this.#ports, grant: this.#grant, user: userName(user) },
-        cluster,
-      );
-      if (lifetime) notes.push(lifetimeNote(project, lifetime));
-      const renamed = <Value>(map: Map<string, Value>): Map<string, Value> =>
-        new Map([...map].map(([name, value]) => [fullName(name, project), value]));
-      const selection = await this.#withoutProtected(plan, application, notes);
-      const selected = plan.specs.filter(({ name }) => selection?.has(name) ?? true);
-      if (this.#ports.hasExternalEtcd) notes.push(...checkForExternalEtcd(selected, renamed(pull)));
-      const how = {
-        selection,
-        cause: "deploy",
-        user: userName(user),
-        skipsDownMembers: force === true,
-        pull: renamed(pull),
-        images: renamed(images),
-        provenance,
-        application,
-        orphans,
-        lifetime,
-        ...(selection?.size === 0 && { project }),
-      };
-      const deploy = async (dryRun: boolean): Promise<DeployResponse> => {
-        const { specs, secretVersions } = await this.contents.store(
-          { ...plan, specs: selected },
-          application,
-          dryRun,
-        );
-        const checked = checkedSpecs(plan.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec));
-        for (const spec of this.#grant ? specs : [])
-          assertAllowed({ spec, network: spec.network ?? "overlay" }, cluster.catalog);
-        // A mount can get its owner from a service that is not selected.
-        for (const spec of this.#grant && selection ? boundSpecs(checked, how, cluster) : [])
-          if (selection?.has(spec.name)) assertAllowed({ spec, network: "overlay" }, cluster.catalog);
-        const response = await this.apply(() => checked, { ...how, dryRun }, secretVersions);
-        return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
-      };
-      if (dryRun) return deploy(true);
-      // A deploy that is refused must not change a secret.
-      if (application.secrets.length + application.contents.length > 0) await deploy(true);
-      return this.contents.pruning(
-        plan.specs.map(({ name }) => name),
-        () => deploy(false),
-      );
-    });
+    const intent = { cause: "deploy", user, skipsDownMembers: request.force === true, dryRun, pull, images };
+    if (application) return this.#queue.run(() => this.#deployFiles(specs, application, intent));
+    const notes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(specs, pull) : [];
+    const withStandby: SpecsOf = ({ catalog }) =>
+      settingOf(specs) ? specs : checkedSpecs(withPresentStandby(specs, [], catalog));
+    return { ...(await this.apply(withStandby, intent)), ...(notes.length > 0 && { notes }) };
   }
 
-  /** `selectionOf`, without the services that a deployer's file has as an operator deployed them. Rejects if it would change one. */
-  async #withoutProtected(
-    plan: ProjectDeploy,
+  /** Deploys specs that are complete, such as stored ones. */
+  async apply(specsOf: SpecsOf, intent: Intent): Promise<DeployResponse> {
+    return this.#commit(specsOf, { ...intent, ...(await this.#gather(specsOf, intent)) });
+  }
+
+  async #deployFiles(
+    given: readonly ServiceSpec[],
     application: Application,
-    notes: string[],
-  ): Promise<DeployFacts["selection"]> {
+    intent: Intent,
+  ): Promise<DeployResponse> {
     const { cluster } = this.#controller;
-    const selection = selectionOf(plan, application, cluster.catalog);
-    const counts = new Map(selection ?? plan.specs.map(({ name, replicas }) => [name, replicas]));
-    const kept = plan.specs.filter(
-      ({ name }) => this.#grant && counts.has(name) && protectionOf(name, cluster.catalog),
-    );
-    if (kept.length === 0) return selection;
-    const { specs } = await this.contents.store({ ...plan, specs: kept }, application, true);
-    const all = checkedSpecs(plan.specs.map((spec) => specs[kept.indexOf(spec)] ?? spec));
-    const facts = { cause: "deploy", application, orphans: plan.orphans };
-    for (const spec of boundIfPossible(all, facts, cluster).filter(({ name }) =>
-      kept.some((each) => each.name === name),
-    )) {
-      assertUnchanged(spec, cluster.catalog);
-      counts.delete(spec.name);
-      notes.push(`${spec.name} is unchanged, and stays as an operator deployed it`);
-    }
-    return counts;
+    const context = { ...this.#ports, grant: this.#grant, user: intent.user };
+    const complete = completeDeploy(given, application, context, cluster);
+    const { project, orphans, provenance, lifetime } = complete;
+    assertNoneOf(operationsOn(project, this.#controller, "remove"));
+    const inProject = <Value>(map: ReadonlyMap<string, Value> = new Map()): Map<string, Value> =>
+      new Map([...map].map(([name, value]) => [fullName(name, project), value]));
+    const pull = inProject(intent.pull);
+    const etcdNotes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(selectedSpecs(complete), pull) : [];
+    const contents = await this.contents.store(complete, true);
+    const named = { ...complete, specs: contents.specs, notes: [...complete.notes, ...etcdNotes] };
+    const { specs, selection, notes } = this.#grant
+      ? confineDeploy(named, boundIfPossible(named, cluster), cluster.catalog)
+      : named;
+    const wanted = {
+      ...intent,
+      ...{ application, selection, orphans, provenance, lifetime, pull, images: inProject(intent.images) },
+      ...(selection?.size === 0 && { project }),
+    };
+    const facts = { ...wanted, ...(await this.#gather(() => specs, wanted, contents.secretVersions)) };
+    const commit = async (): Promise<DeployResponse> => {
+      if (contents.isStored || facts.dryRun) return this.#commit(() => specs, facts);
+      // A deploy that is refused must not change a secret.
+      await this.#commit(() => specs, { ...facts, dryRun: true });
+      const stored = await this.contents.store(complete, false);
+      const secretVersions = new Map([...facts.secretVersions, ...stored.secretVersions]);
+      return this.#commit(() => stored.specs, { ...facts, secretVersions });
+    };
+    const response = await this.contents.pruning(facts.dryRun ? [] : specs.map(({ name }) => name), commit);
+    return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
   }
 
   async #measureForBudget(): Promise<void> {
@@ -258,30 +179,8 @@ export class Deploys {
     );
   }
 
-  /** A standby reserves disk space on two hosts, so a deployer cannot change it. An earlier client does not read the setting. */
-  #withStandby(
-    given: readonly ServiceSpec[],
-    orphans: readonly string[],
-    { readsStandby }: Application,
-  ): { specs: readonly ServiceSpec[]; notes: string[] } {
-    const { catalog } = this.#controller.cluster;
-    const isStated = readsStandby === true || settingOf(given) !== undefined;
-    const specs = isStated && !this.#grant ? given : withPresentStandby(given, orphans, catalog);
-    const notes = standbyNotes(specs, this.#ports.serverNames().length, catalog);
-    if (isStated && !isDeepStrictEqual(settingOf(given), settingOf(specs)))
-      notes.push("the file's Standby setting is ignored, because only an operator can change it");
-    return { specs, notes };
-  }
-
   get contents(): DeployContents {
     return new DeployContents(this.#ports.secrets, this.#controller.cluster.catalog, this.#grant);
-  }
-
-  /** A deployer's project is always isolated, as with -p. */
-  #applicationOf(json: unknown): Application {
-    const application = readApplication(json);
-    if (!this.#grant) return application;
-    return { ...application, project: deployProject(this.#grant, application.project), explicit: true };
   }
 
   /** Never leaves the name to the hosts, whose podman has the images of all projects. */
@@ -301,73 +200,72 @@ export class Deploys {
     return { type: "failed", problem };
   }
 
-  /** Deploys specs that are already checked. */
-  async apply(
-    specsOf: (cluster: Cluster) => readonly ServiceSpec[],
-    how: Pick<
-      DeployFacts,
-      | "cause"
-      | "user"
-      | "force"
-      | "skipsDownMembers"
-      | "selection"
-      | "dryRun"
-      | "images"
-      | "pull"
-      | "provenance"
-      | "application"
-      | "orphans"
-    > &
-      Pick<RolloutIntent, "lifetime" | "project">,
+  /** Asks the store and the hosts for what the plan needs. With a standby, it also takes the snapshot before a deploy. */
+  async #gather(
+    specsOf: SpecsOf,
+    intent: Intent,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
-  ): Promise<DeployResponse> {
+  ): Promise<GatheredFacts> {
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];
     const hasOverlay =
       machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
       (await this.#ports.hasOverlay());
     const secretVersions = new Map([...(await this.#secretVersions(specsOf(cluster))), ...ownSecrets]);
-    const bound = (): readonly ServiceSpec[] => boundSpecs(specsOf(cluster), how, cluster);
-    await searchVolumes(bound(), cluster, this.#ports);
-    const isDeploy = how.cause === "deploy" || how.cause === "auto-update";
-    if (isDeploy && bound().some(({ name, standby }) => standby ?? cluster.catalog.standby(projectOf(name))))
-      await this.#ports.prepareStandby?.(bound(), how.dryRun === true);
-    const facts = {
-      ...how,
+    let bound = boundSpecs(specsOf(cluster), intent, cluster);
+    if (await searchVolumes(bound, cluster, this.#ports))
+      bound = boundSpecs(specsOf(cluster), intent, cluster);
+    if (
+      isDeploy(intent) &&
+      bound.some(({ name, standby }) => standby ?? cluster.catalog.standby(projectOf(name)))
+    )
+      await this.#ports.prepareStandby?.(bound, intent.dryRun === true);
+    return {
       grant: this.#grant,
       secretVersions,
       hasOverlay,
       lacksClusterKey: this.#ports.lacksClusterKey,
-      paths: await searchPaths(bound(), cluster, this.#ports),
+      paths: await searchPaths(bound, cluster, this.#ports),
       agentPorts: this.#ports.agentPorts,
       serverNames: this.#ports.serverNames(),
     };
-    const intent = { ...how, grant: this.#grant, pruned: (how.application?.prune && how.orphans) || [] };
+  }
+
+  /** Plans against the present state, and writes the result in one transaction. */
+  async #commit(specsOf: SpecsOf, facts: Intent & GatheredFacts): Promise<DeployResponse> {
+    const intent = {
+      ...facts,
+      grant: this.#grant,
+      pruned: (facts.application?.prune && facts.orphans) || [],
+    };
     const { changes, operation } = await writeOutcome(this.#controller, this.#grant, (now, write) => {
       for (const project of new Set(specsOf(now).map(({ name }) => projectOf(name))))
         assertNoneOf(operationsOn(project, this.#controller, "remove"));
       const outcome = decideDeploy(specsOf(now), facts, now);
-      const [edit] = how.application && !how.application.keepsCount ? outcome.edits : [];
+      const [edit] = facts.application && !facts.application.keepsCount ? outcome.edits : [];
       if (edit && this.#grant) assertDiskWithinBudget(projectOf(edit.state.name), this.#grant, now.catalog);
       return {
         ...outcome,
-        operation: isDeploy && !how.dryRun && beginRollout(outcome, intent, write, this.#controller),
+        operation: isDeploy(facts) && !facts.dryRun && beginRollout(outcome, intent, write, this.#controller),
       };
     });
     return { changes, ...(operation && { operation }) };
   }
 
   /** Once per name, so that the services of one deploy get the same image. */
-  async #lookUpImages(
-    specs: readonly ServiceSpec[],
-    { pull, digests }: { pull: ReadonlyMap<string, PullPolicy>; digests: DeployRequest["digests"] },
-    dryRun: boolean,
-    confinedTo?: string,
-  ): Promise<Map<string, ImageLookup>> {
+  async #lookUpImages({
+    specs,
+    application,
+    pull,
+    digests,
+    dryRun = false,
+  }: CheckedDeploy): Promise<Map<string, ImageLookup>> {
+    const selected = application?.only ? withDependencies(application.only, specs) : specs;
+    const confinedTo = this.#grant && application?.project;
     const { lookUpImage } = this.#ports;
     const [lookups, images] = [new Map<string, Promise<ImageLookup>>(), new Map<string, ImageLookup>()];
     await Promise.all(
-      specs.map(async ({ name, container }) => {
+      selected.map(async ({ name, container }) => {
         if (!container || !lookUpImage) return;
         const key = `${container.image} ${pull.get(name) === "never"}`;
         if (!lookups.has(key))

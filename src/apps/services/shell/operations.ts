@@ -43,6 +43,7 @@ import { versionsInUse } from "../core/records.ts";
 import { assertDiffers, oldSecretsOf, withCurrentSecrets } from "../core/secret-values.ts";
 import { Timeline } from "../core/timeline.ts";
 import type {
+  DeployRequest,
   DeployResponse,
   MachineReplica,
   RebalanceResponse,
@@ -67,6 +68,16 @@ export interface SecretUse {
   /** A route reads the secret as its users. */
   readonly hasUsers?: boolean;
 }
+
+type ForwardedDeploy = [
+  services: unknown,
+  dryRun: boolean,
+  pull?: DeployRequest["pull"],
+  application?: unknown,
+  user?: unknown,
+  force?: unknown,
+  digests?: DeployRequest["digests"],
+];
 
 const attemptsMax = 40;
 const retryMs = 50;
@@ -190,12 +201,17 @@ export class Operations {
     return { replicas: replicasOn(machine, this.#controller.cluster) };
   }
 
-  deploy(...args: Parameters<Deploys["deploy"]>): Promise<DeployResponse> {
-    return this.#deploys.deploy(...args);
+  /** The arguments are in the order in which every release forwards them. */
+  deploy(
+    ...[services, dryRun, pull, application, user, force, digests]: ForwardedDeploy
+  ): Promise<DeployResponse> {
+    const options = { dryRun, force: force === true, ...(pull && { pull }), ...(digests && { digests }) };
+    return this.#deploys.deploy({ services, application, user: userName(user), ...options });
   }
 
-  deployApplication(...args: Parameters<Deploys["deployApplication"]>): Promise<DeployResponse> {
-    return this.#deploys.deployApplication(...args);
+  /** `deploy` under a name that a leader without projects rejects. */
+  deployApplication(...args: ForwardedDeploy): Promise<DeployResponse> {
+    return this.deploy(...args);
   }
 
   /** For AutoUpdate=. It does nothing once another version is deployed. */

@@ -17,17 +17,18 @@ export interface PathSearchPorts {
   readonly joinedHosts: () => Promise<readonly { readonly machineId: string; readonly name: string }[]>;
 }
 
-/** A volume that looks new may exist, if the store was restored from a snapshot. */
+/** A volume that looks new may exist, if the store was restored from a snapshot. Returns whether it has searched. */
 export async function searchVolumes(
   specs: readonly ServiceSpec[],
   { catalog }: Cluster,
   ports: PathSearchPorts,
-): Promise<void> {
+): Promise<boolean> {
   const records = new VolumeRecords(catalog);
   const looksNew = specs
     .flatMap(dataMountsOf)
     .some((mount) => !isHostPath(mount) && records.instances(mount).length === 0);
   if (looksNew) await ports.findVolumes?.();
+  return looksNew;
 }
 
 export async function searchPaths(

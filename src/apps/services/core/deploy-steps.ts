@@ -1,0 +1,102 @@
+/** Completes the specs of a deploy, one step after the other. deploy.ts then decides on their versions. */
+import type { Grant } from "../../../api/core/access.ts";
+import { type Application, readApplication } from "../../spec/application.ts";
+import { deployProject } from "../../spec/grant.ts";
+import type { PullPolicy } from "../../spec/image.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import { checkedSpecs } from "../../spec/validate.ts";
+import { assertDeployAllowed } from "./confinement.ts";
+import { withLabelRoutes } from "./label-routes.ts";
+import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
+import type { Cluster } from "./observe.ts";
+import { type ProjectDeploy, planProject } from "./projects.ts";
+import { settingOf, standbyNotes, withPresentStandby } from "./standby.ts";
+import type { DeployRequest } from "./views.ts";
+
+/** A deploy as the client has sent it, with its user. */
+export interface DeployCommand extends Omit<DeployRequest, "services" | "application"> {
+  readonly services: unknown;
+  readonly application: unknown;
+  readonly user: string | undefined;
+}
+
+/** The same after validation. A request through the HTTP API need not describe its files. */
+export interface CheckedDeploy extends Omit<DeployCommand, "services" | "application" | "pull"> {
+  readonly specs: readonly ServiceSpec[];
+  readonly application: Application | undefined;
+  readonly pull: ReadonlyMap<string, PullPolicy>;
+}
+
+export interface DeployContext {
+  readonly user: string | undefined;
+  readonly grant: Grant | undefined;
+  readonly serverNames: () => readonly string[];
+  readonly storeId?: string | undefined;
+  readonly lacksClusterKey?: boolean;
+  readonly hasExternalEtcd?: boolean;
+}
+
+type Step = (deploy: ProjectDeploy, context: DeployContext, cluster: Cluster) => Partial<ProjectDeploy>;
+
+/** The grant comes first, because the errors and notes of the others name the services of other projects. */
+const steps: readonly Step[] = [checkGrant, addLabelRoutes, keepStandby, renewLifetime];
+
+/** Throws ServiceError. A deployer's project is always isolated, as with -p. */
+export function checkDeploy(
+  { services, ...command }: DeployCommand,
+  grant: Grant | undefined,
+): CheckedDeploy {
+  const specs = checkedSpecs(services);
+  const given = command.application || grant ? readApplication(command.application ?? {}) : undefined;
+  const application =
+    grant && given ? { ...given, project: deployProject(grant, given.project), explicit: true } : given;
+  // With `never`, each host would run its own image of that name.
+  const policies = Object.entries(command.pull ?? {}).filter(([, policy]) => !grant || policy !== "never");
+  return { ...command, specs, application, pull: new Map(policies) };
+}
+
+/** Throws ServiceError. */
+export function completeDeploy(
+  specs: readonly ServiceSpec[],
+  application: Application,
+  context: DeployContext,
+  cluster: Cluster,
+): ProjectDeploy {
+  let deploy = planProject(specs, application, cluster, context.grant !== undefined);
+  for (const step of steps) {
+    const { notes = [], ...changes } = step(deploy, context, cluster);
+    deploy = { ...deploy, ...changes, notes: [...deploy.notes, ...notes] };
+  }
+  return deploy;
+}
+
+function checkGrant(deploy: ProjectDeploy, { grant }: DeployContext, { catalog }: Cluster): ReturnType<Step> {
+  if (grant) assertDeployAllowed(deploy, grant, catalog);
+  return {};
+}
+
+function addLabelRoutes(deploy: ProjectDeploy, context: DeployContext, cluster: Cluster): ReturnType<Step> {
+  return withLabelRoutes(deploy, deploy.application, cluster, context);
+}
+
+/** A standby reserves disk space on two hosts, so a deployer cannot change it. An earlier client does not read the setting. */
+function keepStandby(deploy: ProjectDeploy, context: DeployContext, { catalog }: Cluster): ReturnType<Step> {
+  const stated = settingOf(deploy.specs);
+  const isStated = deploy.application.readsStandby === true || stated !== undefined;
+  const specs =
+    isStated && !context.grant ? deploy.specs : withPresentStandby(deploy.specs, deploy.orphans, catalog);
+  const notes = standbyNotes(specs, context.serverNames().length, catalog);
+  const kept = settingOf(specs);
+  if (isStated && (stated?.sizeBytes !== kept?.sizeBytes || stated?.failover !== kept?.failover))
+    notes.push("the file's Standby setting is ignored, because only an operator can change it");
+  return { specs, notes };
+}
+
+function renewLifetime(
+  { project, application }: ProjectDeploy,
+  context: DeployContext,
+  cluster: Cluster,
+): ReturnType<Step> {
+  const lifetime = lifetimeAfterDeploy(project, application, context, cluster);
+  return lifetime ? { lifetime, notes: [lifetimeNote(project, lifetime)] } : {};
+}
