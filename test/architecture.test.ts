@@ -37,7 +37,7 @@ const levels = [
   ],
   ["apps/runtime"],
   ["apps/services", "apps/replicas", "apps/formats"],
-  ["apps/operations", "apps/timeline"],
+  ["apps/operations", "apps/releases", "apps/timeline"],
   ["context", "status"],
   ["trust"],
   ["records"],

@@ -82,6 +82,14 @@ export const rolloutOptions: Readonly<Record<string, Option>> = {
   ...connectionOptions,
 };
 
+export const verboseOption: Readonly<Record<string, Option>> = {
+  verbose: {
+    type: "boolean",
+    noVariable: true,
+    describe: "Show the version and the replicas of each service as they change",
+  },
+};
+
 export const periodOptions = {
   since: {
     type: "string",

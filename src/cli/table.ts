@@ -21,7 +21,7 @@ export function table(header: readonly string[], rows: ReadonlyArray<readonly st
 /** A table with one row per item. Each key of `cells` is a heading. */
 export function columns<Item>(
   items: readonly Item[],
-  cells: Readonly<Record<string, (item: Item) => string | number | null>>,
+  cells: Readonly<Record<string, (item: Item) => string | number | null | undefined>>,
 ): string {
   const rows = items.map((item) => Object.values(cells).map((cell) => String(cell(item) ?? "")));
   return table(Object.keys(cells), rows);

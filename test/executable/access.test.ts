@@ -63,7 +63,7 @@ const routes = [
     "AOVD",
     "AOD",
     "",
-    /^\/argosy\/v1\/(deploys|events|whoami|routes|(images|secrets)(\/:name)?|volumes(\/:id)?|projects(\/:name(\/(stop|start|rollback|state|backup))?)?|volumes\/:id\/backup|backup\/(list|jobs\/:id)|rollouts|operations(\/:id(\/cancel)?)?)$/,
+    /^\/argosy\/v1\/(deploys|events|whoami|routes|(images|secrets)(\/:name)?|volumes(\/:id)?|projects(\/:name(\/(stop|start|rollback|state|backup|releases(\/rollback)?))?)?|volumes\/:id\/backup|backup\/(list|jobs\/:id)|rollouts|operations(\/:id(\/cancel)?)?)$/,
   ],
   ["AOVPWS", "", "local", health],
   ["AOVPWS", "", "local", /^\/version$/],
@@ -260,7 +260,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   // A log route responds with 404 for an unknown unit, like a missing route, but with 400 for a bad query.
   const pathOf = (route) =>
     route
-      .replace("projects/:name/rollback", "projects/pr-0/rollback")
+      .replace(/projects\/:name\/(?=rollback|releases)/, "projects/pr-0/")
       .replace("volumes/:id", "volumes/db.shop%2Fdata")
       .replace(":id", worker.machineId)
       .replace(/:name|\*/, "none.service") + (route.includes("logs/") ? "?lines=x" : "");
@@ -533,6 +533,8 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       [403, ci, "DELETE", "/argosy/v1/projects/blog"],
       [403, ci, "GET", "/argosy/v1/projects/blog/rollback"],
       [403, ci, "POST", "/argosy/v1/projects/blog/backup", {}],
+      [403, ci, "POST", "/argosy/v1/projects/blog/releases", { failure: "build" }],
+      [403, ci, "POST", "/argosy/v1/projects/blog/releases/rollback", { to: 1 }],
       [404, ci, "GET", "/argosy/v1/logs/argosy-ingress"],
       [403, ci, "DELETE", "/argosy/v1/images/blog-web"],
       [403, ci, "PUT", "/v2/argosy/nginx/manifests/latest", manifest],

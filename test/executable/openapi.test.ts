@@ -238,6 +238,9 @@ async function plainCluster(t): Promise<DocumentedApi> {
     "it is rolled back",
     async () => (await get(`${v1}/services/tool.shop`)).rollout.phase === "rolled-back",
   );
+  await call(`POST ${v1}/projects/shop/releases`, { failure: "build", release: { message: "Spring sale" } });
+  await call(`POST ${v1}/projects/shop/releases/rollback`);
+  await call(`GET ${v1}/projects/shop`);
   for (const verb of ["stop", "start"]) await call(`POST ${v1}/projects/shop/${verb}`);
   await call(`PUT ${v1}/projects/shop/state`, { stopped: true });
   await call(`DELETE ${v1}/projects/shop`);

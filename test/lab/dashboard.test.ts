@@ -165,7 +165,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       );
       t.match(
         drawn,
-        /0 of 1 done.*\[Kstorefront.shop {2}version 1 is deployed, 1 of 1 replicas healthy\r\n/s,
+        /shop: release 1\r\n.*0 of 1 done.*\[Kstorefront.shop {2}is healthy\r\n.*Release 1 is live/s,
         "a terminal gets a board",
       );
       await go("Overview");
@@ -237,6 +237,32 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await check(t, "operation");
     },
   );
+
+  step("a project's releases: changes, a rollback, and a job", async (t) => {
+    const deployTools = (level: string) => {
+      h1.write(
+        "/root/tools/report.service",
+        "[Service]\nExecStart=/bin/true\n[X-Deploy]\nMode=job\nSchedule=yearly\n",
+      );
+      h1.write("/root/tools/api.service", webService("", level));
+      return run(h1, `agent deploy -p tools -m '${markup}' tools/*.service`);
+    };
+    await deployTools("first");
+    await deployTools("second");
+    await go("Overview");
+    await click("link", "tools");
+    await row("Release 2", "live", "ExecStart changed", markup).waitFor();
+    await check(t, "releases");
+    await act("Roll back", row("Release 1"));
+    await row("Release 1", "live").waitFor();
+    await act("Run now");
+    await eventually(
+      "the job has run",
+      async () => JSON.parse(await agent("service status report.tools -o json")).runs.length > 0,
+    );
+    await go("Overview");
+    await agent("project remove tools");
+  });
 
   step("terminal: loaded on demand, typing, colours, resizing and exit", { needs: [project] }, async (t) => {
     const isLoaded = () => page.evaluate("customElements.get('adopted-style') !== undefined");

@@ -80,7 +80,7 @@ const checksOf = (subnet: string): Readonly<Record<string, readonly Check[]>> =>
     [`printf '[Service]\\nExecStart=/bin/sleep 999\\n' >a.service; agent unit start a.service`, /launched/],
   ],
   Services: [
-    [compose("shop", withVolume), /is deployed/],
+    [compose("shop", withVolume), /Release 1 is live/],
     ["agent service list", /web\.shop +1 +healthy/],
     ["agent project list", /shop .*healthy/],
     ["agent operation list", /deploy +shop +succeeded/],

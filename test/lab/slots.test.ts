@@ -220,8 +220,7 @@ test("slots", { skip }, async (t) => {
       rows.start(lab.hosts);
       await rows.awaitMore();
       const output = await deploy(project, databaseFile("postgres", source));
-      t.match(output, /postgres\.\w+: kept: db\./);
-      t.match(output, `db.${project}: stopping, because`);
+      t.match(output, /postgres +takes over the data in db\./);
       await rows.awaitMore();
       await rows.stop();
       t.ok(await rows.check((script) => inside(`postgres.${project}`, script)));

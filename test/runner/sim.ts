@@ -15,6 +15,8 @@ npm run sim -- --one --seed N [--count M] [--services] [--minutes M] [--story] [
 npm run sim -- --shrink --seed N [--minutes M] [--runs MAX] [--lines L] [--keep JSON]
     Minimize a failing run by removing faults, clients, hosts and time for as long as it still fails.
 
+npm run sim -- --releases [--seed N] [--count M]
+    Random builds, deploys and rollbacks of two projects that share an image name.
 npm run sim -- --edits [--seed N] [--count M] [--verbose]
     Edit and deploy Compose files, and check that no data is harmed. Prints the first failure of each kind, minimized.
 
@@ -23,6 +25,7 @@ npm run sim -- --core --seed N [--count M] [--story]
 `;
 const scripts = {
   "--core": () => import("../simulation/run.ts"),
+  "--releases": () => import("../simulation/edits/run-releases.ts"),
   "--edits": () => import("../simulation/edits/run.ts"),
   "--one": () => import("../simulation/cluster/run.ts"),
   "--shrink": () => import("../simulation/shrink-run.ts"),

@@ -359,7 +359,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
 
   steps.add("PostgreSQL has every acknowledged row after the upgrade and a rename", async (t) => {
     h1.write("/root/bank/compose.yaml", bank("postgres"));
-    t.match(await agent("deploy --prune -p bank bank/compose.yaml"), "postgres.bank: kept: db.bank/data");
+    t.match(await agent("deploy --prune -p bank bank/compose.yaml"), "takes over the data in db.bank/data");
     await rows.awaitMore();
     await rows.stop();
     t.ok(await rows.check((script) => inside("postgres.bank", script)));

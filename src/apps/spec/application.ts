@@ -17,7 +17,17 @@ export const fileLimits = {
 export const lifetimeMsMax: number = 365 * 86_400_000;
 const listMax = 1000;
 const base64 = text(/^[A-Za-z0-9+/=]*$/, "base64", "czNjcmV0");
+const releaseText = text(/^[^\p{Cc}]{0,200}$/u, "one line of at most 200 characters", "Add invoices");
 const line = text(/^[^\p{Cc}]{0,1024}$/u, "one line", "shop");
+
+const origin = object({
+  commit: object({
+    id: text(/^[0-9a-f]{40,64}$/, "a git commit", "3f2a9c1".padEnd(40, "0")),
+    subject: releaseText.default(""),
+    isDirty: flag.default(false).describe("The files had uncommitted changes"),
+  }).optional(),
+  message: releaseText.optional(),
+});
 
 const application = object({
   project: line
@@ -63,7 +73,19 @@ const application = object({
     .describe("Removes the project with its data this long after its last deploy. 0 ends the lifetime."),
   confirm: line.optional().describe("The project's name, if it exists and gets its first `lifetimeMs`"),
   prune: flag.optional().describe("Removes the `orphans` once the rollout has succeeded"),
+  release: origin.optional().describe("Recorded with the project's release"),
+  imagesFrom: line.optional().describe("A project whose deployed images the services get"),
 });
+
+export type ReleaseOrigin = ValueOf<typeof origin>;
+
+export const releaseOriginSchema: JsonSchema = origin.definition.schema("request");
+
+/** Throws `services.invalid`. */
+export function readReleaseOrigin(json: unknown): ReleaseOrigin {
+  const input = new Input(json, "deploy", "release");
+  return origin.definition.read(input, input);
+}
 
 export type Application = ValueOf<typeof application>;
 
@@ -81,12 +103,13 @@ export function needsProjects({
   prune,
   only,
   lifetimeMs,
+  imagesFrom,
   secrets,
   contents,
   expectedData,
 }: Application): boolean {
   return (
-    Boolean(explicit || prune || only || lifetimeMs) ||
+    Boolean(explicit || prune || only || lifetimeMs || imagesFrom) ||
     secrets.length + contents.length + expectedData.length > 0
   );
 }

@@ -66,7 +66,7 @@ export async function buildAndPush(
   local[Symbol.dispose]();
   const digests = new Map<string, string>();
   for (const { image, push, sent, needed } of uploads) {
-    const pushed = await push.tag(sent, needed);
+    const pushed = await push.tag(sent, needed, true);
     terminal.out(pushedText(pushed));
     digests.set(image, pushed.digest);
   }

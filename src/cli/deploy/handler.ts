@@ -2,8 +2,10 @@
 
 import { existsSync, statSync } from "node:fs";
 import { delimiter } from "node:path";
+import { isatty } from "node:tty";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
+import type { ClientFailure } from "../../apps/releases/core/views.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
@@ -14,8 +16,8 @@ import { connect } from "../connect.ts";
 import { submit, withOwnVolumes } from "../earlier-servers/deploy.ts";
 import { CliError, usageError } from "../errors.ts";
 import { forSteps, show } from "../output.ts";
-import { followPruning } from "../project/change.ts";
-import { followChanges } from "../service/follow.ts";
+import { followRelease } from "../project/change.ts";
+import { guessProject, originOf, reportFailure } from "../release/origin.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
@@ -24,8 +26,28 @@ import { withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
 
 export const handleDeploy: Handler = async (given, terminal) => {
+  const imagesFrom = given.maybe("images-from");
+  if (imagesFrom !== undefined) checkProjectName(imagesFrom);
+  if (imagesFrom !== undefined && (given.flag("build") || given.flag("pull")))
+    throw usageError("--images-from cannot be combined with --build or --pull");
+  const paths = filesOf(given, terminal);
+  const release = await originOf(paths[0]!, given);
   try {
-    return (await deployFiles(await readFiles(given, terminal), given, terminal)).code;
+    const files = await readFiles(given, terminal, paths).catch(async (error: unknown) => {
+      // On a terminal, connecting may ask for a password.
+      if (error instanceof ServiceFileError && !given.flag("dry-run") && !isatty(0))
+        await reportFailure(
+          { project: guessProject(paths, given, terminal), failure: "files", release },
+          () => connect(given, terminal),
+        );
+      throw error;
+    });
+    const application = {
+      ...files.application,
+      ...(Object.keys(release).length > 0 && { release }),
+      ...(imagesFrom !== undefined && { imagesFrom }),
+    };
+    return (await deployFiles({ ...files, application }, given, terminal)).code;
   } catch (error) {
     if (!(error instanceof ServiceFileError)) throw error;
     terminal.complain(...error.detail.problems.map((problem) => `agent: ${problem}`));
@@ -34,7 +56,11 @@ export const handleDeploy: Handler = async (given, terminal) => {
 };
 
 /** Throws ServiceFileError. */
-export async function readFiles(given: Arguments, terminal: Terminal): Promise<ServiceFiles> {
+export async function readFiles(
+  given: Arguments,
+  terminal: Terminal,
+  paths?: readonly string[],
+): Promise<ServiceFiles> {
   const envFile = given.maybe("env-file");
   // Node reads the argument of any --env-file before the agent starts, which leaves a pipe empty.
   if (envFile !== undefined && statSync(envFile, { throwIfNoEntry: false })?.isFile() === false)
@@ -43,7 +69,7 @@ export async function readFiles(given: Arguments, terminal: Terminal): Promise<S
     );
   const project = given.maybe("project");
   if (project !== undefined) checkProjectName(project);
-  return readServiceFiles(filesOf(given, terminal), {
+  return readServiceFiles(paths ?? filesOf(given, terminal), {
     environment: terminal.environment,
     envFile,
     project,
@@ -73,40 +99,55 @@ export async function deployFiles(
     ...(given.flag("share-hosts") && { sharesHosts: true }),
     ...lifetimeOf(given),
   };
-  const all = await withProjectImages(files, client, given);
+  const failing =
+    (failure: ClientFailure) =>
+    async (error: unknown): Promise<never> => {
+      const { project, release = {}, keepsCount } = application;
+      // After any other error of the request, the cluster may have accepted the deploy.
+      const isFinal =
+        failure === "build" ||
+        (error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status < 500);
+      if (isFinal && !keepsCount && !given.flag("dry-run"))
+        await reportFailure({ project, failure, release }, () => client);
+      throw error;
+    };
+  const all = await withProjectImages(files, client, given).catch(failing("build"));
   const specs = only ? withDependencies(only, all) : all;
   const body = {
-    ...(await withImages({ ...files, specs }, client, given, terminal)),
+    ...(await withImages({ ...files, specs }, client, given, terminal).catch(failing("build"))),
     services: all,
     application,
     ...(given.flag("force") && { force: true }),
   };
   const response = await submit(body, client, terminal, (spec) =>
     withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
-  ).catch((error: unknown) => {
-    if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
-    throw new CliError(files.locate(error.message, error.detail.at), error.detail);
-  });
+  )
+    .catch(failing("refused"))
+    .catch((error: unknown) => {
+      if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
+      throw new CliError(files.locate(error.message, error.detail.at), error.detail);
+    });
   const { changes, orphans = [], notes = [] } = response;
   for (const note of notes) terminal.complain(`agent: note: ${note}`);
   if (orphans.length > 0 && (body.dryRun || !application.prune))
     terminal.complain(`agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`);
-  if (!body.dryRun) {
-    const code = await followChanges(changes, client, given, terminal, response);
-    if (code !== 0) return { code, changes };
-    const steps = forSteps(given, terminal);
-    const pruneCode = application.prune ? await followPruning(response, { client, given, terminal }) : 0;
-    const hasRoutes = specs.some(({ routes }) => routes) || application.labelRoutes?.length;
-    if (hasRoutes && !application.keepsCount && !given.flag("detach"))
-      await showRoutes(
-        changes.map(({ name }) => name).filter((name) => !orphans.includes(name)),
-        client,
-        steps,
-      );
-    return { code: pruneCode, changes };
-  }
-  const code = show(given, terminal, response, () =>
-    previewText(changes, orphans, given.flag("show-values")),
+  if (body.dryRun)
+    return {
+      code: show(given, terminal, response, () => previewText(response, given.flag("show-values"))),
+      changes,
+    };
+  const hasRoutes = specs.some(({ routes }) => routes) || application.labelRoutes?.length;
+  const code = await followRelease(
+    response,
+    { client, given, terminal },
+    {
+      prunes: application.prune,
+      async beforeEnd() {
+        const names = changes.map(({ name }) => name).filter((name) => !orphans.includes(name));
+        if (hasRoutes && !application.keepsCount && !given.flag("detach"))
+          await showRoutes(names, client, forSteps(given, terminal));
+      },
+    },
   );
   return { code, changes };
 }

@@ -27,7 +27,8 @@ export async function withImages(
     container ? { name, image: container.image, ...files.sources.get(name) } : [],
   );
   const building = containers.filter(
-    ({ build, alwaysBuilds }) => build && (alwaysBuilds || given.flag("build")),
+    ({ build, alwaysBuilds }) =>
+      build && (alwaysBuilds || given.flag("build")) && !files.application.imagesFrom,
   );
   const builds = new Map(building.map(({ image, build }) => [image, build!]));
   const clash = building.find(({ image, build }) => recipeOf(builds.get(image)!) !== recipeOf(build!));

@@ -1,6 +1,6 @@
 /** `agent deploy`. */
 import type { Action } from "../command.ts";
-import { forceOption, rolloutOptions } from "../common-options.ts";
+import { forceOption, rolloutOptions, verboseOption } from "../common-options.ts";
 import { engineOption } from "../image/index.ts";
 import { projectOption } from "../project/index.ts";
 
@@ -77,6 +77,12 @@ export const deploy: Action = {
       type: "boolean",
       describe: "Roll out the images that tags have moved to, even if the files are unchanged",
     },
+    "images-from": {
+      type: "string",
+      noVariable: true,
+      describe: "Use the images that this other project runs, instead of building or pulling them",
+    },
+    message: { type: "string", alias: "m", noVariable: true, describe: "Text to record with the release" },
     ...engineOption,
     "env-file": {
       type: "string",
@@ -84,6 +90,7 @@ export const deploy: Action = {
       defaultDescription: ".env beside the Compose file",
     },
     ...forceOption,
+    ...verboseOption,
     ...rolloutOptions,
   },
   examples: [
@@ -91,6 +98,7 @@ export const deploy: Action = {
     ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
     ["deploy --build compose.yaml", "Build here, send the new layers to the cluster, and roll out"],
     ["deploy -p staging -f compose.yaml -f staging.yaml", "Deploy a separate copy, with overrides"],
+    ["deploy -p shop --images-from staging", "Ship the images that were tested in staging"],
     ["deploy --service web", "Deploy one service of compose.yaml, and leave the others as they are"],
     ["deploy compose.yaml --dry-run", "Show what would change"],
   ],

@@ -2,14 +2,14 @@
  * The text of a dry run, which often ends up in the logs of CI. Values are hidden by their field, because the client cannot know which
  * variables the running version was made from.
  */
-import type { ServiceChange } from "../../apps/services/core/views.ts";
+import type { DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
 import { hiddenValue } from "../../apps/spec/proxy-labels.ts";
 import { escaping } from "../../base/printable.ts";
+import { planText } from "../release/report.ts";
 import { changeText } from "../service/follow.ts";
 
 export function previewText(
-  changes: readonly ServiceChange[],
-  orphans: readonly string[],
+  { changes, orphans = [], plan = [] }: DeployResponse,
   showsValues: boolean,
 ): string {
   const shown = (line: string): string => (showsValues ? line : withoutValues(line));
@@ -19,6 +19,7 @@ export function previewText(
   ]);
   if (changes.some(({ diff }) => diff.some((line) => shown(line) !== line)))
     texts.push("Values that may be passwords are hidden; --show-values prints them.\n");
+  if (plan.length > 0) texts.push(`The plan:\n${planText(plan)}`);
   return `${texts.join("")}Dry run: nothing was changed.\n`;
 }
 

@@ -35,7 +35,7 @@ export async function withProjectImages(
     )
     .map(({ container }) => container?.image);
 
-  for (const { name, container } of withDependencies(named, specs, isRunning)) {
+  for (const { name, container } of application.imagesFrom ? [] : withDependencies(named, specs, isRunning)) {
     const image = container?.image;
     if (!image || !images.has(image) || builtNow.includes(image) || imageInProject(image, project) === image)
       continue;

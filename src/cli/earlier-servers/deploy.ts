@@ -38,6 +38,12 @@ export async function submit(
     if (digests && error.message.includes('unknown field "digests"'))
       return submit(unchecked, client, terminal, simplify);
     const { application, ...plain } = body;
+    if (application?.release && error.detail.at?.field === "application.release") {
+      const { release: _release, ...known } = application;
+      return submit({ ...body, application: known }, client, terminal, simplify);
+    }
+    if (error.detail.at?.field === "application.imagesFrom" && error.message.includes("is not a known field"))
+      throw failure("the server runs a release without --images-from; upgrade all servers");
     if (
       application?.path !== undefined &&
       /^application\.(path|profiles|readsStandby)$/.test(error.detail.at?.field ?? "")

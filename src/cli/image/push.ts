@@ -146,9 +146,9 @@ export class Push {
   }
 
   /** Warns if the image lacks one of the `needed` architectures. */
-  async tag({ manifest, architectures }: Sent, needed: readonly string[]): Promise<Pushed> {
+  async tag({ manifest, architectures }: Sent, needed: readonly string[], isBuild = false): Promise<Pushed> {
     const name = familiarName(this.#name);
-    await this.#upload.manifest(this.#tag, manifest);
+    await this.#upload.manifest(this.#tag, manifest, isBuild);
     const warning = missingPlatformWarning(name, architectures, needed);
     if (warning) this.#terminal.complain(`agent: ${warning}`);
     return { name, digest: digestOf(manifest), sentBytes: this.#upload.sentBytes };

@@ -58,10 +58,10 @@ export class Upload {
     );
   }
 
-  async manifest(reference: string, bytes: Buffer): Promise<void> {
+  async manifest(reference: string, bytes: Buffer, isBuild = false): Promise<void> {
     const headers = { "content-type": parseDocument(bytes).mediaType };
     await accepted(
-      await this.#client.request("PUT", `${this.#base}/manifests/${reference}`, {
+      await this.#client.request("PUT", `${this.#base}/manifests/${reference}${isBuild ? "?build" : ""}`, {
         body: this.#counted([bytes]),
         headers,
       }),

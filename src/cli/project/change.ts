@@ -7,6 +7,7 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { switchInSteps } from "../earlier-servers/projects.ts";
+import { failure } from "../errors.ts";
 import {
   type CommandContext,
   continuesText,
@@ -15,7 +16,9 @@ import {
   resultOf,
   watchOperation,
 } from "../operation/follow.ts";
-import { forSteps, show } from "../output.ts";
+import { forSteps, show, wantsJson } from "../output.ts";
+import { releaseNumber } from "../release/list.ts";
+import { closeRelease, openingText } from "../release/report.ts";
 import { removeServices } from "../service/change.ts";
 import { followChanges, remarksText } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
@@ -55,21 +58,60 @@ export const handleStart: Handler = switching("start");
 
 export const handleRollback: Handler = async (given, terminal) => {
   const params = paramsOf(given);
+  const text = given.maybe("to");
+  const to = text === undefined ? undefined : releaseNumber(text);
   const client = await connect(given, terminal);
-  const preview = () => client.call("GET /argosy/v1/projects/:name/rollback", { params });
-  const input = {
-    params,
-    body: { force: given.flag("force"), ...(await chooseSecrets(preview, given, terminal)) },
+  const project = await unlessTooOld(client.call("GET /argosy/v1/projects/:name", { params }));
+  if (to !== undefined && !project?.releases)
+    throw failure("the leader does not record releases; upgrade all servers");
+  const preview = async () =>
+    to !== undefined || project?.lastFailed
+      ? { oldSecrets: [] }
+      : client.call("GET /argosy/v1/projects/:name/rollback", { params });
+  const secrets = await chooseSecrets(preview, given, terminal);
+  const body = {
+    force: given.flag("force"),
+    ...secrets,
+    ...(to !== undefined && { to, keepSecrets: !given.flag("old-secrets") }),
   };
-  const response = await client.call("POST /argosy/v1/projects/:name/rollback", input);
-  const { changes, notes = [] } = response;
-  for (const note of notes) terminal.complain(`agent: note: ${note}`);
-  const code = await followChanges(changes, client, given, terminal, response);
-  return code || followPruning(response, { client, given, terminal });
+  // An earlier server may stand between this client and the leader.
+  const recent =
+    project?.releases &&
+    (await unlessTooOld(client.call("POST /argosy/v1/projects/:name/releases/rollback", { params, body })));
+  if (!recent && (to !== undefined || project?.lastFailed))
+    throw failure("the server does not know releases; upgrade all servers");
+  const response = recent || (await client.call("POST /argosy/v1/projects/:name/rollback", { params, body }));
+  for (const note of response.notes ?? []) terminal.complain(`agent: note: ${note}`);
+  return followRelease(response, { client, given, terminal }, { isRollback: true, prunes: true });
 };
 
+interface Following {
+  readonly isRollback?: boolean;
+  /** The leader removes the response's orphans. */
+  readonly prunes: boolean;
+  /** Runs once the rollouts have succeeded. */
+  beforeEnd?(): Promise<void>;
+}
+
+/** Follows a deploy or a project's rollback to its end. Returns the exit code. */
+export async function followRelease(
+  response: DeployResponse,
+  context: CommandContext,
+  how: Following,
+): Promise<number> {
+  const { changes, release, plan = [], operation } = response;
+  const { client, given, terminal } = context;
+  if (release && !wantsJson(given)) terminal.out(openingText(release, plan, how.isRollback === true));
+  let code = await followChanges(changes, client, given, terminal, response);
+  if (code === 0) {
+    if (how.prunes) code = await followPruning(response, context);
+    await how.beforeEnd?.();
+  }
+  return release ? closeRelease(release, { code, operation }, context) : code;
+}
+
 /** Waits until the leader has removed the orphans of a rollout that has succeeded. Returns the exit code. */
-export async function followPruning(
+async function followPruning(
   { orphans = [], operation }: DeployResponse,
   context: CommandContext,
 ): Promise<number> {

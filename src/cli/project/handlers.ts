@@ -20,9 +20,12 @@ import { deleteData, deriveProjects } from "../earlier-servers/projects.ts";
 import { CliError, failure } from "../errors.ts";
 import { followOperation, resultOf } from "../operation/follow.ts";
 import { show, timeText } from "../output.ts";
+import { liveText, releasesText } from "../release/list.ts";
 import { removeServices } from "../service/change.ts";
 import { columns } from "../table.ts";
 import { confirm } from "../volume/confirm.ts";
+
+const listedReleasesMax = 5;
 
 interface Project extends Omit<ProjectSummary, "volumes"> {
   readonly volumes: readonly VolumeView[];
@@ -60,6 +63,7 @@ export const handleList: Handler = async (given, terminal) => {
       VOLUMES: ({ volumes }) => volumes.length,
       STATUS: ({ status, expiresAt }) =>
         expiresAt ? `${status}; expires at ${timeText(expiresAt)}` : status,
+      RELEASE: ({ release }) => release && liveText(release),
     }),
   );
 };
@@ -80,8 +84,8 @@ export const handleStatus: Handler = async (given, terminal) => {
   });
   const volumes = columns(project.volumes, { VOLUME: ({ id }) => id, HOST: ({ host }) => host });
   const parts = [services, project.volumes.length > 0 && volumes, ...(record ? recordTexts(record) : [])];
-  const { deploys = [], hostLoss, standby } = record ?? {};
-  return show(given, terminal, { ...project, deploys, hostLoss, standby }, () =>
+  const { deploys = [], hostLoss, standby, releases } = record ?? {};
+  return show(given, terminal, { ...project, deploys, hostLoss, standby, releases }, () =>
     parts.filter(Boolean).join("\n"),
   );
 };
@@ -99,7 +103,17 @@ function hostLossText(losses: readonly HostLoss[]): string {
 }
 
 function recordTexts(record: ProjectStatus): string[] {
-  const { status, stopped, source, operation, deploys, services, hostLoss = [], standby } = record;
+  const {
+    status,
+    stopped,
+    source,
+    operation,
+    deploys,
+    services,
+    hostLoss = [],
+    standby,
+    releases = [],
+  } = record;
   const changesOf = ({ added, changed, pruned }: DeployView): string =>
     Object.entries({ added, changed, pruned })
       .flatMap(([verb, names]) => (names.length > 0 ? `${verb} ${names.join(", ")}` : []))
@@ -116,6 +130,7 @@ function recordTexts(record: ProjectStatus): string[] {
     .join(" ");
   const facts = {
     Status: stopped && !status.includes("stop") ? `stopped; ${status}` : status,
+    Release: record.release && liveText(record.release),
     "Never deployed": failed && `${failed}; deploy a fix, or run agent service remove ${failed}`,
     Standby:
       standby &&
@@ -130,7 +145,11 @@ function recordTexts(record: ProjectStatus): string[] {
   const problems = standby?.problems.map((text) => escaping`Problem: ${text}\n`) ?? [];
   return [
     hostLoss.length > 0 ? hostLossText(hostLoss) : "",
-    deploys.length > 0 ? history : "",
+    releases.length > 0
+      ? releasesText(releases.slice(0, listedReleasesMax))
+      : deploys.length > 0
+        ? history
+        : "",
     [...lines, ...problems].join(""),
   ];
 }

@@ -6,6 +6,7 @@ import {
   outputOption,
   rollbackSecretOptions,
   rolloutOptions,
+  verboseOption,
 } from "../common-options.ts";
 
 const options: Action["options"] = { ...outputOption, ...connectionOptions };
@@ -45,6 +46,17 @@ export const project: Group = {
       load: async () => (await import("./handlers.ts")).handleStatus,
     },
     {
+      name: "releases",
+      positionals: "<project> [number]",
+      summary: "List a project's releases, or show what one has changed",
+      options,
+      examples: [
+        ["project releases shop", "List the releases with their commits and results"],
+        ["project releases shop 14", "Show the changes and the images of release 14"],
+      ],
+      load: async () => (await import("../release/list.ts")).handleReleases,
+    },
+    {
       name: "stop",
       positionals: "<project>",
       summary: "Stop a project's services and scheduled jobs, and keep their data",
@@ -69,10 +81,22 @@ export const project: Group = {
     {
       name: "rollback",
       positionals: "<project>",
-      summary: "Abort a project's rollouts, or undo its last deploy",
-      options: { ...rollbackSecretOptions, ...forceOption, ...rolloutOptions },
+      summary: "Abort a project's rollouts, or return to an earlier release",
+      options: {
+        to: {
+          type: "string",
+          noVariable: true,
+          describe: "Number of the release; secrets keep their current values unless --old-secrets is set",
+          defaultDescription: "the one before the live release, unless the last deploy has failed",
+        },
+        ...rollbackSecretOptions,
+        ...forceOption,
+        ...verboseOption,
+        ...rolloutOptions,
+      },
       examples: [
         ["project rollback shop", "Return to the services, versions and counts before the last deploy"],
+        ["project rollback shop --to 12", "Return to release 12"],
         ["project rollback shop --detach", "Return without waiting"],
       ],
       load: async () => (await import("./change.ts")).handleRollback,

@@ -3,6 +3,7 @@
 import { dataLines } from "../../apps/services/core/data-text.ts";
 import { aftermath, healthText, verdictOf } from "../../apps/services/core/verdict.ts";
 import type { DeployResponse, ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
+import { localName } from "../../apps/spec/names.ts";
 import { defaultDrainForMs, defaultRollout } from "../../apps/spec/spec.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
@@ -37,6 +38,8 @@ interface Reporter {
   warn(text: string): void;
   /** A line of the log, which the board replaces on a terminal. */
   step(text: string): void;
+  /** The log has no counts of replicas, and no unchanged services. */
+  readonly isBrief: boolean;
   /** `lines` are the service's progress, then the problems of its replicas. */
   status(status: ServiceStatus, lines: readonly string[]): void;
 }
@@ -74,41 +77,47 @@ export async function followChanges(
   client: ApiClient,
   given: Arguments,
   terminal: Terminal,
-  { orphans = [], operation }: Pick<DeployResponse, "orphans" | "operation"> = {},
+  response: Omit<DeployResponse, "changes"> = {},
 ): Promise<number> {
+  const { orphans = [], operation, release, plan } = response;
   if (given.flag("detach"))
-    return show(given, terminal, { changes, operation }, () =>
+    return show(given, terminal, { changes, operation, release, plan }, () =>
       changes.map((change) => changeText(change, orphans)).join(""),
     );
   const text = operation
     ? continuesText(operation)
     : "the cluster continues with the change; see agent service list";
-  return explainingInterrupt(text, terminal, () => followAll(changes, orphans, { client, given, terminal }));
+  return explainingInterrupt(text, terminal, () => followAll(changes, response, { client, given, terminal }));
 }
 
 async function followAll(
   changes: readonly ServiceChange[],
-  orphans: readonly string[],
+  { orphans = [], release, plan }: Omit<DeployResponse, "changes">,
   { client, given, terminal }: CommandContext,
 ): Promise<number> {
-  const textOf = (change: ServiceChange): string => changeText(change, orphans);
+  // The plan of a release has said what changes, so only warnings, problems and results are left.
+  const isBrief = release !== undefined && !given.flag("verbose");
+  const isShown = ({ action }: ServiceChange): boolean => !isBrief || action !== "none";
   const print = wantsJson(given) ? () => {} : (text: string) => terminal.out(text);
   // The service that gets an orphan's data waits for it to stop, and reports any failure.
   const followed = changes.filter(({ name }) => !orphans.includes(name));
-  const names = followed.map(({ name }) => name);
-  const board = terminal.board && !wantsJson(given) ? new Board(names, terminal.board) : null;
-  print(
-    changes
-      .map((change) => (board && followed.includes(change) ? remarksText(change) : textOf(change)))
-      .join(""),
-  );
-  for (const change of followed) board?.set(change.name, actionText(change));
+  const shown = followed.filter(isShown).map(({ name }) => name);
+  const board = terminal.board && !wantsJson(given) ? new Board(shown, terminal.board) : null;
+  const openingOf = (change: ServiceChange): string => {
+    if (isBrief) return remarksText({ ...change, data: [] });
+    return board && followed.includes(change) ? remarksText(change) : changeText(change, orphans);
+  };
+  print(changes.map(openingOf).join(""));
+  for (const change of followed.filter(isShown))
+    board?.set(change.name, isBrief ? "starting" : actionText(change));
   const health = new Map<string, string>();
   const reporter: Reporter = {
     warn: print,
     step: board ? () => {} : print,
+    isBrief,
     status(status, lines) {
       const [progress, ...problems] = lines;
+      if (board && !shown.includes(status.name)) return;
       if (board) return board.set(status.name, [...problems, status.pulls?.[0] ?? progress].join("; "));
       health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
       terminal.progress?.([...health.values()].join("; "));
@@ -123,7 +132,12 @@ async function followAll(
     followed.map(async (change) => {
       const result = await follow(change, client, reporter, feed, anyFailure.signal);
       if (result.failure) anyFailure.abort();
-      board?.set(change.name, result.failure ? "failed" : outcomeText(change, result.status!), true);
+      const outcome = result.failure
+        ? "failed"
+        : isBrief
+          ? briefOutcome(result.status!)
+          : outcomeText(change, result.status!);
+      if (isShown(change)) board?.set(change.name, outcome, true);
       return result;
     }),
   );
@@ -131,7 +145,7 @@ async function followAll(
   if (results.some(({ failure }) => failure))
     for (const change of changes.filter((each) => !followed.includes(each)))
       results.push(await follow(change, client, { ...reporter, status: () => {} }, feed));
-  show(given, terminal, { changes, results }, () => board?.close() ?? "");
+  show(given, terminal, { changes, results, release, plan }, () => board?.close() ?? "");
   for (const { name, failure } of results) {
     if (!failure) continue;
     terminal.complain(`agent: ${name}: ${failure.reason}`);
@@ -177,15 +191,18 @@ async function follow(
       const verdict = verdictOf(change, status);
       if (verdict.type === "failed") return await failed(verdict.reason, verdict.unit);
       if (verdict.type === "succeeded") {
-        reporter.step(escaping`${name}: ${outcomeText(change, status)}\n`);
+        if (!reporter.isBrief) reporter.step(escaping`${name}: ${outcomeText(change, status)}\n`);
+        else if (change.action !== "none")
+          reporter.step(escaping`${localName(name)} ${briefOutcome(status)}\n`);
         return { name, status, failure: null };
       }
-      for (const line of lines) if (!shown.has(line)) reporter.step(escaping`${name}: ${line}\n`);
+      for (const line of lines.slice(reporter.isBrief ? 1 : 0))
+        if (!shown.has(line)) reporter.step(escaping`${name}: ${line}\n`);
       shown = new Set(lines);
 
       const pulls = status.pulls?.slice(0, 5).join("; ");
       if (pulls && pulls !== pulled.text && performance.now() > pulled.at + pullLineMs) {
-        reporter.step(escaping`${name}: ${pulls}\n`);
+        if (!reporter.isBrief) reporter.step(escaping`${name}: ${pulls}\n`);
         // A pull that makes progress does not use up the deadline.
         start = performance.now();
         pulled = { text: pulls, at: start };
@@ -231,6 +248,12 @@ function outcomeText(change: ServiceChange, status: ServiceStatus): string {
       ? aftermath(status)
       : `version ${change.version} is deployed, ${healthText(status)}`;
   return outcome + drainingText(status);
+}
+
+function briefOutcome(status: ServiceStatus): string {
+  if (status.status === "succeeded" || status.status === "completed") return status.status;
+  if (status.mode === "job" || status.wanted === 0) return `is ${status.status}`;
+  return status.healthy >= status.wanted ? "is healthy" : `has ${healthText(status)}`;
 }
 
 function drainingText({ replicas }: ServiceStatus): string {

@@ -1,10 +1,8 @@
 /** What the loss of each host would do to a project. */
 import type { JSX } from "preact";
-import type { HostLoss } from "../../apps/services/core/project-status.ts";
-import { call } from "../api.ts";
+import type { HostLoss, ProjectStatus } from "../../apps/services/core/project-status.ts";
 import { Badge, Card, Empty, Name } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
 import type { State } from "../model/states.ts";
 import { visible } from "../model/text.ts";
 
@@ -16,16 +14,13 @@ const states: Readonly<Record<HostLoss["outcome"], State>> = {
 };
 
 /** Renders nothing if the server runs an earlier release. */
-export function HostLossCard({ project }: { project: string }): JSX.Element | null {
-  const { data } = usePoll(`project ${project}`, 5000, (signal) =>
-    call("GET /argosy/v1/projects/:name", { params: { name: project }, signal }),
-  );
-  if (!data?.hostLoss) return null;
+export function HostLossCard({ status }: { status: ProjectStatus | undefined }): JSX.Element | null {
+  if (!status?.hostLoss) return null;
   return (
     <Card title="If a host is lost">
       <Table
         label="hosts"
-        rows={data.hostLoss}
+        rows={status.hostLoss}
         keyOf={({ host }) => host}
         empty={<Empty title="No host has a replica or a volume of this project" />}
         columns={[

@@ -12,6 +12,8 @@ import { type Project as ProjectView, projectsOf, total } from "../model/project
 import { routeState, serviceState } from "../model/states.ts";
 import { count, plural, when } from "../model/text.ts";
 import { HostLossCard } from "./host-loss.tsx";
+import { JobsCard } from "./jobs.tsx";
+import { ReleasesCard } from "./releases.tsx";
 import { RouteLink, RouteTable, useRoutes } from "./routes.tsx";
 import { ServiceTable } from "./services.tsx";
 import { cpuText, sizeText, UsageCharts, useUsage } from "./usage.tsx";
@@ -99,6 +101,9 @@ export function Project({ name, services, mayOperate }: Cluster & { name: string
   const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
   const usage = useUsage();
   const summaries = useProjects();
+  const { data: status } = usePoll(`project ${name}`, 5000, (signal) =>
+    call("GET /argosy/v1/projects/:name", { params: { name }, signal }),
+  );
   const { operation, expiresAt } = summaries?.find((each) => each.name === name) ?? {};
   const project = projectsOf(services.data ?? [], summaries).find((each) => each.name === name);
   return (
@@ -122,12 +127,14 @@ export function Project({ name, services, mayOperate }: Cluster & { name: string
               <Card title="Services">
                 <ServiceTable services={project.services} usage={usage} />
               </Card>
+              <JobsCard services={project.services} mayOperate={mayOperate} />
               {routes.length > 0 && (
                 <Card title="Routes">
                   <RouteTable routes={routes} />
                 </Card>
               )}
-              <HostLossCard project={name} />
+              <ReleasesCard status={status} mayOperate={mayOperate} />
+              <HostLossCard status={status} />
               <UsageCharts of={{ project: name }} usage={usage} mayOperate={mayOperate} />
             </>
           ) : (

@@ -1,5 +1,7 @@
 /** A host that runs the units assigned to it behind the real volume gate. Its processes write the model's tokens. */
 import { gateVerdict } from "../../../src/apps/replicas/core/volume-gate.ts";
+import { recordKeys } from "../../../src/apps/services/core/records.ts";
+import { imagesFeature } from "../../../src/apps/spec/image.ts";
 import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/replica-unit.ts";
 import { nameOfMount } from "../../../src/apps/spec/volumes.ts";
 import type { Registry, Unit } from "../../../src/units/core/registry.ts";
@@ -90,6 +92,17 @@ export class Host {
     );
   }
 
+  /** Each process, with the digest of its image. */
+  get processes(): { settings: ReplicaSettings; digest: string | undefined }[] {
+    const running = [...this.#replicas.values()].filter(({ process }) => process);
+    return running.map(({ settings, unit }) => ({ settings, digest: this.#digestOf(unit) }));
+  }
+
+  #digestOf({ requirements }: Unit): string | undefined {
+    const { service, version } = requirements.replica!;
+    return JSON.parse(this.registry.records.get(recordKeys.version(service, version))!.value).image?.digest;
+  }
+
   /** The fence stops the units with Lost=stop, unless the host is back in time. */
   cutOff(registry: Registry): void {
     if (this.stale) return;
@@ -166,7 +179,10 @@ export class Host {
       exitStatus: 1,
       problem: "exited with status 1",
     };
-    if (settings.container!.image.endsWith("broken")) {
+    if (
+      settings.container!.image.endsWith("broken") ||
+      this.#world.images?.isBroken(this.#digestOf(unit), settings)
+    ) {
       set("ended", { health: "starting" });
       return this.#later(replica, stableMs, () => set("ended", failed));
     }
@@ -268,7 +284,11 @@ export class Host {
       ...(settings.primary && { primary: this.#world.primaries.get(settings.service) === name }),
       ...((settings.primary || settings.publish.length > 0) && { address: this.#world.addressOf(name) }),
     }));
-    const offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features };
+    const offer = {
+      cpuMillis: 2000,
+      memoryBytes: 2 ** 30,
+      features: this.#world.images ? [...features, imagesFeature] : features,
+    };
     void this.#world.engine.report({
       machine: { id, name, primaryIp: "", metadata: {}, draining, clientUrl: id, offer },
       incarnation: id,

@@ -2,8 +2,10 @@
 
 import { BackupOperations } from "../../../src/apps/backup/shell/operations.ts";
 import { Controller } from "../../../src/apps/services/shell/controller.ts";
+import type { OperationPorts } from "../../../src/apps/services/shell/deploys.ts";
 import { Operations } from "../../../src/apps/services/shell/operations.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
+import type { ReplicaSettings } from "../../../src/apps/spec/replica-unit.ts";
 import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
@@ -56,6 +58,11 @@ export class World {
   /** By service, the unit that its members have elected. */
   readonly primaries = new Map<string, string>();
   readonly #addresses = new Map<string, string>();
+  /** Set before the first election, for sequences whose images have digests. */
+  images?: {
+    lookUp: OperationPorts["lookUpImage"];
+    isBroken(digest: string | undefined, settings: ReplicaSettings): boolean;
+  };
   engine: EngineLoop;
   controller: Controller;
   services: Operations;
@@ -213,6 +220,7 @@ export class World {
       prepareStandby: (specs, isDryRun) => volumes.standbys.beforeDeploy(specs, isDryRun),
       findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
+      lookUpImage: this.images?.lookUp,
       hasFiles: (machine, paths) =>
         on(machine, () =>
           paths.map((path) => Boolean(this.host(machine).paths.get(path)?.rows.length)),

@@ -26,8 +26,8 @@ test("a dry run hides the old and the new password", async (t) => {
     };
     const diff = diffOf(await specWith("tulip1"), await specWith("tulip2"));
     const changes = [{ name: "a", action: "update", version: 2, diff, placement: [], warnings: [] }];
-    t.notMatch(previewText(changes, [], false), "tulip");
-    t.match(previewText(changes, [], false), /- .*hidden.*\+ .*hidden.*--show-values/s);
-    t.match(previewText(changes, [], true), /tulip1.*tulip2/s);
+    t.notMatch(previewText({ changes }, false), "tulip");
+    t.match(previewText({ changes }, false), /- .*hidden.*\+ .*hidden.*--show-values/s);
+    t.match(previewText({ changes }, true), /tulip1.*tulip2/s);
   }
 });

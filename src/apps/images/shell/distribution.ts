@@ -30,7 +30,7 @@ export interface Destination {
   findManifest(repository: string, reference: string): Promise<string | null>;
   /** In lexical order. */
   tagsOf(repository: string): Promise<string[]>;
-  putManifest(repository: string, reference: string, bytes: Buffer): Promise<void>;
+  putManifest(repository: string, reference: string, bytes: Buffer, isBuild?: boolean): Promise<void>;
 }
 
 const lingerMs = 3000;
@@ -138,16 +138,17 @@ export class Distribution {
     if (reference && isReading) return this.#sendManifest(repository, reference, response);
     if (!reference || request.method !== "PUT")
       throw new Rejection(405, "UNSUPPORTED", "use agent image remove to delete an image");
-    created(response, `${base}/manifests`, await this.#putManifest(repository, reference, body));
+    const isBuild = url.searchParams.has("build");
+    created(response, `${base}/manifests`, await this.#putManifest(repository, reference, body, isBuild));
   }
 
-  async #putManifest(repository: string, reference: string, body: Chunks): Promise<string> {
+  async #putManifest(repository: string, reference: string, body: Chunks, isBuild: boolean): Promise<string> {
     const bytes = await readDocument(body).catch((error) =>
       Promise.reject(
         hasCode(error, "images.invalid") ? new Rejection(413, "MANIFEST_INVALID", error.message) : error,
       ),
     );
-    await this.#destination.putManifest(repository, reference, bytes).catch(async (error) => {
+    await this.#destination.putManifest(repository, reference, bytes, isBuild).catch(async (error) => {
       for (const { digest } of hasCode(error, "images.invalid") ? partsOf(parseDocument(bytes)) : [])
         if ((await this.#destination.sizeOf(digest)) === null)
           throw new Rejection(400, "MANIFEST_BLOB_UNKNOWN", error.message);

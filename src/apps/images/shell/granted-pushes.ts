@@ -46,7 +46,7 @@ export function grantedPushes(
       tagsOf: (repository) => pushes.tagsOf(repository),
       findManifest: async (repository, reference) =>
         isDigest(reference) && !has(reference) ? null : pushes.findManifest(repository, reference),
-      async putManifest(repository, reference, bytes) {
+      async putManifest(repository, reference, bytes, isBuild) {
         const missing = partsOf(parseDocument(bytes)).find(({ digest }) => !has(digest));
         if (missing)
           throw new ImageError(
@@ -56,7 +56,7 @@ export function grantedPushes(
         await records.sync();
         assertRepositoryUnprotected(repository, tools.flatMap(chosenImages), records.catalog);
         if (!isDigest(reference)) assertTagWithinShare(`${repository}:${reference}`, grant, records);
-        await pushes.putManifest(repository, reference, bytes);
+        await pushes.putManifest(repository, reference, bytes, isBuild);
         add(digestOf(bytes));
       },
     };

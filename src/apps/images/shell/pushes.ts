@@ -62,7 +62,7 @@ export class Pushes implements Destination {
     return names.map((name) => name.slice(repository.length + 1)).sort();
   }
 
-  async putManifest(repository: string, reference: string, bytes: Buffer): Promise<void> {
+  async putManifest(repository: string, reference: string, bytes: Buffer, isBuild = false): Promise<void> {
     const { store, records, clock } = this.#host;
     const digest = digestOf(bytes);
     if (isDigest(reference) && reference !== digest) throw mismatch(reference);
@@ -104,7 +104,7 @@ export class Pushes implements Destination {
     const expiry = projectOfRepository(repository) !== defaultProject && {
       keptUntil: pushedAt + keptMs.removed,
     };
-    const tag: PushedTag = { format: 1, digest, ...facts, pushedAt, ...expiry };
+    const tag: PushedTag = { format: 1, digest, ...facts, pushedAt, ...expiry, ...(isBuild && { isBuild }) };
     await records.update(imageKeys.tag(name), () => tag);
   }
 

@@ -109,7 +109,9 @@ export class Resolver {
     }
     if (architectures.length > 0 && !architectures.some((each) => runsOn(pin.architectures, each)))
       return failed(wrongArchitecture(pin.architectures, architectures).message);
-    return { type: "found", pin: placed(pin) };
+    const isBuild =
+      pin.source === "pushed" && pushedTag(this.#host.records.registry, pushedName(name))?.isBuild;
+    return { type: "found", pin: placed(pin), ...(isBuild && { isBuild }) };
   }
 
   async #assertPublic(name: ImageName): Promise<void> {

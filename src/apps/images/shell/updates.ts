@@ -98,6 +98,8 @@ export class Updates {
         { service: spec.name, problem: lookup.problem },
         "failed to look up an image",
       );
+    // A build goes live only through a deploy of this project.
+    if (lookup.isBuild) return;
     const { pin } = lookup;
     // Once its pushed tag is removed, the name means a registry's image, which may be a stranger's.
     if (wasTried(pin.digest, state, catalog) || (image!.source === "pushed" && pin.source !== "pushed"))

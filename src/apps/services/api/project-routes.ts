@@ -4,8 +4,10 @@ import type { FastifyRequest } from "fastify";
 import { deployers, projectViewers, readsUnits } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import {
+  checkedByHandler,
   choice,
   flag,
+  integer,
   list,
   nullable,
   object,
@@ -17,6 +19,8 @@ import {
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { operationId } from "../../operations/api/schemas.ts";
+import { liveRelease, releaseList } from "../../releases/api/schemas.ts";
+import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.ts";
 import { standbyStates } from "../../spec/volumes.ts";
 import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
@@ -46,6 +50,7 @@ const summary: PropertiesOf<ProjectSummary> = {
   source: nullable(
     object({ path, profiles: list(text("debug")), services: list(name, "Also those of inactive profiles") }),
   ),
+  release: optional(nullable(liveRelease)),
   expiresAt: optional(time),
   operation: nullable(operationId),
   services: list(serviceSummary),
@@ -119,6 +124,8 @@ export const projectRoutes = {
           }),
         ),
         deploys: list(deploy, "Newest first"),
+        releases: optional(releaseList.releases),
+        lastFailed: optional(releaseList.lastFailed),
       }),
       errors: { 404: "Not found" },
       handle: ({ params }, { leader }) => leader.call("project", params.name),
@@ -151,6 +158,46 @@ export const projectRoutes = {
           request.body.keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject",
           request.params.name,
           request.body.force === true,
+          userOf(request),
+        ),
+    }),
+    route("POST /argosy/v1/projects/:name/releases/rollback", {
+      summary: "Cancel a project's rollouts, or return to an earlier release",
+      description:
+        "Without `to`, it returns to the release before the live one, unless the newest has failed.",
+      ...changing,
+      dashboard: { fields: ["to", "keepSecrets"] },
+      body: closed({ to: optional(integer(13, "The number of a release")), force, keepSecrets }, {}),
+      event: ({ params }, { changes }) =>
+        changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
+      handle(request, { leader, userOf }) {
+        const { to, force = false, keepSecrets = false } = request.body;
+        return leader.call(
+          "rollbackRelease",
+          request.params.name,
+          { to, force, keepsSecrets: keepSecrets },
+          userOf(request),
+        );
+      },
+    }),
+    route("POST /argosy/v1/projects/:name/releases", {
+      summary: "Record a release that failed before the cluster accepted it",
+      ...changing,
+      response: object({ number: integer(15) }),
+      body: closed(
+        {
+          failure: choice("files", "build", "refused"),
+          release: checkedByHandler(optional<ReleaseOrigin>({ json: releaseOriginSchema })),
+        },
+        { failure: "build" },
+      ),
+      event: () => [],
+      handle: (request, { leader, userOf }) =>
+        leader.call(
+          "recordFailedRelease",
+          request.params.name,
+          request.body.failure,
+          request.body.release,
           userOf(request),
         ),
     }),

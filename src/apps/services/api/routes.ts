@@ -199,6 +199,7 @@ export const serviceRoutes = {
       summary: "Run a job now",
       description: "Returns when the run has been created. The schedule stays as it is.",
       roles: deployers,
+      dashboard: {},
       response: object({ name, unit: schemas.unit }),
       errors: conflict,
       event: (_request, { name, unit }) => ({ service: name, message: `${unit} started` }),

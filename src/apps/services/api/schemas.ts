@@ -19,6 +19,7 @@ import {
   where,
 } from "../../../api/openapi/schema.ts";
 import { operationId } from "../../operations/api/schemas.ts";
+import { plan, releaseTarget } from "../../releases/api/schemas.ts";
 import { requestSpecSchema, type ServiceSpec, storedSpecSchema } from "../../spec/spec.ts";
 import { entryKinds } from "../../timeline/core/entries.ts";
 import type * as views from "../core/views.ts";
@@ -168,6 +169,8 @@ export const changed = view<views.DeployResponse>("DeployResponse", {
   orphans: optional(list(name, "The services of the application that its files no longer define")),
   notes: optional(list(text("port 80/tcp of web is published as 30412"))),
   operation: optional(operationId),
+  plan: optional(plan),
+  release: optional(releaseTarget),
 });
 
 export const serviceSummary = view<views.ServiceSummary>("ServiceSummary", summary);

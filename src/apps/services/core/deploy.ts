@@ -1,5 +1,6 @@
 /** States the project that a deploy wants: a version for each of its specs. project-plan.ts decides how to get there. */
 
+import { releasedPin } from "../../releases/core/images.ts";
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
 import { restrictionChanges, restrictionsOf } from "../../spec/grant.ts";
@@ -15,6 +16,7 @@ import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, type PlanFacts, planRollout } from "./project-plan.ts";
 import type { ProjectDeploy } from "./projects.ts";
 import { goalOf, type ServiceState, unitVersionOf, type Version } from "./records.ts";
+import { releasedImages } from "./releases.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
 import { type PathSearch, withoutEmptyCopies } from "./slots/first-hosts.ts";
 import { contested, withSharers } from "./slots/handover.ts";
@@ -166,6 +168,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     lookup: facts.images?.get(name),
     pull: facts.pull?.get(name),
     isChanged: isChanged && !keepsReplicas,
+    released: () => releasedPin(spec, releasedImages(projectOf(name), catalog)),
   };
   const { pin, ...choice } = chooseImage(spec, running, request);
   const local = pin ? null : chooseBuilds(spec, running, request, () => machinesFor(unpinned, cluster));

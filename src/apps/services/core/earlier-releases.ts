@@ -1,20 +1,14 @@
 /** What only the leaders and clients of releases before 0.5.0 make necessary. Those keep no record of a project. */
 
 import type { Operation } from "../../operations/core/records.ts";
+import type { Undo } from "../../releases/core/rollback.ts";
 import type { Catalog } from "./catalog.ts";
 import { dependsOn } from "./dependencies.ts";
 import type { Cluster } from "./observe.ts";
 import { decideSwitch, isStopped, leftToSwitch, statesIn } from "./project-commands.ts";
 import type { RolloutResult } from "./project-operations.ts";
 import type { Outcome } from "./project-plan.ts";
-import {
-  countOf,
-  deploysMax,
-  emptyProject,
-  type ProjectRecord,
-  storedProject,
-  type Undo,
-} from "./project-record.ts";
+import { countOf, deploysMax, emptyProject, type ProjectRecord, storedProject } from "./project-record.ts";
 import { recordKeys, type ServiceState } from "./records.ts";
 import type { ServiceStatus } from "./views.ts";
 

@@ -7,7 +7,8 @@ import type { Version } from "./records.ts";
 
 /** What the name of an image means now. */
 export type ImageLookup =
-  | { readonly type: "found"; readonly pin: ImagePin }
+  /** `isBuild`: the tag was pushed by `agent deploy --build`, in any project. */
+  | { readonly type: "found"; readonly pin: ImagePin; readonly isBuild?: boolean }
   /** Each host looks the name up in its own podman. `problem` says why the cluster could not. */
   | { readonly type: "hosts"; readonly problem: string | null; readonly builds?: readonly HostBuild[] }
   | { readonly type: "failed"; readonly problem: string }
@@ -23,6 +24,8 @@ export interface ImageRequest {
   readonly pull?: PullPolicy | undefined;
   /** The deploy makes a new version anyway. */
   readonly isChanged: boolean;
+  /** What the name means in the project's last successful release. */
+  readonly released?: () => ImagePin | undefined;
 }
 
 export interface ImageChoice {
@@ -36,7 +39,7 @@ export interface ImageChoice {
 export function chooseImage(
   spec: ServiceSpec,
   running: Version | null | undefined,
-  { lookup, pull, isChanged }: ImageRequest,
+  { lookup, pull, isChanged, released: findReleased }: ImageRequest,
 ): ImageChoice {
   const image = spec.container?.image;
   if (image === undefined) return { pin: undefined, hasMoved: false, warnings: [] };
@@ -58,6 +61,16 @@ export function chooseImage(
     return keep(`${problem}; the version has no digest, so each host looks up the name itself`);
   }
   const { pin } = lookup;
+  const released = lookup.isBuild && pull !== "always" && findReleased?.();
+  if (released) {
+    const isOther = pin.digest !== released.digest && pull !== "never";
+    const warning = `the last build of ${image} is not the one of this project's release; deploy with --build, or with --pull to roll it out`;
+    return {
+      pin: isChanged ? released : (current ?? released),
+      hasMoved: false,
+      warnings: isOther ? [warning] : [],
+    };
+  }
   if (!isSameName) return { pin, hasMoved: false, warnings: [] };
   if (pin.digest === current?.digest) return { pin, hasMoved: false, warnings: [] };
   if (pull === "always") return { pin, hasMoved: true, warnings: [] };

@@ -1,6 +1,7 @@
 /** States the project that `agent project stop`, `start`, `rollback` and `remove` want. project-plan.ts decides how to get there. */
 
 import { isGone } from "../../../units/core/host-state.ts";
+import type { Undo, WayBack } from "../../releases/core/rollback.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
@@ -12,7 +13,7 @@ import { assertIdle, assertNotRestoring } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, planCounts, scaleDraft } from "./project-plan.ts";
-import { countOf, type ProjectRecord, prunedService, type Undo } from "./project-record.ts";
+import { countOf, type ProjectRecord, prunedService } from "./project-record.ts";
 import { protectionWarnings } from "./protection.ts";
 import type { ServiceState, Version } from "./records.ts";
 
@@ -133,23 +134,15 @@ export function decideCancelAll(states: readonly ServiceState[], catalog: Catalo
 }
 
 export interface EarlierProject {
-  /** The ID of the deploy to undo. */
-  readonly undoes: number;
   readonly drafts: readonly Draft[];
   /** The services that it has added. */
   readonly orphans: readonly string[];
   readonly notes: readonly string[];
 }
 
-/** The project as it was before its last deploy. */
-export function earlierProject(project: string, record: ProjectRecord, cluster: Cluster): EarlierProject {
-  const [last] = record.deploys;
-  if (!last?.undo.length)
-    throw conflict(
-      `no earlier version is recorded for the last deploy of ${project}; use agent service rollback NAME, or deploy an earlier file`,
-    );
+export function earlierProject(way: WayBack, record: ProjectRecord, cluster: Cluster): EarlierProject {
   const [drafts, orphans, notes]: [Draft[], string[], string[]] = [[], [], []];
-  for (const undo of last.undo) {
+  for (const undo of way.undo) {
     const { name } = undo;
     const state = cluster.catalog.state(name);
     if (state) assertIdle(state, cluster);
@@ -161,13 +154,19 @@ export function earlierProject(project: string, record: ProjectRecord, cluster: 
         ? revertedDraft(state, undo, cluster)
         : restoredDraft(undo, record, cluster);
       if (draft) drafts.push(draft);
+      else if (way.undoes.length === 0)
+        throw conflict(
+          `${name} has been removed since release ${way.release}; deploy that release's files instead`,
+        );
       else
         notes.push(`${name} does not return, because it had finished its work or was removed by a command`);
     }
   }
   if (orphans.length > 0)
-    notes.push(`the rollback removes ${orphans.join(", ")}, which the last deploy added; volumes are kept`);
-  return { undoes: last.id, drafts, orphans, notes };
+    notes.push(
+      `the rollback removes ${orphans.join(", ")}, which ${way.undoes.length === 1 ? "the last deploy" : "a later deploy"} added; volumes are kept`,
+    );
+  return { drafts, orphans, notes };
 }
 
 /** One from before a prune gets a free number. It keeps its time, which says with which other versions it may share a volume. */

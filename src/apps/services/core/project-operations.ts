@@ -1,14 +1,10 @@
 /** The records of the operations on a project, and how a new command treats those that still run. */
 import { type Operation, operationTitle } from "../../operations/core/records.ts";
+import { liveNumber, withLive } from "../../releases/core/release.ts";
+import type { Undo } from "../../releases/core/rollback.ts";
 import { conflict } from "../../spec/errors.ts";
 import type { Catalog } from "./catalog.ts";
-import {
-  type DeployRecord,
-  deploysMax,
-  type ProjectRecord,
-  type Source,
-  type Undo,
-} from "./project-record.ts";
+import { type DeployRecord, deploysMax, type ProjectRecord, type Source } from "./project-record.ts";
 import { hasFailed, isInProgress, type ServiceState, type Target } from "./records.ts";
 import { redactedState } from "./redact.ts";
 
@@ -24,7 +20,11 @@ export interface RolloutRequest {
   readonly rollout: number;
   readonly source?: Source | undefined;
   readonly adds?: DeployRecord | undefined;
+  /** The newest of `undoesAll`, which is all that release 0.5.0 reads. */
   readonly undoes?: number | undefined;
+  readonly undoesAll?: readonly number[] | undefined;
+  /** The number of a deploy's release, or of the one to which a rollback returns. */
+  readonly release?: number | undefined;
   readonly starts?: boolean | undefined;
 }
 
@@ -94,8 +94,8 @@ export function stillRolling(targets: readonly NamedTarget[], catalog: Catalog):
     .filter(({ rollout }) => isInProgress(rollout.phase));
 }
 
-/** Why rollouts that have ended did not all succeed; null if they did. The service that caused it comes first. */
-export function failureOf(targets: readonly NamedTarget[], catalog: Catalog): string | null {
+/** Why rollouts that have ended did not all succeed; empty if they did. The service that caused it comes first. */
+export function failuresOf(targets: readonly NamedTarget[], catalog: Catalog): string[] {
   const failures = targets.flatMap((target) => {
     const { name, version } = target;
     const state = stateAt(target, catalog);
@@ -108,7 +108,7 @@ export function failureOf(targets: readonly NamedTarget[], catalog: Catalog): st
     return hasFailed(phase) || phase === "paused" ? { name, reason: phase, unit: null, ...failure } : [];
   });
   failures.sort((a, b) => Number(b.unit !== null) - Number(a.unit !== null));
-  return failures.map(({ name, reason }) => `${name}: ${reason}`).join("; ") || null;
+  return failures.map(({ name, reason }) => `${name}: ${reason}`);
 }
 
 /** A later deploy wants these services again. Of their pruning, only a stop by this deploy's rollout remains to be undone. */
@@ -123,16 +123,20 @@ export function withoutPruning(request: RolloutRequest, services: readonly strin
   return { ...request, adds: undo.length > 0 ? { ...adds, undo } : undefined };
 }
 
-export function afterSuccess(record: ProjectRecord, request: RolloutRequest): ProjectRecord {
-  const { adds, undoes, rollout, starts } = request;
-  const earlier = record.deploys.filter(({ id }) => id !== undoes && id !== adds?.id);
-  const deploys = [...(adds ? [adds] : []), ...earlier].slice(0, deploysMax);
+export function afterSuccess(record: ProjectRecord, { kind, request }: RolloutOperation): ProjectRecord {
+  const { adds, undoes, undoesAll = [undoes], rollout, starts, release } = request;
+  const previous = liveNumber(record);
+  const earlier = record.deploys.filter(({ id }) => !undoesAll.includes(id) && id !== adds?.id);
+  const deploys = [...(adds ? [{ ...adds, previous }] : []), ...earlier].slice(0, deploysMax);
   const source = undoes === undefined ? request.source : deploys.find((each) => each.source)?.source;
-  return {
+  const next = {
     ...record,
     source: source ?? record.source,
     stopped: record.stopped && !starts,
     deploys,
     latest: Math.max(record.latest, rollout),
   };
+  if (kind === "rollback" || (release === undefined && adds)) return withLive(next, release);
+  // Two deploys of different files may end in either order.
+  return withLive(next, Math.max(release ?? 0, previous ?? 0) || undefined);
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Grant } from "../../../api/core/access.ts";
+import { type PlanItem, planOf, type Transition } from "../../releases/core/plan.ts";
 import { diffOf } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -48,6 +49,7 @@ import { expiringWith } from "./slots/image-data.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertStandbyPossible } from "./standby.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
+import { stopsFirst } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
@@ -72,6 +74,7 @@ export interface Outcome {
   readonly changes: readonly ServiceChange[];
   readonly edits: readonly Edit[];
   readonly volumes?: VolumeRecords;
+  readonly plan?: readonly PlanItem[];
 }
 
 export interface Draft {
@@ -158,7 +161,21 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     ...compared(draft, { ...facts, placement, specs, onlyScales: draft.action === "none" }),
     placement: placements?.get(draft) ?? [],
   }));
-  if (facts.dryRun) return { changes, edits: [] };
+  const plan = planOf([
+    ...drafts.flatMap((draft, index) =>
+      draft.action === "none" || pruned?.includes(changes[index]!.name)
+        ? []
+        : transitionOf(draft, changes[index]!, cluster),
+    ),
+    ...(pruned ?? []).map((name) => ({
+      name,
+      before: deployedAs(name, cluster),
+      after: undefined,
+      order: null,
+      data: [],
+    })),
+  ]);
+  if (facts.dryRun) return { changes, edits: [], plan };
   const edits = [
     ...wanted.flatMap((draft) => editsOf(draft, names, facts, cluster)),
     ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),
@@ -172,6 +189,25 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     changes,
     edits: edits.map((edit) => withExpiry(withSkipped(edit, skipped.get(edit.state.name)), specs, cluster)),
     volumes: placement.records,
+    plan,
+  };
+}
+
+function deployedAs(name: string, { catalog }: Cluster): Version | undefined {
+  const stable = catalog.state(name)?.stable;
+  const version = catalog.version(name, stable?.version);
+  return version && withReplicas(version, stable!.replicas);
+}
+
+function transitionOf(draft: Draft, { name, data = [] }: ServiceChange, cluster: Cluster): Transition {
+  const after = goalOfDraft(draft);
+  const order = stopsFirst(after, cluster.catalog.registry.defaultLost) ? "stop-first" : "start-first";
+  return {
+    name,
+    before: deployedAs(name, cluster),
+    after,
+    order: replacesUnits(draft, cluster) ? order : null,
+    data,
   };
 }
 

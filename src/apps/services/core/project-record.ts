@@ -3,6 +3,8 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { type RecordKey, type RecordWrite, recordIn } from "../../../records/core/record.ts";
 import { remove } from "../../../units/core/registry-writes.ts";
+import { type ReleaseHistory, withValidReleases } from "../../releases/core/release.ts";
+import type { Undo, UndoableDeploy } from "../../releases/core/rollback.ts";
 import type { Catalog } from "./catalog.ts";
 import {
   isVersion,
@@ -25,25 +27,11 @@ export interface Source {
   readonly services: readonly string[];
 }
 
-/** How to undo a deploy's change to one service. What the deploy did not change is absent. */
-export interface Undo {
-  readonly name: string;
-  /** The time tells it from the same number of a later service with that name. */
-  readonly version?: Pick<Version, "version" | "createdAt">;
-  readonly replicas?: Target["replicas"];
-  readonly isNew?: true;
-  readonly isPruned?: true;
-}
-
-export interface DeployRecord {
-  /** The ID of its rollout. */
-  readonly id: number;
+export interface DeployRecord extends UndoableDeploy {
   readonly time: number;
   readonly cause: string;
   readonly user?: string | undefined;
   readonly source: Source | null;
-  /** Empty if there is nothing to return to. */
-  readonly undo: readonly Undo[];
 }
 
 /** When it ends, the leader removes the project with its data. */
@@ -58,15 +46,13 @@ export interface Lifetime {
   readonly grant?: Grant | undefined;
 }
 
-export interface ProjectRecord {
+export interface ProjectRecord extends ReleaseHistory {
   readonly format: 1;
   /** Of the last deploy that succeeded. */
   readonly source: Source | null;
   readonly stopped: boolean;
   /** Those that succeeded and have not been rolled back, newest first. */
   readonly deploys: readonly DeployRecord[];
-  /** The ID of the last rollout that the record accounts for. */
-  readonly latest: number;
   readonly lifetime?: Lifetime | undefined;
 }
 
@@ -95,7 +81,7 @@ export function prunedKey(service: string): RecordKey<PrunedService> {
 export function storedProject(project: string, { registry }: Catalog): ProjectRecord {
   const { value } = recordIn(registry.records, projectKey(project));
   const isValid = Array.isArray(value?.deploys) && value.deploys.every((each) => Array.isArray(each?.undo));
-  return isValid ? value : emptyProject;
+  return isValid ? withValidReleases(value) : emptyProject;
 }
 
 export function prunedService(service: string, { registry }: Catalog): PrunedService | undefined {

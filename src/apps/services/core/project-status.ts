@@ -1,4 +1,5 @@
 /** The bodies of the project routes, and the one rule for a project's health. */
+import type { LiveRelease, ReleaseList } from "../../releases/core/views.ts";
 import type { StandbyRecord } from "../../spec/volumes.ts";
 import type { Source } from "./project-record.ts";
 import type { ServiceSummary } from "./views.ts";
@@ -14,6 +15,8 @@ export interface ProjectSummary extends ProjectHealth {
   readonly name: string;
   readonly stopped: boolean;
   readonly source: Source | null;
+  /** Null if none is known to be live. Absent before release 0.6.0. */
+  readonly release?: LiveRelease | null;
   /** The end of its lifetime, if it has one. */
   readonly expiresAt?: number;
   /** The ID of the newest operation that is changing it. */
@@ -72,7 +75,7 @@ export function lossOutcomeText({ outcome, services }: HostLoss): string {
   }[outcome];
 }
 
-export interface ProjectStatus extends ProjectSummary {
+export interface ProjectStatus extends ProjectSummary, Partial<ReleaseList> {
   /** A host that is not listed has nothing of the project. */
   readonly hostLoss: readonly HostLoss[];
   /** Null without one. */

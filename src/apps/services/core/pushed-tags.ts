@@ -8,6 +8,8 @@ export interface PushedTag extends Pick<ImagePin, "digest" | "size" | "architect
   readonly pushedAt: number;
   /** Of a tag below a project's name. After this time, it lasts only as long as the project does. */
   readonly keptUntil?: number;
+  /** `agent deploy --build` pushed it. */
+  readonly isBuild?: true;
 }
 
 /** `name` is REPOSITORY:TAG. */

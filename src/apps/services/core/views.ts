@@ -1,6 +1,8 @@
 /** The JSON bodies of the service routes under /argosy/v1. Times are milliseconds since 1970. */
 
 import type { ReplicaHealth } from "../../../units/core/state.ts";
+import type { PlanItem } from "../../releases/core/plan.ts";
+import type { ReleaseTarget } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -200,6 +202,10 @@ export interface DeployResponse {
   readonly notes?: readonly string[];
   /** The operation that finishes a deploy or a project command. Absent if nothing is left to do. */
   readonly operation?: number | undefined;
+  /** Of a deploy or a project's rollback. */
+  readonly plan?: readonly PlanItem[] | undefined;
+  /** Absent in the default project, and in a dry run. */
+  readonly release?: ReleaseTarget | undefined;
 }
 
 /** POST /rebalance (`{ services? }`). */

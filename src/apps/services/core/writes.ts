@@ -146,6 +146,10 @@ export class Write extends RecordWrite {
     return this;
   }
 
+  projectEvent(project: string, message: string): void {
+    this.kept.push({ time: this.#time, message, kind: "change", project });
+  }
+
   override get isEmpty(): boolean {
     return this.success.length + this.events.length === 0;
   }

@@ -4,10 +4,11 @@ import type { Grant } from "../../../api/core/access.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import type { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { promotedPins } from "../../releases/core/images.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { hasProject, projectOfImage } from "../../spec/grant.ts";
-import type { PullPolicy } from "../../spec/image.ts";
+import { assertProject, hasProject, projectOfImage } from "../../spec/grant.ts";
+import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
@@ -22,13 +23,20 @@ import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import { type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
+import { releasedImages } from "../core/releases.ts";
 import { bindMounts } from "../core/slots/binding.ts";
 import { settingOf, withPresentStandby } from "../core/standby.ts";
 import type { DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
 import { DeployContents, type SecretStore } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
-import { awaitRecords, beginRollout, operationsOn, type RolloutIntent } from "./project-intents.ts";
+import {
+  awaitRecords,
+  type Begun,
+  beginRollout,
+  operationsOn,
+  type RolloutIntent,
+} from "./project-intents.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface OperationPorts extends PathSearchPorts {
@@ -116,9 +124,11 @@ export class Deploys {
 
   async deploy(command: DeployCommand): Promise<DeployResponse> {
     const request = checkDeploy(command, this.#grant);
-    const { specs, application, dryRun = false, pull, user } = request;
+    const { specs, application, dryRun = false, user } = request;
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
-    const images = await this.#lookUpImages(request);
+    const promoted = this.#promotedPins(request);
+    const images = await this.#lookUpImages(request, promoted);
+    const pull = new Map([...request.pull, ...[...promoted.keys()].map((name) => [name, "always"] as const)]);
     await this.#measureForBudget();
     await awaitRecords(this.#controller);
     const intent = { cause: "deploy", user, skipsDownMembers: request.force === true, dryRun, pull, images };
@@ -238,34 +248,47 @@ export class Deploys {
       grant: this.#grant,
       pruned: (facts.application?.prune && facts.orphans) || [],
     };
-    const { changes, operation } = await writeOutcome(this.#controller, this.#grant, (now, write) => {
-      for (const project of new Set(specsOf(now).map(({ name }) => projectOf(name))))
-        assertNoneOf(operationsOn(project, this.#controller, "remove"));
-      const outcome = decideDeploy(specsOf(now), facts, now);
-      const [edit] = facts.application && !facts.application.keepsCount ? outcome.edits : [];
-      if (edit && this.#grant) assertDiskWithinBudget(projectOf(edit.state.name), this.#grant, now.catalog);
-      return {
-        ...outcome,
-        operation: isDeploy(facts) && !facts.dryRun && beginRollout(outcome, intent, write, this.#controller),
-      };
-    });
-    return { changes, ...(operation && { operation }) };
+    const { changes, plan, operation, release } = await writeOutcome(
+      this.#controller,
+      this.#grant,
+      (now, write) => {
+        for (const project of new Set(specsOf(now).map(({ name }) => projectOf(name))))
+          assertNoneOf(operationsOn(project, this.#controller, "remove"));
+        const outcome = decideDeploy(specsOf(now), facts, now);
+        const [edit] = facts.application && !facts.application.keepsCount ? outcome.edits : [];
+        if (edit && this.#grant) assertDiskWithinBudget(projectOf(edit.state.name), this.#grant, now.catalog);
+        const begun: Begun =
+          isDeploy(facts) && !facts.dryRun ? beginRollout(outcome, intent, write, this.#controller) : {};
+        return { ...outcome, ...begun };
+      },
+    );
+    return {
+      changes,
+      ...(operation && { operation }),
+      ...(isDeploy(facts) && { plan }),
+      ...(release && { release }),
+    };
+  }
+
+  #promotedPins({ specs, application }: CheckedDeploy): Map<string, ImagePin> {
+    const source = application?.imagesFrom;
+    if (source === undefined) return new Map();
+    assertProject(this.#grant, source, source);
+    return promotedPins(specs, source, releasedImages(source, this.#controller.cluster.catalog));
   }
 
   /** Once per name, so that the services of one deploy get the same image. */
-  async #lookUpImages({
-    specs,
-    application,
-    pull,
-    digests,
-    dryRun = false,
-  }: CheckedDeploy): Promise<Map<string, ImageLookup>> {
+  async #lookUpImages(
+    { specs, application, pull, digests, dryRun = false }: CheckedDeploy,
+    promoted: ReadonlyMap<string, ImagePin>,
+  ): Promise<Map<string, ImageLookup>> {
     const selected = application?.only ? withDependencies(application.only, specs) : specs;
     const confinedTo = this.#grant && application?.project;
     const { lookUpImage } = this.#ports;
     const [lookups, images] = [new Map<string, Promise<ImageLookup>>(), new Map<string, ImageLookup>()];
     await Promise.all(
       selected.map(async ({ name, container }) => {
+        if (promoted.has(name)) return void images.set(name, { type: "found", pin: promoted.get(name)! });
         if (!container || !lookUpImage) return;
         const key = `${container.image} ${pull.get(name) === "never"}`;
         if (!lookups.has(key))

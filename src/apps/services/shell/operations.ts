@@ -6,6 +6,8 @@ import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
+import type { ClientFailure } from "../../releases/core/views.ts";
+import { readReleaseOrigin } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertProject, forbidden, hasProject, projectOfSecret, resolveGranted } from "../../spec/grant.ts";
 import type { ImagePin } from "../../spec/image.ts";
@@ -58,7 +60,7 @@ import { Deploys, type OperationPorts, userName } from "./deploys.ts";
 import { Expiry } from "./expiry.ts";
 import { awaitRecords, operationsOn } from "./project-intents.ts";
 import { ProjectProcedures } from "./project-procedures.ts";
-import { assertSecretsKept, Projects, type RemovalOptions } from "./projects.ts";
+import { assertSecretsKept, Projects, type RemovalOptions, type RollbackOptions } from "./projects.ts";
 import { currentSecrets, SecretRollouts } from "./secret-rollouts.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
@@ -108,6 +110,8 @@ const deployerCommands = [
   "rollbackProject",
   "rollbackWithSecrets",
   "rollbackProjectWithSecrets",
+  "rollbackRelease",
+  "recordFailedRelease",
   "previewRollback",
   "previewProjectRollback",
 ] as const;
@@ -330,6 +334,19 @@ export class Operations {
 
   rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
     return this.#projects.rollback(project, { force, keepsSecrets: true }, userName(user));
+  }
+
+  rollbackRelease(project: string, options: RollbackOptions, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { ...options, staysAfterFailure: true }, userName(user));
+  }
+
+  recordFailedRelease(
+    project: string,
+    failure: ClientFailure,
+    origin: unknown,
+    user?: unknown,
+  ): Promise<{ number: number }> {
+    return this.#projects.recordFailure(project, failure, readReleaseOrigin(origin ?? {}), userName(user));
   }
 
   previewProjectRollback(project: string): Promise<{ oldSecrets: string[] }> {

@@ -1,6 +1,16 @@
 /** Records the operation that finishes a deploy or a rollback, in the transaction that starts its rollouts. */
 import type { Grant } from "../../../api/core/access.ts";
 import type { Operation, OperationKind } from "../../operations/core/records.ts";
+import {
+  findRelease,
+  liveNumber,
+  nextNumber,
+  originOf,
+  repeatsLive,
+  withLive,
+  withRelease,
+} from "../../releases/core/release.ts";
+import type { WayBack } from "../../releases/core/rollback.ts";
 import type { Application } from "../../spec/application.ts";
 import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
 import { projectRecord } from "../core/earlier-releases.ts";
@@ -15,8 +25,17 @@ import {
   withoutPruning,
 } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
-import { countOf, type Lifetime, putProject, type Source, undoOf } from "../core/project-record.ts";
+import {
+  countOf,
+  type Lifetime,
+  type ProjectRecord,
+  putProject,
+  type Source,
+  undoOf,
+} from "../core/project-record.ts";
 import { isInProgress } from "../core/records.ts";
+import { releasedServices } from "../core/releases.ts";
+import type { DeployResponse } from "../core/views.ts";
 import type { Write } from "../core/writes.ts";
 import type { Controller } from "./controller.ts";
 
@@ -30,11 +49,13 @@ export interface RolloutIntent {
   readonly pruned: readonly string[];
   /** The project's from now on. Only a deploy with an `application` sets or ends it. */
   readonly lifetime?: Lifetime | undefined;
-  /** That of a deploy with an `application`, which may select no service. */
+  /** Of a rollback, or of a deploy that selects no service. */
   readonly project?: string | undefined;
   /** For a rollback. */
-  readonly undoes?: { readonly project: string; readonly deploy: number };
+  readonly wayBack?: WayBack;
 }
+
+export type Begun = Pick<DeployResponse, "operation" | "release">;
 
 export function operationsOn(
   project: string,
@@ -75,18 +96,17 @@ export async function awaitRecords(controller: Controller): Promise<void> {
     .catch(() => {});
 }
 
-/** Returns the operation's ID, or undefined if there is nothing to finish. Throws ServiceError. */
+/** The result has no operation if there is nothing to finish. Throws ServiceError. */
 export function beginRollout(
   outcome: Outcome,
   intent: RolloutIntent,
   write: Write,
   controller: Controller,
-): number | undefined {
+): Begun {
   const { cluster, operations } = controller;
-  const { application, undoes, user, grant } = intent;
+  const { application, wayBack, user, grant } = intent;
   const names = outcome.changes.map(({ name }) => name);
-  const named = undoes?.project ?? intent.project;
-  const projects = named ? [named] : [...new Set(names.map(projectOf))];
+  const projects = intent.project ? [intent.project] : [...new Set(names.map(projectOf))];
   const project = projects.length === 1 ? projects[0]! : null;
   const isNamed = project !== null && project !== defaultProject;
   const starts = intent.cause === "deploy" && !application?.only;
@@ -115,33 +135,56 @@ export function beginRollout(
     Boolean(other.grant) === Boolean(grant) &&
     hasTargets(other.request.targets, targets);
   const repeated = first ?? running.find(isSame);
-  const isRepeated = repeated && outcome.edits.length + pruning.length === 0 && !undoes;
-  const isIdle = targets.length + pruning.length === 0 && !undoes;
+  const isRepeated = repeated && outcome.edits.length + pruning.length === 0 && !wayBack;
+  const isIdle = targets.length + pruning.length === 0 && !wayBack;
+  const begin = (request: Partial<RolloutRequest>): number =>
+    operations.begin<RolloutRequest, RolloutResult>(write, {
+      kind: wayBack ? "rollback" : "deploy",
+      subject: isNamed ? project : names.join(","),
+      project,
+      user,
+      grant,
+      request: { targets, rollout: cluster.catalog.registry.revision, ...request },
+      result: { isRecorded: false, pruning, removed: [] },
+    });
+  if (!isNamed) return { operation: isRepeated ? repeated.id : isIdle ? undefined : begin({}) };
+
+  const record = { ...projectRecord(project, cluster), ...(application && { lifetime: intent.lifetime }) };
+  const save = (next: ProjectRecord, operation: number | undefined, number: number | undefined): Begun => {
+    putProject(write, project, next, cluster.catalog);
+    const found = findRelease(next, number);
+    return {
+      operation,
+      release: found && { project, number: found.number, ...originOf(found) },
+    };
+  };
+  if (isRepeated) return save(record, repeated.id, repeated.request.release);
   const source = sourceOf(application);
-  if (isNamed) {
-    const record = { ...projectRecord(project, cluster), ...(application && { lifetime: intent.lifetime }) };
-    const isRecorded = isIdle && source && !isRepeated;
-    putProject(write, project, isRecorded ? { ...record, source } : record, cluster.catalog);
+  const adds = wayBack?.undoes.length
+    ? undefined
+    : deployRecordOf(project, outcome, { ...intent, pruned: pruning }, controller);
+  if (wayBack) {
+    const { undoes, release } = wayBack;
+    return save(record, begin({ adds, undoes: undoes[0], undoesAll: undoes, release }), release);
   }
-  if (isRepeated) return repeated.id;
-  if (isIdle) return undefined;
-  const adds =
-    isNamed && !undoes
-      ? deployRecordOf(project, outcome, { ...intent, pruned: pruning }, controller)
-      : undefined;
-  return operations.begin<RolloutRequest, RolloutResult>(write, {
-    kind: undoes ? "rollback" : "deploy",
-    subject: isNamed ? project : names.join(","),
-    project,
-    user,
-    grant,
-    request: {
-      targets,
-      rollout: cluster.catalog.registry.revision,
-      ...(isNamed && { source, adds, undoes: undoes?.deploy, starts }),
-    },
-    result: { isRecorded: false, pruning, removed: [] },
-  });
+  if (application?.keepsCount) return save(record, isIdle ? undefined : begin({}), undefined);
+  const origin = application?.release ?? {};
+  const number = nextNumber(record);
+  const release = {
+    ...{ number, time: cluster.wallMs, cause: intent.cause, user, ...origin, plan: outcome.plan ?? [] },
+    services: releasedServices(project, { targets, edits: outcome.edits, pruned: pruning }, cluster.catalog),
+  };
+  if (!isIdle) {
+    const operation = begin({ source, adds, starts, release: number });
+    return save(withRelease(record, { ...release, operation, result: "running" }), operation, number);
+  }
+  const unchanged = { ...record, source: source ?? record.source };
+  if (repeatsLive(record, origin)) return save(unchanged, undefined, liveNumber(record));
+  return save(
+    withLive(withRelease(unchanged, { ...release, result: "succeeded" }), number),
+    undefined,
+    number,
+  );
 }
 
 function hasTargets(all: readonly NamedTarget[], some: readonly NamedTarget[]): boolean {
@@ -203,7 +246,7 @@ function deployRecordOf(
     pruned,
     catalog,
   );
-  if (undo.length === 0 || application?.keepsCount) return undefined;
+  if (undo.length === 0) return undefined;
   const isFirst =
     statesIn(project, catalog).every(({ stable }) => !stable) ||
     (projectRecord(project, cluster).deploys.length === 0 &&

@@ -4,6 +4,8 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { findRelease, withFailure, withSuccess } from "../../releases/core/release.ts";
+import { releaseTitle } from "../../releases/core/views.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
 import { ingressFlagOfSecret } from "../../spec/ingress.ts";
@@ -18,7 +20,7 @@ import { decideCancelAll, decideSwitch, leftToSwitch, runsOnce, statesIn } from 
 import {
   afterSuccess,
   assertNotDeployedSince,
-  failureOf,
+  failuresOf,
   type RemovalRequest,
   type RemovalResult,
   type RolloutRequest,
@@ -29,6 +31,7 @@ import {
 } from "../core/project-operations.ts";
 import { prunedForm, prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
 import { isInProgress, recordKeys } from "../core/records.ts";
+import { releasedServices } from "../core/releases.ts";
 import { savesImageData } from "../core/slots/migration.ts";
 import { healthText, isSettled } from "../core/verdict.ts";
 import type { ServiceStatus } from "../core/views.ts";
@@ -85,10 +88,7 @@ export class ProjectProcedures {
         isNamed ? prunedIn(storedProject(project, catalog), catalog) : [],
         operation,
         (_cluster, write) => {
-          // A later deploy may have changed the request.
-          const { request } = operation.record;
-          if (isNamed)
-            putProject(write, project, afterSuccess(storedProject(project, catalog), request), catalog);
+          if (isNamed) this.#recordSuccess(project, operation, write);
           operation.save(write, { isRecorded: true });
           return [];
         },
@@ -100,6 +100,35 @@ export class ProjectProcedures {
     operation.show(`removing ${removed.join(", ")}`);
     await operation.untilDone(() => !removed.some((name) => catalog.state(name)?.removing));
     await operation.update({}, ...removed.map((name) => `${name}: removed`));
+  }
+
+  /** It reads the operation's present record, because a later deploy may have changed the request. */
+  #recordSuccess(project: string, { record: operation }: Rollouts, write: Write): void {
+    const { kind, request, result } = operation;
+    let record = afterSuccess(storedProject(project, this.#catalog), operation);
+    const release = findRelease(record, request.release);
+    if (release && kind === "deploy")
+      record = withSuccess(
+        record,
+        release.number,
+        releasedServices(project, { targets: request.targets, pruned: result.pruning }, this.#catalog),
+      );
+    putProject(write, project, record, this.#catalog);
+    if (release)
+      write.projectEvent(project, `${releaseTitle(release)} is live${kind === "rollback" ? " again" : ""}`);
+  }
+
+  #recordFailure(operation: Rollouts, reason: string): Promise<void> {
+    return this.#write(operation, ({ catalog }, write) => {
+      const { project, kind, request } = operation.record;
+      const record = storedProject(project ?? "", catalog);
+      const release = kind === "deploy" ? findRelease(record, request.release) : undefined;
+      if (release?.result !== "running") return [];
+      operation.save(write, {});
+      putProject(write, project!, withFailure(record, release.number, reason), catalog);
+      write.projectEvent(project!, `${releaseTitle(release)} failed: ${reason}`);
+      return [];
+    });
   }
 
   async #awaitRollouts(operation: Rollouts): Promise<void> {
@@ -117,10 +146,11 @@ export class ProjectProcedures {
       });
       await operation.untilDone(haveEnded);
     }
-    const problem = failureOf(targets, this.#catalog);
-    if (problem === null) return;
+    const problems = failuresOf(targets, this.#catalog);
+    if (problems.length === 0) return;
+    await this.#recordFailure(operation, problems[0]!);
     operation.signal.throwIfAborted();
-    throw conflict(problem);
+    throw conflict(problems.join("; "));
   }
 
   #pruneSome(operation: Rollouts): Promise<void> {

@@ -1,6 +1,21 @@
 /** The commands on a whole project. Each checks its whole plan, and stores an operation that project-procedures.ts finishes. */
 
 import type { Grant } from "../../../api/core/access.ts";
+import { nextNumber, withFailure, withRelease } from "../../releases/core/release.ts";
+import {
+  beforeLastDeploy,
+  failureNote,
+  toRelease,
+  type Undo,
+  type WayBack,
+} from "../../releases/core/rollback.ts";
+import {
+  type ClientFailure,
+  clientFailures,
+  releaseListOf,
+  releaseTitle,
+} from "../../releases/core/views.ts";
+import type { ReleaseOrigin } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
@@ -16,6 +31,7 @@ import {
   assertNamedProject,
   decideCancelAll,
   decideWholeSwitch,
+  type EarlierProject,
   earlierProject,
   imageHostsOf,
   removalChanges,
@@ -40,7 +56,6 @@ import {
   type ProjectRecord,
   putProject,
   storedProject,
-  type Undo,
 } from "../core/project-record.ts";
 import {
   type DeployView,
@@ -49,6 +64,7 @@ import {
   type ProjectSummary,
 } from "../core/project-status.ts";
 import type { Version } from "../core/records.ts";
+import { liveReleaseOf } from "../core/releases.ts";
 import { draftWithSecrets, oldSecretsOf } from "../core/secret-values.ts";
 import { latestSpecsOf, settingOf } from "../core/standby.ts";
 import { standbyProblems } from "../core/standby-problems.ts";
@@ -65,6 +81,15 @@ export interface RemovalOptions {
   /** With `volumes`, the project's name. */
   readonly confirm?: string | undefined;
   readonly forget?: boolean;
+}
+
+export interface RollbackOptions {
+  readonly force: boolean;
+  readonly keepsSecrets: boolean;
+  /** The number of a release. */
+  readonly to?: number | undefined;
+  /** Clients before 0.6.0 expect a rollback to go back even right after a failed release. */
+  readonly staysAfterFailure?: boolean;
 }
 
 export class Projects {
@@ -111,6 +136,10 @@ export class Projects {
           }
         : null,
       deploys: this.#recordOf(project).deploys.map(viewOf),
+      ...releaseListOf(
+        this.#recordOf(project),
+        operationsOn(project, this.#controller, "deploy").map(({ id }) => id),
+      ),
     };
   }
 
@@ -148,19 +177,19 @@ export class Projects {
 
   async rollback(
     project: string,
-    { force, keepsSecrets }: { force: boolean; keepsSecrets: boolean },
+    { force, keepsSecrets, to, staysAfterFailure }: RollbackOptions,
     user: string | undefined,
   ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
     await this.#prepare(project);
-    const cancelled = await writeOutcome(
-      controller,
-      grant,
-      ({ catalog }) => decideCancelAll(servicesOf(project, catalog), catalog),
-      freesSpace,
-    );
-    if (cancelled.changes.length > 0) return { changes: cancelled.changes };
-    const earlier = earlierProject(project, this.#recordOf(project), controller.cluster).drafts;
+    const cancel = ({ catalog }: Cluster): Outcome => decideCancelAll(servicesOf(project, catalog), catalog);
+    if (to === undefined) {
+      const { changes } = await writeOutcome(controller, grant, cancel, freesSpace);
+      if (changes.length > 0) return { changes };
+      const note = staysAfterFailure && failureNote(project, this.#recordOf(project));
+      if (note) return { changes, notes: [note] };
+    }
+    const earlier = this.#earlier(project, to).drafts;
     const current = await currentSecrets(
       earlier.map(({ version }) => version),
       this.#ports,
@@ -174,7 +203,7 @@ export class Projects {
           ({ result }) => !(result as Partial<RolloutResult>).isRecorded,
         ),
       );
-      const { undoes, drafts, orphans, notes } = earlierProject(project, this.#recordOf(project), cluster);
+      const { wayBack, drafts, orphans, notes } = this.#earlier(project, to);
       for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, cluster.catalog);
       for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
       const { agentPorts, serverNames } = this.#ports;
@@ -187,17 +216,64 @@ export class Projects {
         skipsDownMembers: force,
       };
       const outcome = planRollout(drafts.map(withSecrets), facts, cluster);
-      const intent = { cause: "rollback", user, grant, pruned: orphans, undoes: { project, deploy: undoes } };
-      return { ...outcome, orphans, notes, operation: beginRollout(outcome, intent, write, controller) };
+      const intent = { cause: "rollback", user, grant, pruned: orphans, project, wayBack };
+      return { ...outcome, orphans, notes, ...beginRollout(outcome, intent, write, controller) };
     };
     const {
       changes,
       orphans = [],
       notes = [],
       operation,
+      plan,
+      release,
     } = await writeOutcome(controller, grant, decide, freesSpace);
     // A client would follow an orphan that the rollout stops until after its removal.
-    return { changes: changes.filter(({ name }) => !orphans.includes(name)), orphans, notes, operation };
+    return {
+      changes: changes.filter(({ name }) => !orphans.includes(name)),
+      orphans,
+      notes,
+      operation,
+      plan,
+      release,
+    };
+  }
+
+  #earlier(project: string, to?: number): EarlierProject & { wayBack: WayBack } {
+    const { cluster } = this.#controller;
+    const record = this.#recordOf(project);
+    const present = servicesOf(project, cluster.catalog).map(({ name }) => name);
+    const wayBack =
+      to === undefined ? beforeLastDeploy(project, record) : toRelease(project, to, record, present);
+    return { ...earlierProject(wayBack, record, cluster), wayBack };
+  }
+
+  /** Records a deploy that the cluster never accepted, so that the pipeline's rollback does not undo the one before it. */
+  async recordFailure(
+    project: string,
+    failure: ClientFailure,
+    origin: ReleaseOrigin,
+    user: string | undefined,
+  ): Promise<{ number: number }> {
+    assertProject(this.#grant, project, project);
+    await awaitRecords(this.#controller);
+    return this.#controller.change((cluster, write) => {
+      servicesOf(project, cluster.catalog);
+      const record = this.#recordOf(project);
+      const [number, reason] = [nextNumber(record), clientFailures[failure]];
+      const release = {
+        number,
+        time: cluster.wallMs,
+        cause: "deploy",
+        user,
+        ...origin,
+        services: [],
+        plan: [],
+      };
+      const added = withRelease(record, { ...release, result: "failed" });
+      putProject(write, project, withFailure(added, number, reason), cluster.catalog);
+      write.projectEvent(project, `${releaseTitle(release)} failed: ${reason}`);
+      return { number };
+    });
   }
 
   async previewRollback(project: string): Promise<{ oldSecrets: string[] }> {
@@ -205,7 +281,7 @@ export class Projects {
     const { cluster } = this.#controller;
     const { catalog } = cluster;
     if (decideCancelAll(servicesOf(project, catalog), catalog).changes.length > 0) return { oldSecrets: [] };
-    const { drafts } = earlierProject(project, this.#recordOf(project), cluster);
+    const { drafts } = this.#earlier(project);
     const current = await currentSecrets(
       drafts.map(({ version }) => version),
       this.#ports,
@@ -318,7 +394,8 @@ export class Projects {
   #summaryOf(name: string, services: readonly ServiceSummary[], volumes: readonly string[]): ProjectSummary {
     const { cluster } = this.#controller;
     const states = statesIn(name, cluster.catalog);
-    const { stopped, source } = this.#recordOf(name);
+    const record = this.#recordOf(name);
+    const { stopped, source } = record;
     const { lifetime } = storedProject(name, cluster.catalog);
     const operation = operationsOn(name, this.#controller, ...projectKinds).at(-1);
     return {
@@ -330,6 +407,7 @@ export class Projects {
       ),
       stopped,
       source,
+      release: liveReleaseOf(record, cluster.catalog),
       ...(lifetime && { expiresAt: lifetime.endsAt }),
       operation: operation?.id ?? null,
       services,

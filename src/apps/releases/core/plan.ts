@@ -1,0 +1,211 @@
+/** Says what a release changes. Viewers can read the plan, so it names settings but has none of their values. */
+import { diffOf } from "../../spec/diff.ts";
+import { type Build, buildsKey, familiarName, type ImagePin } from "../../spec/image.ts";
+import { isBlock } from "../../spec/proxy-labels.ts";
+import { type Route, routeId } from "../../spec/route.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+
+export const planKinds = [
+  "service",
+  "image",
+  "setting",
+  "replicas",
+  "route",
+  "port",
+  "protection",
+  "standby",
+  "data",
+  "outage",
+] as const;
+
+export interface PlanItem {
+  readonly kind: (typeof planKinds)[number];
+  /** Null for the whole project. */
+  readonly service: string | null;
+  readonly text: string;
+  /** It takes away something that visitors or the data depend on. */
+  readonly isLoss?: true | undefined;
+}
+
+/** A version of a service. Its spec has the number of replicas. */
+export interface Deployed {
+  readonly spec: ServiceSpec;
+  readonly secretVersions: Readonly<Record<string, number>>;
+  readonly image?: ImagePin | undefined;
+  readonly builds?: readonly Build[] | undefined;
+}
+
+/** One service that the release changes. It is new without `before`, and is removed without `after`. */
+export interface Transition {
+  readonly name: string;
+  readonly before: Deployed | undefined;
+  readonly after: Deployed | undefined;
+  /** How its replicas are replaced; null if they stay. */
+  readonly order: "start-first" | "stop-first" | null;
+  readonly data: readonly {
+    readonly volume: string;
+    readonly outcome: "kept" | "new" | "seeded" | "unused";
+  }[];
+}
+
+type Change = Omit<PlanItem, "service">;
+
+const namedSettingsMax = 8;
+/** These have items of their own. */
+const otherFields = /^(replicas|route|publish|standby\..*|container\.image)$/;
+const protections = { basicAuth: "password", allow: "address list", forwardAuth: "login" } as const;
+
+export function planOf(transitions: readonly Transition[]): PlanItem[] {
+  const specsOf = (side: "before" | "after"): ServiceSpec[] =>
+    transitions.flatMap((each) => each[side]?.spec ?? []);
+  const [before, after] = [specsOf("before"), specsOf("after")];
+  const ofServices = transitions.flatMap((transition) => {
+    const own = [
+      ...serviceChanges(transition),
+      ...routeChanges(transition, before, after),
+      ...portChanges(transition, after),
+      ...dataChanges(transition),
+    ];
+    // A version can differ in what no spec shows, such as the limits of its deployer.
+    const restart: Change[] =
+      own.length === 0 && transition.order ? [{ kind: "service", text: "restarts" }] : [];
+    return [...own, ...restart, ...outages(transition)].map((change) => ({
+      ...change,
+      service: transition.name,
+    }));
+  });
+  return [...ofServices, ...standbyChanges(before, after).map((change) => ({ ...change, service: null }))];
+}
+
+function serviceChanges({ before, after }: Transition): Change[] {
+  if (!after && !before) return [{ kind: "service", text: "removes the service, which was never deployed" }];
+  if (!after) return [{ kind: "service", text: "REMOVES the service; its volumes stay", isLoss: true }];
+  if (!before) return [{ kind: "service", text: after.spec.mode === "job" ? "new job" : "new service" }];
+  const changes: Change[] = [];
+  const image = imageText(before, after);
+  if (image) changes.push({ kind: "image", text: image });
+  const settings = changedSettings(before, after);
+  const rest = settings.length - namedSettingsMax;
+  const named = settings.slice(0, namedSettingsMax).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
+  if (settings.length > 0) changes.push({ kind: "setting", text: `${named} changed` });
+  if (before.spec.replicas !== after.spec.replicas)
+    changes.push({ kind: "replicas", text: `replicas: ${before.spec.replicas} -> ${after.spec.replicas}` });
+  return changes;
+}
+
+function imageText(before: Deployed, after: Deployed): string | undefined {
+  const [oldName, name] = [before.spec.container?.image, after.spec.container?.image];
+  if (name === undefined) return oldName && "no longer runs in a container";
+  const digest = (after.image?.digest ?? after.builds?.[0]?.digest)?.replace("sha256:", "").slice(0, 8);
+  if (name !== oldName) return `new image ${familiarName(name)}${digest ? ` (${digest})` : ""}`;
+  const contentOf = ({ image, builds }: Deployed): string | undefined => image?.digest ?? buildsKey(builds);
+  return contentOf(before) === contentOf(after) ? undefined : `new image ${digest ?? "from each host"}`;
+}
+
+function changedSettings(before: Deployed, after: Deployed): string[] {
+  const fields = diffOf(before.spec, after.spec).map(fieldOfLine);
+  const secrets = Object.entries(after.secretVersions)
+    .filter(
+      ([name, value]) => Object.hasOwn(before.secretVersions, name) && before.secretVersions[name] !== value,
+    )
+    .map(([name]) => `the secret ${name}`);
+  return [...new Set([...fields.flatMap((field) => field ?? []), ...secrets])];
+}
+
+/** `line` is from spec/diff.ts. */
+function fieldOfLine(line: string): string | undefined {
+  const variable = /^. container\.environment: ([^=]*)=/.exec(line)?.[1];
+  const directive = /^. \[.*?\] ([^=]*)=/.exec(line)?.[1];
+  const field = /^. ([^:]*)/.exec(line)![1]!;
+  return variable ?? directive ?? (otherFields.test(field) ? undefined : field.replace(/^container\./, ""));
+}
+
+/** A route that passes from one service of the release to another is compared with what it was there. */
+function routeChanges(
+  { before, after }: Transition,
+  allBefore: readonly ServiceSpec[],
+  allAfter: readonly ServiceSpec[],
+): Change[] {
+  const find = (specs: readonly (ServiceSpec | undefined)[], route: Route): Route | undefined =>
+    specs
+      .flatMap((spec) => spec?.routes ?? [])
+      .find((each) => !isBlock(each) && routeId(each) === routeId(route));
+  const served = (deployed: Deployed | undefined): Route[] =>
+    deployed?.spec.routes?.filter((route) => !isBlock(route)) ?? [];
+  const removed = served(before)
+    .filter((route) => !find(allAfter, route))
+    .map((route): Change => ({ kind: "route", text: `REMOVES the route ${routeId(route)}`, isLoss: true }));
+  const others = served(after).flatMap((route): Change[] => {
+    const id = routeId(route);
+    const earlier = find(allBefore, route);
+    if (!earlier) return [{ kind: "route", text: `new route ${id}` }];
+    const lost = Object.entries(protections)
+      .filter(([key]) => key in earlier && !(key in route))
+      .map(
+        ([, noun]): Change => ({ kind: "protection", text: `REMOVES the ${noun} of ${id}`, isLoss: true }),
+      );
+    if (!find([before?.spec], route)) return [{ kind: "route", text: `takes over the route ${id}` }, ...lost];
+    if (earlier.port !== route.port)
+      return [
+        { kind: "route", text: `route ${id}: port ${earlier.port ?? "none"} -> ${route.port ?? "none"}` },
+        ...lost,
+      ];
+    const isSame = lost.length > 0 || JSON.stringify(earlier) === JSON.stringify(route);
+    return isSame ? lost : [{ kind: "route", text: `route ${id}: its options changed` }];
+  });
+  return [...removed, ...others];
+}
+
+function portChanges({ before, after }: Transition, allAfter: readonly ServiceSpec[]): Change[] {
+  const idOf = ({ hostPort, protocol }: ServiceSpec["publish"][number]): string => `${hostPort}/${protocol}`;
+  const kept = allAfter.flatMap(({ publish }) => publish.map(idOf));
+  const [old, next] = [before?.spec.publish ?? [], after?.spec.publish ?? []];
+  const closed = old.map(idOf).filter((id) => !kept.includes(id));
+  const opened = next
+    .filter((port) => !old.some((each) => JSON.stringify(each) === JSON.stringify(port)))
+    .map(idOf);
+  const listed = (ids: readonly string[]): string =>
+    ids.length > 3 ? `${ids[0]} and ${ids.length - 1} more` : ids.join(", ");
+  const changes: Change[] = [];
+  if (closed.length > 0)
+    changes.push({ kind: "port", text: `REMOVES the published port ${listed(closed)}`, isLoss: true });
+  if (opened.length > 0) changes.push({ kind: "port", text: `publishes port ${listed(opened)}` });
+  return changes;
+}
+
+function dataChanges({ before, data }: Transition): Change[] {
+  const texts = {
+    ...(!before && { kept: "takes over the data in" }),
+    new: "starts with the new and empty volume",
+    seeded: "moves the data of the image's VOLUME into",
+    unused: "no longer uses, but does not delete,",
+  };
+  return Object.entries(texts).flatMap(([outcome, text]): Change[] => {
+    const volumes = [...new Set(data.filter((each) => each.outcome === outcome).map(({ volume }) => volume))];
+    return volumes.length > 0
+      ? [{ kind: "data", text: `${text} ${volumes.slice(0, namedSettingsMax).join(", ")}` }]
+      : [];
+  });
+}
+
+/** With several replicas, a rollout leaves one running. */
+function outages({ before, after, order }: Transition): Change[] {
+  const isDown =
+    order === "stop-first" &&
+    before?.spec.replicas === 1 &&
+    after?.spec.mode === "service" &&
+    after.spec.replicas !== 0;
+  return isDown ? [{ kind: "outage", text: "is down while it restarts" }] : [];
+}
+
+/** The services with a volume all have the project's setting. */
+function standbyChanges(before: readonly ServiceSpec[], after: readonly ServiceSpec[]): Change[] {
+  const [old, next] = [before, after].map((specs) => specs.find(({ standby }) => standby)?.standby);
+  if (JSON.stringify(old) === JSON.stringify(next)) return [];
+  if (!next) {
+    const text =
+      "REMOVES the standby and its snapshots: the data will no longer survive the loss of its host";
+    return [{ kind: "standby", text, isLoss: true }];
+  }
+  return [{ kind: "standby", text: old ? "the standby's settings changed" : "adds a standby" }];
+}

@@ -1,0 +1,144 @@
+/** The releases in a project's record. See docs/reference/releases.md and docs/internals/format-services.md. */
+import type { ReleaseOrigin } from "../../spec/application.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import type { PlanItem } from "./plan.ts";
+
+/** Every host holds the record, so the oldest releases go once it is large. */
+export const releaseLimits = { count: 20, bytes: 64 * 1024, planItems: 50, reasonLength: 400 } as const;
+
+export interface ReleasedService {
+  readonly name: string;
+  readonly version: number;
+  /** Of the version. It tells it from the same number of a later service with that name. */
+  readonly createdAt: number;
+  readonly replicas: ServiceSpec["replicas"];
+  readonly isJob?: true | undefined;
+  readonly image?: string | undefined;
+  /** Absent if each host looks up the name itself. */
+  readonly digest?: string | undefined;
+}
+
+export interface Release extends ReleaseOrigin {
+  readonly number: number;
+  readonly time: number;
+  /** `deploy` or `auto-update`. */
+  readonly cause: string;
+  readonly user?: string | undefined;
+  /** Absent if it needed no rollout. */
+  readonly operation?: number | undefined;
+  readonly result: "running" | "succeeded" | "failed";
+  readonly reason?: string | undefined;
+  /** All of the project. For a release that has not succeeded, what it would have been. */
+  readonly services: readonly ReleasedService[];
+  readonly plan: readonly PlanItem[];
+}
+
+/** A leader of release 0.5.0 keeps these fields, but does not update them. Two of them therefore name the `latest` for which they hold. */
+export interface ReleaseHistory {
+  /** The ID of the last rollout that the record accounts for. */
+  readonly latest: number;
+  /** Newest first. */
+  readonly releases?: readonly Release[] | undefined;
+  readonly live?: { readonly number: number; readonly latest: number } | undefined;
+  /** The value of `latest` when the newest release failed. */
+  readonly failedAt?: number | undefined;
+}
+
+/** A record that was edited by hand must not stop the leader. */
+export function withValidReleases<History extends ReleaseHistory>(history: History): History {
+  const { releases = [] } = history;
+  const isValid = (each: Release | null): boolean =>
+    Number.isSafeInteger(each?.number) &&
+    [each?.services, each?.plan].every((list) => Array.isArray(list) && list.every(Boolean));
+  return Array.isArray(releases) && releases.every(isValid) ? history : { ...history, releases: undefined };
+}
+
+export function originOf({ commit, message }: ReleaseOrigin): ReleaseOrigin {
+  return { ...(commit && { commit }), ...(message !== undefined && { message }) };
+}
+
+export function findRelease({ releases }: ReleaseHistory, number: number | undefined): Release | undefined {
+  return releases?.find((each) => each.number === number);
+}
+
+/** Undefined before the first success, and after a change that is no release. */
+export function liveNumber({ live, latest }: ReleaseHistory): number | undefined {
+  return live?.latest === latest ? live.number : undefined;
+}
+
+export function nextNumber({ releases = [] }: ReleaseHistory): number {
+  return (releases[0]?.number ?? 0) + 1;
+}
+
+/** The newest release, if it has failed and the project has not changed since. */
+export function lastFailure({ releases = [], failedAt, latest }: ReleaseHistory): Release | undefined {
+  return releases[0]?.result === "failed" && failedAt === latest ? releases[0] : undefined;
+}
+
+/** A deploy that changes nothing is a release only if the record would otherwise be wrong about it. */
+export function repeatsLive(history: ReleaseHistory, { commit, message }: ReleaseOrigin): boolean {
+  const [newest] = history.releases ?? [];
+  return (
+    newest !== undefined &&
+    newest.number === liveNumber(history) &&
+    newest.commit?.id === commit?.id &&
+    newest.commit?.isDirty === commit?.isDirty &&
+    (message === undefined || newest.message === message)
+  );
+}
+
+export function withRelease<History extends ReleaseHistory>(history: History, added: Release): History {
+  const releases = [
+    { ...added, plan: added.plan.slice(0, releaseLimits.planItems) },
+    ...(history.releases ?? []),
+  ];
+  const mayGo = ({ number, result }: Release): boolean =>
+    number !== added.number && number !== liveNumber(history) && result !== "running";
+  while (releases.length > releaseLimits.count || JSON.stringify(releases).length > releaseLimits.bytes) {
+    const oldest = releases.findLastIndex(mayGo);
+    // Releases that an earlier leader has ended stay marked as running.
+    if (oldest < 0 && releases.length <= releaseLimits.count) break;
+    releases.splice(
+      oldest < 0 ? releases.findLastIndex(({ number }) => number !== liveNumber(history)) : oldest,
+      1,
+    );
+  }
+  return { ...history, releases };
+}
+
+/** Makes `number` the live release, as of `history.latest`. */
+export function withLive<History extends ReleaseHistory>(
+  history: History,
+  number: number | undefined,
+): History {
+  return { ...history, live: number === undefined ? undefined : { number, latest: history.latest } };
+}
+
+export function withSuccess<History extends ReleaseHistory>(
+  history: History,
+  number: number,
+  services: readonly ReleasedService[],
+): History {
+  return updated(history, number, { result: "succeeded", services });
+}
+
+export function withFailure<History extends ReleaseHistory>(
+  history: History,
+  number: number,
+  reason: string,
+): History {
+  const failed = updated(history, number, {
+    result: "failed",
+    reason: reason.slice(0, releaseLimits.reasonLength).toWellFormed(),
+  });
+  return number === history.releases?.[0]?.number ? { ...failed, failedAt: history.latest } : failed;
+}
+
+function updated<History extends ReleaseHistory>(
+  history: History,
+  number: number,
+  changes: Partial<Release>,
+): History {
+  const releases = history.releases?.map((each) => (each.number === number ? { ...each, ...changes } : each));
+  return { ...history, releases };
+}

@@ -1,0 +1,69 @@
+/** Releases as the HTTP API returns them, and in the words of the command line, the events and the dashboard. */
+import type { ReleaseOrigin } from "../../spec/application.ts";
+import { lastFailure, liveNumber, type Release, type ReleaseHistory } from "./release.ts";
+
+export const releaseStates = ["live", "running", "succeeded", "failed", "unknown"] as const;
+
+export interface ReleaseView extends Omit<Release, "result"> {
+  /** `unknown`: its operation ended under a leader that could not record the result. */
+  readonly state: (typeof releaseStates)[number];
+}
+
+export interface LiveRelease extends Pick<Release, "number" | "time" | "commit" | "message"> {
+  /** The services that a command on a single service has since removed, or given another deployed version. */
+  readonly changed: readonly string[];
+}
+
+export interface ReleaseList {
+  /** Newest first. */
+  readonly releases: readonly ReleaseView[];
+  /** The newest has failed, and nothing has changed since, so a rollback without a number does nothing. */
+  readonly lastFailed: boolean;
+}
+
+/** In the response to a deploy or a rollback: the release that it makes live. */
+export interface ReleaseTarget extends ReleaseOrigin {
+  readonly project: string;
+  readonly number: number;
+}
+
+/** Where a deploy ended that the cluster never accepted. The client sends no text, because its errors may quote the files. */
+export const clientFailures = {
+  files: "its files could not be read",
+  build: "an image could not be built or pushed",
+  refused: "the cluster refused it",
+} as const;
+
+export type ClientFailure = keyof typeof clientFailures;
+
+/** `operations` are the IDs of those that are still active. */
+export function releaseListOf(history: ReleaseHistory, operations: readonly number[]): ReleaseList {
+  const stateOf = ({ number, result, operation }: Release): ReleaseView["state"] => {
+    if (number === liveNumber(history)) return "live";
+    return result === "running" && !operations.includes(operation ?? 0) ? "unknown" : result;
+  };
+  const releases = (history.releases ?? []).map((release) => {
+    const { result: _result, ...rest } = release;
+    return { ...rest, state: stateOf(release) };
+  });
+  return { releases, lastFailed: lastFailure(history) !== undefined };
+}
+
+export function shortCommit({ id, isDirty }: NonNullable<ReleaseOrigin["commit"]>): string {
+  return id.slice(0, 7) + (isDirty ? "-dirty" : "");
+}
+
+/** Such as `release 14, commit 3f2a9c1 "Add invoices"`. */
+export function releaseTitle({
+  number,
+  commit,
+  message,
+}: ReleaseOrigin & { readonly number: number }): string {
+  const text = message ?? commit?.subject;
+  return [
+    `release ${number}`,
+    commit ? `, commit ${commit.id.slice(0, 7)}` : "",
+    commit?.isDirty ? " (with uncommitted changes)" : "",
+    text ? ` "${text}"` : "",
+  ].join("");
+}

@@ -1,0 +1,75 @@
+/** Describes the stored services in the terms of apps/releases. */
+import type { ReleasedImage } from "../../releases/core/images.ts";
+import { findRelease, liveNumber, originOf, type ReleasedService } from "../../releases/core/release.ts";
+import type { LiveRelease } from "../../releases/core/views.ts";
+import { projectOf } from "../../spec/names.ts";
+import type { Catalog } from "./catalog.ts";
+import type { NamedTarget } from "./project-operations.ts";
+import { countOf, type ProjectRecord, storedProject } from "./project-record.ts";
+import type { Version } from "./records.ts";
+import type { Edit } from "./writes.ts";
+
+interface Changes {
+  readonly targets: readonly NamedTarget[];
+  /** They hold the versions that are not stored yet. */
+  readonly edits?: readonly Edit[];
+  readonly pruned: readonly string[];
+}
+
+/** The project's services once a deploy has succeeded. */
+export function releasedServices(
+  project: string,
+  { targets, edits = [], pruned }: Changes,
+  catalog: Catalog,
+): ReleasedService[] {
+  const names = new Set([...catalog.inProject(project), ...targets.map(({ name }) => name)]);
+  return [...names].sort().flatMap((name): ReleasedService | [] => {
+    const state = catalog.state(name);
+    const target = targets.find((each) => each.name === name);
+    const added = edits.find((edit) => edit.state.name === name)?.version;
+    const found = target ? (added ?? catalog.version(name, target.version)) : releasedVersion(name, catalog);
+    if (!found || pruned.includes(name) || (!target && state!.removing)) return [];
+    const { version, createdAt, spec, image } = found;
+    const replicas = target?.replicas ?? countOf(state!);
+    const isJob = spec.mode === "job" || undefined;
+    return { name, version, createdAt, replicas, isJob, image: spec.container?.image, digest: image?.digest };
+  });
+}
+
+/** A rollback does not run a job again, so a job's deployed version may be that of a release that is no longer live. */
+function releasedVersion(service: string, catalog: Catalog): Version | undefined {
+  const record = storedProject(projectOf(service), catalog);
+  const job = findRelease(record, liveNumber(record))?.services.find(
+    ({ name, isJob }) => isJob && name === service,
+  );
+  const released = catalog.version(service, job?.version);
+  const isKept = released !== undefined && released.createdAt === job?.createdAt;
+  return isKept ? released : catalog.version(service, catalog.state(service)?.stable?.version);
+}
+
+/** A job that shares its image with a service is left out, because only the service shows which build is live. */
+export function releasedImages(project: string, catalog: Catalog): ReleasedImage[] {
+  const versions = catalog.inProject(project).flatMap((name) => releasedVersion(name, catalog) ?? []);
+  const served = versions.filter(({ spec }) => spec.mode !== "job").map(({ spec }) => spec.container?.image);
+  return versions.flatMap(({ spec: { name, mode, container }, image: pin }) =>
+    pin && container && (mode !== "job" || !served.includes(container.image))
+      ? { service: name, name: container.image, pin }
+      : [],
+  );
+}
+
+export function liveReleaseOf(record: ProjectRecord, catalog: Catalog): LiveRelease | null {
+  const live = findRelease(record, liveNumber(record));
+  if (!live) return null;
+  // A restart or a new secret makes a version too, but it runs the same code.
+  const isSame = ({ createdAt, digest }: ReleasedService, running: Version | undefined): boolean =>
+    running?.createdAt === createdAt ||
+    (running !== undefined && running.cause !== "deploy" && running.image?.digest === digest);
+  const changed = live.services
+    .filter(
+      (each) =>
+        !each.isJob && !isSame(each, catalog.version(each.name, catalog.state(each.name)?.stable?.version)),
+    )
+    .map(({ name }) => name);
+  return { number: live.number, time: live.time, ...originOf(live), changed };
+}

@@ -1,0 +1,63 @@
+/** The first and the last lines of a deploy or a rollback: what the release changes, and which one is live. */
+import type { PlanItem } from "../../apps/releases/core/plan.ts";
+import { type ReleaseTarget, type ReleaseView, releaseTitle } from "../../apps/releases/core/views.ts";
+import { localName } from "../../apps/spec/names.ts";
+import { escaping } from "../../base/printable.ts";
+import { CliError } from "../errors.ts";
+import { type CommandContext, watchOperation } from "../operation/follow.ts";
+import { wantsJson } from "../output.ts";
+import { throughOutage } from "../response-errors.ts";
+
+const namesWidthMax = 30;
+
+/** Services with the same change share a line. */
+export function planText(plan: readonly PlanItem[]): string {
+  const rows = Array.from(
+    Map.groupBy(plan, ({ text }) => text),
+    ([text, items]) => ({
+      text,
+      names: items.flatMap(({ service }) => (service ? localName(service) : [])).join(", "),
+    }),
+  );
+  const width = Math.min(Math.max(0, ...rows.map(({ names }) => names.length)), namesWidthMax);
+  return rows
+    .map(({ text, names }) => escaping`  ${names ? `${names.padEnd(width)}  ` : ""}${text}\n`)
+    .join("");
+}
+
+export function openingText(release: ReleaseTarget, plan: readonly PlanItem[], isRollback: boolean): string {
+  const title = escaping`${release.project}: ${isRollback ? "back to " : ""}${releaseTitle(release)}\n`;
+  return title + (plan.length > 0 ? planText(plan) : "  no changes\n");
+}
+
+/** Prints what the project's record says once the rollouts have ended with the exit code `code`. Returns the command's exit code. */
+export async function closeRelease(
+  { project, number }: ReleaseTarget,
+  { code, operation }: { code: number; operation: number | undefined },
+  context: CommandContext,
+): Promise<number> {
+  const { client, given, terminal } = context;
+  if (given.flag("detach")) return code;
+  let releases: readonly ReleaseView[];
+  try {
+    // It may also wait for services that an earlier deploy has left to it.
+    if (code === 0 && operation)
+      await watchOperation(operation, { ...context, terminal: { ...terminal, out() {}, complain() {} } });
+    const read = () => client.call("GET /argosy/v1/projects/:name", { params: { name: project } });
+    ({ releases = [] } = await throughOutage(read));
+  } catch (error) {
+    if (error instanceof CliError) return code;
+    throw error;
+  }
+  const own = releases.find((each) => each.number === number);
+  const live = releases.find(({ state }) => state === "live");
+  if (own?.state === "failed") {
+    // A rollout that this command has followed has printed its own reason.
+    terminal.complain(
+      `agent: release ${number} failed${code === 0 ? `: ${own.reason}` : ""}${live ? `; release ${live.number} is ${live.number < number ? "still " : ""}live` : ""}`,
+    );
+    return 1;
+  }
+  if (own === live && own && code === 0 && !wantsJson(given)) terminal.out(`Release ${number} is live\n`);
+  return code;
+}

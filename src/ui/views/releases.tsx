@@ -1,0 +1,104 @@
+/** A project's releases, each with what it changed. */
+import type { JSX } from "preact";
+import { type ReleaseView, shortCommit } from "../../apps/releases/core/views.ts";
+import type { ProjectStatus } from "../../apps/services/core/project-status.ts";
+import { localName } from "../../apps/spec/names.ts";
+import { call } from "../api.ts";
+import { Action } from "../components/action.tsx";
+import { Badge, Card, Empty } from "../components/layout.tsx";
+import { Table } from "../components/table.tsx";
+import type { State } from "../model/states.ts";
+import { visible, when } from "../model/text.ts";
+
+const tones: Readonly<Record<ReleaseView["state"], State["tone"]>> = {
+  live: "good",
+  running: "busy",
+  succeeded: "idle",
+  failed: "bad",
+  unknown: "warn",
+};
+
+/** Renders nothing for the default project, or if the leader runs an earlier release. */
+export function ReleasesCard({
+  status,
+  mayOperate,
+}: {
+  status: ProjectStatus | undefined;
+  mayOperate: boolean;
+}): JSX.Element | null {
+  if (!status?.releases?.length) return null;
+  const changed = status.release?.changed ?? [];
+  return (
+    <Card title="Releases">
+      <Table
+        label="releases"
+        rows={status.releases}
+        keyOf={({ number }) => String(number)}
+        empty={<Empty title="No release is recorded" />}
+        columns={[
+          {
+            title: "Number",
+            cell: ({ number, commit, message }) => (
+              <>
+                Release {number}
+                <small>
+                  {visible(
+                    [commit && shortCommit(commit), message ?? commit?.subject].filter(Boolean).join(" "),
+                  )}
+                </small>
+              </>
+            ),
+          },
+          {
+            title: "State",
+            cell: ({ state, reason = "" }) => (
+              <>
+                <Badge label={state} tone={tones[state]} />
+                <small>
+                  {visible(state === "live" && changed.length > 0 ? `except ${changed.join(", ")}` : reason)}
+                </small>
+              </>
+            ),
+          },
+          {
+            title: "Deployed",
+            kind: "optional",
+            cell: ({ time, user }) => visible(`${when(time)}${user ? ` by ${user}` : ""}`),
+          },
+          {
+            title: "Changes",
+            cell: ({ plan }) =>
+              plan.map(({ service, text }) => (
+                <div key={`${service} ${text}`}>
+                  {visible(service ? `${localName(service)}: ${text}` : text)}
+                </div>
+              )),
+          },
+          mayOperate && {
+            title: "Actions",
+            kind: "end",
+            cell: ({ number, state }) =>
+              state === "succeeded" && <RollBack project={status.name} to={number} />,
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function RollBack({ project, to }: { project: string; to: number }): JSX.Element {
+  const input = { params: { name: project }, body: { to, keepSecrets: true } };
+  return (
+    <Action
+      label="Roll back"
+      question={`Return ${project} to release ${to}?`}
+      look="danger"
+      run={() => call("POST /argosy/v1/projects/:name/releases/rollback", input)}
+    >
+      <p>
+        Its services get the images and settings of that release, and those that were added since are removed.
+        Volumes and secrets keep their contents, and no migration is undone.
+      </p>
+    </Action>
+  );
+}
