@@ -1,4 +1,5 @@
 /** The keys of [X-Deploy]. docs/reference/service-files.md lists each of them. */
+import { distance } from "../../base/nearest.ts";
 import { calendarOf } from "../spec/cron.ts";
 import type { HealthProbe, SecretUse } from "../spec/spec.ts";
 import type { SpecWriter } from "./draft.ts";
@@ -59,6 +60,18 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Route: readRoute,
   Secret: adds("secrets", secret),
 };
+
+/** True if one of our settings is in a section with a name like [X-Deploy], [X-Deployment] or [X-Argosy]. */
+export function isMeantForDeploy({ section, name }: { section: string; name: string }): boolean {
+  const word = section
+    .slice(0, 64)
+    .toLowerCase()
+    .replace(/^x[-_ ]?/, "");
+  return (
+    (name === "Sharing" || Object.hasOwn(deployKeys, name)) &&
+    ["deploy", "argosy"].some((ours) => word.startsWith(ours) || distance(word, ours) <= 2)
+  );
+}
 
 /** `yes` sets nothing, so it gives the same spec as a file without the key. */
 function optOut(field: "backup" | "rebalance" | "rollout.trafficCheck"): KeyReader {

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { fleetOptions, splitValue } from "../../units/core/requirements.ts";
 import { isCommentLine, type LocatedOption, readUnitText } from "../../units/core/unit-text.ts";
-import { deployKeys } from "./deploy-keys.ts";
+import { deployKeys, isMeantForDeploy } from "./deploy-keys.ts";
 import { Draft, type SpecWriter, serviceNameOf } from "./draft.ts";
 import { entryOf, fileError, type Problems, reject, suggestion } from "./problems.ts";
 import { containerKeys, podKeys, readContainerSection, readPodSection } from "./quadlet/container.ts";
@@ -192,16 +192,26 @@ function isKnown(option: FileOption, own: string | undefined, problems: Problems
   if (keys === undefined || isForeign) {
     const advice = isForeign
       ? ` in a ${extname(file)} file; name the file NAME.${section.toLowerCase()}`
-      : suggestion(section, Object.keys(keysBySection));
+      : suggestion(section, Object.keys(keysBySection)) ||
+        (isMeantForDeploy(option) ? "; did you mean X-Deploy?" : "");
     // Sections of other tools are passed on, as systemd allows.
     if (section.startsWith("X-") && advice === "") return true;
     problems.add({ file, line: sectionLine }, `the section [${section}] is not supported${advice}`);
+    return false;
+  }
+  if (/^X-(Deploy|Argosy)\b/i.test(name) && namesDeployKey(`${name}=${option.value}`)) {
+    problems.add({ file, line }, `${name}= has no effect in [${section}]; write the setting in [X-Deploy]`);
     return false;
   }
   if (keys.includes(name) || (name.startsWith("X-") && Object.hasOwn(systemdDirectives, section)))
     return true;
   problems.add({ file, line }, `${name}= is not supported in [${section}]${keyAdvice(option, keys)}`);
   return false;
+}
+
+/** Such as `X-Deploy-Route=...` or `X-Deploy=Route=...`. */
+function namesDeployKey(line: string): boolean {
+  return Object.hasOwn(deployKeys, /^X-\w+[-.=](\w+)=/i.exec(line)?.[1] ?? "");
 }
 
 function keyAdvice({ name }: LocatedOption, keys: readonly string[]): string {

@@ -5,6 +5,7 @@ import { readComposeEnvFile } from "../env-files.ts";
 import type { Variables } from "../interpolate.ts";
 import { fileError, type Problems, reject } from "../problems.ts";
 import { readTextFile } from "../text-files.ts";
+import { checkExtensions } from "./extensions.ts";
 import { merged } from "./merge.ts";
 import { ComposeValue } from "./value.ts";
 import { checkExpansion, parseYaml, type Source, type YamlNode } from "./yaml.ts";
@@ -105,6 +106,7 @@ class Loader {
     const tree = parseYaml(source, text, this.#problems);
     if (tree.value !== null && !(tree.value instanceof Map))
       throw fileError({ ...position, line: tree.line }, "a Compose file needs the top-level key services");
+    checkExtensions(tree, this.#problems);
     this.#parsed.set(source.file, tree);
     return tree;
   }

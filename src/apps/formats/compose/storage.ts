@@ -58,8 +58,6 @@ export function readVolumes(volumes: ComposeValue, draft: Draft, project: Projec
 /** A string is a tmpfs. */
 function longMount(item: ComposeValue): Mount | string {
   const fields = item.fields("type", "source", "target", "read_only", "bind", "volume", "tmpfs");
-  if (item.entries().has("x-argosy"))
-    reject("x-argosy has no effect on a mount; move it to the volume under the top-level key volumes");
   const type = choice("volume", "bind", "tmpfs")(fields.type?.text() ?? "volume");
   const [source, target] = [
     fields.source?.text() ?? "",

@@ -29,6 +29,8 @@ export interface YamlNode {
   readonly isPlain?: boolean;
   /** A merge has made this entry from an item of a list, so its key may have variables. */
   readonly isListItem?: boolean;
+  /** Set where the node defines an anchor. `isUsed` is final once the file is parsed. */
+  readonly anchor?: { isUsed: boolean } | undefined;
   /** Of a mapping's value, the line of its key. */
   readonly line: number;
   readonly value: string | null | readonly YamlNode[] | Map<string, YamlNode>;
@@ -61,7 +63,10 @@ export function parseYaml(source: Source, text: string, problems: Problems): Yam
   const [first, second] = documents.filter(({ contents }) => contents && !isNull(contents));
   if (second) fail(lineAt(second.range[0]), "a Compose file must be one YAML document; remove the ---");
 
-  const anchors = new Map<string, Pick<YamlNode, "value" | "isPlain"> & { readonly size: number }>();
+  const anchors = new Map<
+    string,
+    Pick<YamlNode, "value" | "isPlain"> & { readonly size: number; isUsed: boolean }
+  >();
   let count = 0;
 
   const convert = (node: ParsedNode | null, line: number, depth: number): YamlNode => {
@@ -73,8 +78,9 @@ export function parseYaml(source: Source, text: string, problems: Problems): Yam
     const isPlain = isAlias(node)
       ? anchors.get(node.source)?.isPlain === true
       : isScalar(node) && node.type === "PLAIN" && !node.tag;
-    if (node?.anchor) anchors.set(node.anchor, { value, isPlain, size: count - before });
-    return { source, line, value, tag: node?.tag, isPlain };
+    if (node?.anchor) anchors.set(node.anchor, { value, isPlain, size: count - before, isUsed: false });
+    const anchor = node?.anchor ? anchors.get(node.anchor) : undefined;
+    return { source, line, value, tag: node?.tag, isPlain, anchor };
   };
 
   const contentOf = (node: ParsedNode | null, line: number, depth: number): YamlNode["value"] => {
@@ -87,6 +93,7 @@ export function parseYaml(source: Source, text: string, problems: Problems): Yam
           `the alias *${node.source} has no anchor before it; put text that starts with * in quotes`,
         );
       count += anchor.size;
+      anchor.isUsed = true;
       return anchor.value;
     }
     if (isSeq(node))

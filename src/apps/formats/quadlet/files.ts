@@ -2,6 +2,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { type LocatedOption, readUnitText } from "../../../units/core/unit-text.ts";
+import { isMeantForDeploy } from "../deploy-keys.ts";
 import { Problems, ServiceFileError } from "../problems.ts";
 import { readReferencedFile, readTextFile } from "../text-files.ts";
 
@@ -55,6 +56,14 @@ export function readSection(file: string, section: string, problems: Problems): 
         file: each,
       })) ?? [],
   );
+  const isVolume = file.endsWith(".volume");
+  for (const option of options.filter(isMeantForDeploy)) {
+    if (option.section === "X-Deploy" && /\.(volume|container|pod)$/.test(file)) continue;
+    problems.add(
+      option,
+      `${option.name}= has no effect in [${option.section}] of this file; move it to [X-Deploy]${isVolume ? "" : " of the .container file"}`,
+    );
+  }
   return effective(
     options.filter((option) => option.section === section),
     () => true,
