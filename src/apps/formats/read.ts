@@ -3,13 +3,14 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { basename, dirname, extname, resolve } from "node:path";
-import { type Application, withDependencies } from "../spec/application.ts";
+import { withDependencies } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
 import { withStandby } from "../spec/standby.ts";
 import { checkedSpecs } from "../spec/validate.ts";
 import type { ComposeOptions, ComposeServices } from "./compose/compose.ts";
+import { completeAsCompose, defaultTiming, type WithDefaultTiming } from "./compose/defaults.ts";
 import type { Draft, ImageSource } from "./draft.ts";
 import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
 import { fileError, located, type Origin, Problems, reject, ServiceFileError } from "./problems.ts";
@@ -19,7 +20,7 @@ import { readUnitFiles } from "./unit.ts";
 export interface ServiceFiles {
   /** With their names from the files. The leader adds the project. */
   readonly specs: readonly ServiceSpec[];
-  readonly application: Application;
+  readonly application: WithDefaultTiming;
   /** By service. */
   readonly sources: ReadonlyMap<string, ImageSource>;
   /** The services that have a profile. */
@@ -59,6 +60,7 @@ export async function readServiceFiles(
       "it defines no service; deploy the .container files that use it",
     );
   relate(drafts);
+  for (const draft of models.flatMap((model) => model.drafts)) completeAsCompose(draft, drafts);
   const contents = packStoredFiles(drafts);
   problems.throwIfAny();
   const locate: ServiceFiles["locate"] = (message, at) =>
@@ -76,7 +78,8 @@ export async function readServiceFiles(
     ? [options.project]
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
   if (names.length > 1) problems.note("the files have different names, so they go to the default project");
-  const application: Application = {
+  const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
+  const application: WithDefaultTiming = {
     ...(names.length > 1
       ? { otherNames: names.flatMap((name) => name ?? []) }
       : names[0] && { project: names[0] }),
@@ -98,6 +101,9 @@ export async function readServiceFiles(
     contents,
     ...(options.only?.length && { only: options.only }),
     ...(labelRoutes.length > 0 && { labelRoutes }),
+    ...(timed.length > 0 && {
+      [defaultTiming]: new Map(timed.map((draft) => [draft.name, draft.defaultTiming])),
+    }),
   };
   const { notes, needsEncryption } = problems;
   const sources = new Map(drafts.map(({ name, source }) => [name, source]));

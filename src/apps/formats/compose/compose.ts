@@ -189,8 +189,9 @@ const relations = {
         if (!drafts.has(name) && all.has(name))
           reject(`${name} is in an inactive profile; pass --profile, or write required: false`);
         draft.at(dependency.origin).addOnce("dependsOn", serviceNameOf(name));
-        if (conditionOf(condition?.text() ?? "service_started") === "service_completed_successfully")
-          awaited.add(serviceNameOf(name));
+        const awaits = condition && conditionOf(condition.text());
+        if (awaits === "service_completed_successfully") awaited.add(serviceNameOf(name));
+        if (awaits === "service_started") draft.startsAfter.push(serviceNameOf(name));
       });
   },
   links(value: ComposeValue, draft: Draft, { drafts }: Others): void {

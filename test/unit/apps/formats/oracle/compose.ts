@@ -105,8 +105,8 @@ function health({ test: [form, ...words] = [], disable, interval, timeout, retri
   if (disable || form === "NONE") return { check: "none" };
   return {
     check: form === "CMD-SHELL" ? ["/bin/sh", "-c", words.join(" ")] : form && words,
-    intervalMs: milliseconds(interval),
-    timeoutMs: milliseconds(timeout),
+    intervalMs: milliseconds(interval) || (form && 30_000),
+    timeoutMs: milliseconds(timeout) || (form && 30_000),
     retries: Math.min(retries, 100),
     startPeriodMs: milliseconds(start_period),
   };
