@@ -116,6 +116,7 @@ function readModel(
         joinNetwork("default", [], draft.at(service.origin), project);
     });
   }
+  if (top.volumes?.kind === "mapping") noteSameNames(top.volumes);
   const optional = [...all].flatMap(([key, service]) => (isActive(service, []) ? [] : serviceNameOf(key)));
   return {
     name,
@@ -155,6 +156,21 @@ function standbyOf(block: ComposeValue): StandbySetting | undefined {
     setting &&= { ...setting, failover };
   });
   return setting;
+}
+
+/** In Compose, volumes with the same `name` are one volume. Here, `name` counts only with `external`. */
+function noteSameNames(volumes: ComposeValue): void {
+  const firstKeys = new Map<string, string>();
+  for (const [key, { node }] of volumes.entries()) {
+    const fields = node.value instanceof Map ? node.value : undefined;
+    const name = fields?.get("name")?.value;
+    if (typeof name !== "string" || fields?.has("external") || fields?.has("driver_opts")) continue;
+    if (firstKeys.has(name))
+      volumes.problems.note(
+        `unlike in Compose, the volumes ${firstKeys.get(name)} and ${key} are separate although they have the same name; to share the data, mount one of them in both services`,
+      );
+    else firstKeys.set(name, key);
+  }
 }
 
 function profilesOf(service: ComposeValue): string[] {

@@ -49,6 +49,7 @@ test("notes", async (t) => {
       compose([db, "depends_on: {a: {condition: service_started}}"]),
       /^note: .*b waits for the health check of a/,
     ],
+    [compose("", "volumes: {v: {name: n}, w: {name: n}}"), /^note: .*volumes v and w are separate/],
     [declared("x-argosy: {Sharing: per-replica}"), /^$/],
     [declared("driver_opts: {type: nfs, o: addr=nas, device: ':/v'}"), /^$/],
     [declared("driver_opts: {type: tmpfs}"), /^$/],
