@@ -3,14 +3,14 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { basename, dirname, extname, resolve } from "node:path";
-import { withDependencies } from "../spec/application.ts";
+import { type Application, withDependencies } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
 import { withStandby } from "../spec/standby.ts";
 import { checkedSpecs } from "../spec/validate.ts";
 import type { ComposeOptions, ComposeServices } from "./compose/compose.ts";
-import { completeAsCompose, defaultTiming, type WithDefaultTiming } from "./compose/defaults.ts";
+import { completeAsCompose } from "./compose/defaults.ts";
 import type { Draft, ImageSource } from "./draft.ts";
 import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
 import { fileError, located, type Origin, Problems, reject, ServiceFileError } from "./problems.ts";
@@ -20,9 +20,11 @@ import { readUnitFiles } from "./unit.ts";
 export interface ServiceFiles {
   /** With their names from the files. The leader adds the project. */
   readonly specs: readonly ServiceSpec[];
-  readonly application: WithDefaultTiming;
+  readonly application: Application;
   /** By service. */
   readonly sources: ReadonlyMap<string, ImageSource>;
+  /** By service, the fields of its health check that have the defaults of Compose. */
+  readonly defaultTiming: ReadonlyMap<string, Draft["defaultTiming"]>;
   /** The services that have a profile. */
   readonly optional: readonly string[];
   readonly notes: readonly string[];
@@ -79,7 +81,7 @@ export async function readServiceFiles(
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
   if (names.length > 1) problems.note("the files have different names, so they go to the default project");
   const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
-  const application: WithDefaultTiming = {
+  const application: Application = {
     ...(names.length > 1
       ? { otherNames: names.flatMap((name) => name ?? []) }
       : names[0] && { project: names[0] }),
@@ -101,9 +103,6 @@ export async function readServiceFiles(
     contents,
     ...(options.only?.length && { only: options.only }),
     ...(labelRoutes.length > 0 && { labelRoutes }),
-    ...(timed.length > 0 && {
-      [defaultTiming]: new Map(timed.map((draft) => [draft.name, draft.defaultTiming])),
-    }),
   };
   const { notes, needsEncryption } = problems;
   const sources = new Map(drafts.map(({ name, source }) => [name, source]));
@@ -112,6 +111,7 @@ export async function readServiceFiles(
     application,
     optional: models.flatMap(({ optional }) => optional),
     sources,
+    defaultTiming: new Map(timed.map((draft) => [draft.name, draft.defaultTiming])),
     notes,
     needsEncryption,
     locate,

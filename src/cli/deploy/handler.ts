@@ -9,6 +9,7 @@ import type { ClientFailure } from "../../apps/releases/core/views.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
 import { withoutHints } from "../../apps/spec/settings.ts";
+import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -20,6 +21,7 @@ import { followRelease } from "../project/change.ts";
 import { guessProject, originOf, reportFailure } from "../release/origin.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
+import { withEarlierTiming } from "./earlier-timing.ts";
 import { withImages } from "./images.ts";
 import { previewText } from "./preview.ts";
 import { withProjectImages } from "./project-images.ts";
@@ -119,9 +121,12 @@ export async function deployFiles(
     application,
     ...(given.flag("force") && { force: true }),
   };
-  const response = await submit(body, client, terminal, (spec) =>
-    withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs)),
-  )
+  const simplify = (spec: ServiceSpec): ServiceSpec =>
+    withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs));
+  const request = await withEarlierTiming(body, files.defaultTiming, (dryRun) =>
+    submit(dryRun, client, { complain() {} }, simplify),
+  );
+  const response = await submit(request, client, terminal, simplify)
     .catch(failing("refused"))
     .catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;

@@ -1,8 +1,6 @@
 /** Sends a deploy, and sends it again without what the server's release does not know. */
-import { defaultTiming, type WithDefaultTiming } from "../../apps/formats/compose/defaults.ts";
 import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, needsProjects } from "../../apps/spec/application.ts";
-import { localName } from "../../apps/spec/names.ts";
 import {
   fallbackNotes,
   latestOptionNotes,
@@ -24,35 +22,8 @@ const routeFallbacks = [
   { notesOf: fallbackNotes, simplified: withoutNewerOptions },
 ] as const;
 
-/** Earlier releases gave a Compose file's health check these defaults. */
-const earlierTiming = { intervalMs: 5000, timeoutMs: 3000 } as const;
-
-/** A service that runs with the earlier defaults keeps them until it changes, so that an unchanged file restarts nothing. */
-export async function submit(
-  body: DeployRequest,
-  client: ApiClient,
-  terminal: Terminal,
-  simplify?: (spec: ServiceSpec) => ServiceSpec,
-): Promise<DeployResponse> {
-  const timing = (body.application as WithDefaultTiming | undefined)?.[defaultTiming];
-  if (!timing || body.force) return send(body, client, terminal, simplify);
-  const earlier = body.services.map((spec): ServiceSpec => {
-    const values = timing.get(spec.name)?.map((field) => [field, earlierTiming[field]]);
-    return values ? { ...spec, health: { ...spec.health, ...Object.fromEntries(values) } } : spec;
-  });
-  const quiet = { complain: (): void => {} };
-  const { changes } = await send({ ...body, services: earlier, dryRun: true }, client, quiet, simplify);
-  const unchanged = changes
-    .filter(({ action }) => action === "none" || action === "scale")
-    .map(({ name }) => localName(name));
-  const services = body.services.map((spec, index) =>
-    unchanged.includes(spec.name) ? earlier[index]! : spec,
-  );
-  return send({ ...body, services }, client, terminal, simplify);
-}
-
 /** An earlier release rejects `application` and the fields that are only hints, so it gets the request without them. */
-async function send(
+export async function submit(
   body: DeployRequest,
   client: ApiClient,
   terminal: Pick<Terminal, "complain">,
@@ -65,11 +36,11 @@ async function send(
     const { digests, ...unchecked } = body;
     // Releases up to 0.4.0 have no error code for this.
     if (digests && error.message.includes('unknown field "digests"'))
-      return send(unchecked, client, terminal, simplify);
+      return submit(unchecked, client, terminal, simplify);
     const { application, ...plain } = body;
     if (application?.release && error.detail.at?.field === "application.release") {
       const { release: _release, ...known } = application;
-      return send({ ...body, application: known }, client, terminal, simplify);
+      return submit({ ...body, application: known }, client, terminal, simplify);
     }
     if (error.detail.at?.field === "application.imagesFrom" && error.message.includes("is not a known field"))
       throw failure("the server runs a release without --images-from; upgrade all servers");
@@ -78,7 +49,7 @@ async function send(
       /^application\.(path|profiles|readsStandby)$/.test(error.detail.at?.field ?? "")
     ) {
       const { path: _path, profiles: _profiles, readsStandby: _readsStandby, ...known } = application;
-      return send({ ...body, application: known }, client, terminal, simplify);
+      return submit({ ...body, application: known }, client, terminal, simplify);
     }
     if (error.detail.at?.field === "standby" && error.message.includes("is not a known field"))
       throw failure("the server runs a release without Standby; upgrade all servers");
@@ -95,7 +66,7 @@ async function send(
       terminal.complain(
         "agent: note: Traefik and Caddy labels make no routes until all servers are upgraded",
       );
-      return send({ ...body, application: withoutLabelRoutes(application) }, client, terminal, simplify);
+      return submit({ ...body, application: withoutLabelRoutes(application) }, client, terminal, simplify);
     }
     for (const { notesOf, simplified } of routeFallbacks) {
       const notes = notesOf(application?.labelRoutes?.flatMap(({ routes }) => routes) ?? []);
@@ -105,15 +76,15 @@ async function send(
         service,
         routes: routes.map(simplified),
       }));
-      return send({ ...body, application: { ...application!, labelRoutes } }, client, terminal, simplify);
+      return submit({ ...body, application: { ...application!, labelRoutes } }, client, terminal, simplify);
     }
     if (application && lacksProjects) {
       if (needsProjects(application))
         throw failure("the server runs a release without projects and stored files; upgrade all servers");
-      return send(plain, client, terminal, simplify);
+      return submit(plain, client, terminal, simplify);
     }
     if (error.detail.at?.field === "rollout.keepsStartPeriod")
-      return send(
+      return submit(
         { ...body, services: body.services.map(withoutStartPeriodFlag) },
         client,
         terminal,
@@ -126,7 +97,7 @@ async function send(
       )
     )
       throw error;
-    return send({ ...body, services: body.services.map(simplify) }, client, terminal);
+    return submit({ ...body, services: body.services.map(simplify) }, client, terminal);
   }
 }
 

@@ -1,16 +1,8 @@
 /** Applies the defaults of Compose where they differ from those of [X-Deploy], and notes the behaviour that still differs. */
-import type { Application } from "../../spec/application.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import type { Draft } from "../draft.ts";
 
 const checkMs = 30_000;
-
-/** The key of each service's `Draft.defaultTiming`. Only the client needs it, and a symbol stays out of the request. */
-export const defaultTiming: unique symbol = Symbol("defaultTiming");
-
-export interface WithDefaultTiming extends Application {
-  readonly [defaultTiming]?: ReadonlyMap<string, Draft["defaultTiming"]>;
-}
 
 /** Call it once the services are related, which decides on the owners of volumes. */
 export function completeAsCompose(draft: Draft, drafts: readonly Draft[]): void {

@@ -1,6 +1,6 @@
 /** A Compose file gets Compose's defaults, or a note. */
 import { test } from "tap";
-import { submit } from "../../../../src/cli/earlier-servers/deploy.ts";
+import { withEarlierTiming } from "../../../../src/cli/deploy/earlier-timing.ts";
 import { compose, quadlet, read } from "./files.ts";
 
 test("the timing of a health check", async (t) => {
@@ -17,17 +17,17 @@ test("the timing of a health check", async (t) => {
 
 test("only a service that changes gets the new defaults", async (t) => {
   const check = "healthcheck: {test: a}";
-  const { specs, application } = await read(
+  const { specs, application, defaultTiming } = await read(
     t,
     compose([check, check, "healthcheck: {test: a, timeout: 30s}"]),
   );
   const requests = [];
-  const call = async (_route, { body }) => {
+  const send = async (body) => {
     requests.push(body);
-    const actions = { "a.shop": "none", "b.shop": "update", "c.shop": "scale" };
+    const actions = { "b.shop": "update", "c.shop": "scale" };
     return { changes: Object.entries(actions).map(([name, action]) => ({ name, action })) };
   };
-  await submit({ services: specs, application }, { call }, {});
+  requests.push(await withEarlierTiming({ services: specs, application }, defaultTiming, send));
   t.same(
     requests.map(({ dryRun = false, services }) => [
       dryRun,
