@@ -1,0 +1,140 @@
+import { test } from "tap";
+import { promotedPins } from "../../../../src/apps/releases/core/images.ts";
+import { planOf } from "../../../../src/apps/releases/core/plan.ts";
+import {
+  lastFailure,
+  liveNumber,
+  releaseLimits,
+  withFailure,
+  withLive,
+  withRelease,
+  withValidReleases,
+} from "../../../../src/apps/releases/core/release.ts";
+import { toRelease } from "../../../../src/apps/releases/core/rollback.ts";
+import { releaseListOf } from "../../../../src/apps/releases/core/views.ts";
+import { readSpec } from "../../../../src/apps/spec/spec.ts";
+
+const pin = (letter, source = "pushed") => ({ digest: `sha256:${letter.repeat(64)}`, source });
+const spec = (more = {}, name = "web") =>
+  readSpec({ name, container: { image: "localhost/app:1" }, ...more }, name);
+const deployed = (more = {}, letter = "a") => ({ spec: spec(more), secretVersions: {}, image: pin(letter) });
+const release = (number, more = {}) => ({ number, result: "succeeded", services: [], plan: [], ...more });
+
+test("the plan", async (t) => {
+  const route = { host: "shop.test", port: 3000 };
+  const variable = (value) => ({
+    container: { image: "localhost/app:1", environment: [{ name: "TOKEN", value }] },
+  });
+  const standby = { volumes: [{ source: "data", target: "/d" }], standby: { sizeBytes: 2 ** 30 } };
+  const cases = [
+    [deployed(), deployed({}, "b"), ["new image bbbbbbbb"]],
+    [deployed(variable("tulip")), deployed(variable("rose")), ["TOKEN changed"]],
+    [deployed(), deployed({ replicas: 3 }), ["replicas: 1 -> 3"]],
+    [
+      deployed({ routes: [route] }),
+      deployed({ routes: [{ ...route, port: 300 }] }),
+      ["route shop.test: port 3000 -> 300"],
+    ],
+    [deployed({ routes: [route] }), deployed(), ["REMOVES the route shop.test"]],
+    [
+      deployed({ routes: [{ ...route, basicAuth: "users" }] }),
+      deployed({ routes: [route] }),
+      ["REMOVES the password of shop.test"],
+    ],
+    [deployed({ publish: [{ hostPort: 81, port: 80 }] }), deployed(), ["REMOVES the published port 81/tcp"]],
+    [deployed(standby), deployed({ volumes: standby.volumes }), [/^REMOVES the standby/]],
+    [deployed(), undefined, [/^REMOVES the service/]],
+    [deployed(), deployed({}, "b"), ["new image bbbbbbbb", "is down while it restarts"], "stop-first"],
+  ];
+  for (const [before, after, texts, order = null] of cases) {
+    const plan = planOf([{ name: "web", before, after, order, data: [] }]);
+    t.match(
+      plan.map(({ text }) => text),
+      texts,
+    );
+    t.equal(plan.length, texts.length);
+    for (const { text, isLoss = false } of plan) t.equal(isLoss, text.startsWith("REMOVES"));
+  }
+  const moved = planOf([
+    { name: "old", before: deployed({ routes: [route] }), after: deployed(), order: null, data: [] },
+    { name: "new", before: deployed(), after: deployed({ routes: [route] }), order: null, data: [] },
+  ]);
+  t.same(moved, [{ kind: "route", service: "new", text: "takes over the route shop.test" }]);
+});
+
+test("the record stays small, and keeps the live release", async (t) => {
+  for (const more of [{}, { message: "x".repeat(20_000) }]) {
+    let history = withLive(withRelease({ latest: 1 }, release(1)), 1);
+    for (let number = 2; number < 40; number++)
+      history = withRelease(history, release(number, { ...more, result: "failed" }));
+    t.ok(
+      history.releases.length <= releaseLimits.count &&
+        JSON.stringify(history.releases).length <= releaseLimits.bytes,
+    );
+    t.same([history.releases[0].number, history.releases.at(-1).number], [39, 1]);
+  }
+  t.equal(withValidReleases({ latest: 1, releases: [null] }).releases, undefined);
+});
+
+test("a deploy under an earlier leader ends what the record says", async (t) => {
+  const first = withLive(withRelease({ latest: 5 }, release(1)), 1);
+  const running = withRelease(first, release(2, { result: "running", operation: 7 }));
+  const failed = withFailure(running, 2, "it crashed");
+  t.same([liveNumber(failed), lastFailure(failed).number], [1, 2]);
+  const later = { ...failed, latest: 9 };
+  t.same([liveNumber(later), lastFailure(later)], [undefined, undefined]);
+  t.match(releaseListOf(running, [7]).releases, [{ state: "running" }, { state: "live" }]);
+  t.match(releaseListOf(running, []).releases, [{ state: "unknown" }, { state: "live" }]);
+});
+
+test("a rollback over several deploys returns each service to its oldest state", async (t) => {
+  const version = (number) => ({ version: number, createdAt: number });
+  const history = {
+    latest: 30,
+    releases: [release(4, { result: "failed" }), release(3), release(2), release(1)],
+    deploys: [
+      {
+        id: 30,
+        previous: 2,
+        undo: [
+          { name: "web", version: version(2) },
+          { name: "cron", isNew: true },
+          { name: "new", replicas: 1 },
+        ],
+      },
+      {
+        id: 20,
+        previous: 1,
+        undo: [
+          { name: "web", version: version(1), replicas: 2 },
+          { name: "cron", version: version(1), isPruned: true },
+          { name: "new", isNew: true },
+        ],
+      },
+    ],
+  };
+  t.same(toRelease("shop", 1, history, []), { release: 1, undoes: [30, 20], undo: history.deploys[1].undo });
+  t.throws(() => toRelease("shop", 4, history, []), /has not succeeded/);
+  t.throws(() => toRelease("shop", 9, history, []), /is not recorded/);
+});
+
+test("--images-from takes builds under any name, and a registry's image only under the same", async (t) => {
+  const named = (name, image) => spec({ container: { image } }, name);
+  const specs = [
+    named("web", "localhost/shop-web"),
+    named("cron", "localhost/shop-web"),
+    named("db", "postgres:15"),
+    named("cache", "redis:7"),
+  ];
+  const images = [
+    { service: "web.staging", name: "localhost/staging-web", pin: pin("a") },
+    { service: "db.staging", name: "postgres:16", pin: pin("b", "registry") },
+    { service: "cache.staging", name: "redis:7", pin: pin("c", "registry") },
+  ];
+  t.same(Object.fromEntries(promotedPins(specs, "staging", images)), {
+    web: pin("a"),
+    cron: pin("a"),
+    cache: pin("c", "registry"),
+  });
+  t.throws(() => promotedPins(specs, "typo", []), /typo has deployed none/);
+});
