@@ -4,146 +4,123 @@
  * 1. A deployer cannot take a name that another project uses.
  * 2. It also cannot take one from a kept version or a recently removed service of a project outside its grant.
  * 3. An operator cannot take a name whose traffic would also reach a deployer's service, unless the command allows it.
+ * 4. A published port or a route belongs to one service, and routes need ports 80 and 443.
  */
 import type { Grant } from "../../../api/core/access.ts";
 import type { Application } from "../../spec/application.ts";
 import { forbidden, hasDomain, hasProject } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
-import { hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
-import { type Route, routeId } from "../../spec/route.ts";
+import { hostsOverlap, isBlock } from "../../spec/proxy-labels.ts";
+import { ingressPorts, type Route, routeId, routeLimits } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import type { Catalog } from "./catalog.ts";
+import type { ClaimTable, Owner } from "./claim-table.ts";
 import { invalid } from "./guards.ts";
-import { prunedVersions } from "./project-record.ts";
-import type { Claims, Version } from "./records.ts";
-import { claimingVersionsOf, claimsOf, keptVersionsOf } from "./remains.ts";
-import { ingressPortOf, otherVersions } from "./routes.ts";
+import type { Version } from "./records.ts";
+import { ingressPortOf } from "./routes.ts";
 import { hostPortsOf, publishedPortsOf } from "./template.ts";
 
 const firstUnprivilegedPort = 1024;
-
-/** Rule 2. */
-export function earlierClaims(isOwner: (project: string) => boolean, catalog: Catalog): Claims {
-  const hasOwner = (service: string): boolean => isOwner(projectOf(service));
-  const kept = claimingVersionsOf(
-    catalog.states().filter(({ name }) => hasOwner(name)),
-    catalog,
-  );
-  const all = [
-    claimsOf([...kept, ...prunedVersions(catalog).filter(({ spec }) => hasOwner(spec.name))]),
-    ...catalog.removedNames().flatMap((name) => (hasOwner(name) && catalog.remains(name)?.claims) || []),
-  ];
-  return { hosts: all.flatMap(({ hosts }) => hosts), ports: all.flatMap(({ ports }) => ports) };
-}
-
-const routesOf = (versions: readonly Version[]): Route[] => versions.flatMap(({ spec }) => spec.routes ?? []);
-const claimOf = (route: Route): string => `${routeId(route)} ${route.partial === true}`;
-
-function byProject(project: string, catalog: Catalog): { own?: Version[]; foreign?: Version[] } {
-  return Object.groupBy(otherVersions([], catalog), ({ spec }) =>
-    projectOf(spec.name) === project ? "own" : "foreign",
-  );
-}
+/** The default ports of the vxlan and udp backends. */
+const networkPorts = ["8472/udp", "8285/udp"];
+/** DNS and the wireguard backend. The balancer can publish these, because it leaves a port to the agent where that listens. */
+const hostNetworkPorts = ["53/udp", "53/tcp", "51820/udp", "51821/udp"];
 
 /** Rules 1 and 2. The error names nothing of another project. */
 export function assertClaimsFree(
   spec: ServiceSpec,
   grant: Grant,
-  catalog: Catalog,
+  claims: ClaimTable,
   labelRoutes: Application["labelRoutes"] = [],
 ): void {
-  const { own = [], foreign = [] } = byProject(projectOf(spec.name), catalog);
-  let earlier: Claims | undefined;
-  const reserved = (): Claims => {
-    earlier ??= earlierClaims((project) => !hasProject(grant, project), catalog);
-    return earlier;
-  };
+  const project = projectOf(spec.name);
+  const isOwn = (owner: Owner): boolean => owner.isInUse && owner.project === project;
+  const isForeign = (owner: Owner): boolean => owner.isInUse && owner.project !== project;
+  const isOutsideGrant = (owner: Owner): boolean => !hasProject(grant, owner.project);
   const refusal = (field: string, problem: string): Error =>
     forbidden(`${spec.name} cannot ${problem}`, { service: spec.name, field });
 
-  const held = new Set(own.flatMap((each) => publishedPortsOf(each.spec)));
-  const taken = new Set(foreign.flatMap((each) => [...publishedPortsOf(each.spec), ...hostPortsOf(each)]));
-  for (const port of publishedPortsOf(spec).filter((each) => !held.has(each))) {
+  for (const port of publishedPortsOf(spec)) {
+    const refuse = (cause: string): Error => refusal("publish", `publish port ${port}${cause}`);
+    const rivals = claims.ports.filter((claim) => claim.port === port);
+    if (rivals.some(({ owner, isPublished }) => isPublished && isOwn(owner))) continue;
     if (Number.parseInt(port, 10) < firstUnprivilegedPort)
-      throw refusal(
-        "publish",
-        `publish port ${port}; use a route, or a port from ${firstUnprivilegedPort} up`,
-      );
-    if (taken.has(port)) throw refusal("publish", `publish port ${port}: another project uses it`);
-    if (reserved().ports.includes(port))
-      throw refusal(
-        "publish",
-        `publish port ${port}: it is kept for another project, which had it; choose another`,
-      );
+      throw refuse(`; use a route, or a port from ${firstUnprivilegedPort} up`);
+    if (rivals.some(({ owner }) => isForeign(owner))) throw refuse(": another project uses it");
+    if (rivals.some(({ owner }) => isOutsideGrant(owner)))
+      throw refuse(": it is kept for another project, which had it; choose another");
   }
 
-  const [served, others] = [new Set(routesOf(own).map(claimOf)), routesOf(foreign)];
   const labelled = labelRoutes.flatMap(({ routes }) => routes);
-  for (const route of [...(spec.routes ?? []), ...labelled].filter((each) => !served.has(claimOf(each)))) {
+  for (const route of [...(spec.routes ?? []), ...labelled]) {
+    if (isServedBy(project, route, claims)) continue;
     const refuse = (cause: string): Error => refusal("routes", `have the route ${routeId(route)}: ${cause}`);
-    const isOwnHost = routesOf(own).some(({ host }) => host === route.host);
+    const rivals = claims.routes.filter((claim) => hostsOverlap(route, claim.route));
+    const isOwnHost = rivals.some((claim) => isOwn(claim.owner) && claim.route.host === route.host);
     if (!isOwnHost && !hasDomain(grant, route.host))
       throw refuse(`these credentials may use only ${grant.domains!.join(", ")}`);
-    if (others.some((other) => hostsOverlap(route, other)))
+    if (rivals.some(({ owner }) => isForeign(owner)))
       throw refuse("another project uses that host name; choose another");
-    if (!isOwnHost && reserved().hosts.some((host) => hostsOverlap(route, { host })))
+    if (!isOwnHost && rivals.some(({ owner }) => isOutsideGrant(owner)))
       throw refuse("that host name is kept for another project, which had it; choose another");
   }
 
   // Another proxy may act on labels that Argosy does not understand.
   const hasLabels =
     labelled.length > 0 || spec.container?.labels?.some((label) => /^(traefik|caddy)/i.test(label));
-  const isObstacle = (each: Version): boolean =>
-    ingressPortOf(each) !== undefined || (hasLabels === true && isProxyImage(each.spec.container?.image));
-  if ((hasLabels || spec.routes) && foreign.some(isObstacle))
+  const lacksIngress = claims.ports.some(
+    ({ port, owner }) => ingressPorts.includes(port) && isForeign(owner),
+  );
+  if (((hasLabels || spec.routes) && lacksIngress) || (hasLabels && claims.proxies.some(isForeign)))
     throw refusal(
       "routes",
       "have routes or proxy labels: another project runs a proxy or uses port 80 or 443",
     );
 
-  // The network x_default of the project shop has the name of the default network of shop_x, which may not exist yet.
   for (const { name } of spec.networks ?? []) {
-    const isMember = (each: Version): boolean =>
-      each.spec.networks?.some((other) => other.name === name) === true;
+    const owners = claims.networks.filter(({ network }) => network === name).map(({ owner }) => owner);
+    // The network x_default of the project shop has the name of the default network of shop_x, which may not exist yet.
     const isTheirs =
-      name.slice(projectOf(spec.name).length + 1).endsWith("_default") ||
-      foreign.some(isMember) ||
-      claimsOn(name, projectOf(spec.name), catalog).foreign;
-    if (isTheirs && !own.some(isMember))
+      name.slice(project.length + 1).endsWith("_default") ||
+      owners.some(
+        (owner) => isForeign(owner) || (owner.project !== project && hasPrefix(name, owner.project)),
+      );
+    if (isTheirs && !owners.some(isOwn))
       throw refusal("networks", `join the network ${name}: it may belong to another project; rename it`);
   }
 }
 
-/**
- * The versions that have `network` under their project's prefix: `back` of shop_x has the same name as `x_back` of shop. All kept versions
- * count, because a rollback or a one-off replica can start them.
- */
-function claimsOn(
-  network: string,
-  project: string,
-  catalog: Catalog,
-): { own?: Version[]; foreign?: Version[] } {
-  const hasPrefix = ({ name }: { readonly name: string }): boolean =>
-    network.startsWith(`${projectOf(name)}_`);
-  const kept = keptVersionsOf(catalog.states().filter(hasPrefix), catalog);
-  const claims = [...kept, ...prunedVersions(catalog)].filter(
-    ({ spec }) => hasPrefix(spec) && spec.networks?.some(({ name }) => name === network),
+function isServedBy(project: string, wanted: Route, claims: ClaimTable): boolean {
+  return claims.routes.some(
+    ({ route, owner }) =>
+      owner.isInUse &&
+      owner.project === project &&
+      routeId(route) === routeId(wanted) &&
+      Boolean(route.partial) === Boolean(wanted.partial),
   );
-  return Object.groupBy(claims, ({ spec }) => (projectOf(spec.name) === project ? "own" : "foreign"));
+}
+
+/** Several projects can have the prefix: `back` of shop_x has the same name as `x_back` of shop. */
+function hasPrefix(network: string, project: string): boolean {
+  return network.startsWith(`${project}_`);
 }
 
 /** Rule 3: a deployer must not be able to wait on a network that an operator's project will take for its own. */
 export function assertNetworksFree(
-  specs: readonly ServiceSpec[],
+  versions: readonly Version[],
   shared: readonly string[],
-  catalog: Catalog,
+  claims: ClaimTable,
 ): void {
-  const users = new Map(specs.flatMap((spec) => (spec.networks ?? []).map(({ name }) => [name, spec])));
+  const users = new Map(
+    versions.flatMap(({ spec }) => (spec.networks ?? []).map(({ name }) => [name, spec])),
+  );
   for (const [name, spec] of users) {
     const project = projectOf(spec.name);
-    if (shared.includes(name) || !name.startsWith(`${project}_`)) continue;
-    const { own, foreign } = claimsOn(name, project, catalog);
-    if (!own && foreign?.some(({ confined }) => confined))
+    if (shared.includes(name) || !hasPrefix(name, project)) continue;
+    const rivals = claims.networks.filter(
+      ({ network, owner }) => network === name && hasPrefix(name, owner.project),
+    );
+    if (rivals.some(({ owner }) => owner.project === project)) continue;
+    if (rivals.some(({ owner }) => owner.isConfined))
       throw invalid(
         spec,
         "networks",
@@ -153,23 +130,105 @@ export function assertNetworksFree(
 }
 
 /** Rule 3. The proxy prefers the longer path and the exact name, so the deployer's route would receive a part of the requests. */
-export function assertHostsFree(specs: readonly ServiceSpec[], catalog: Catalog): void {
-  for (const spec of specs.filter(({ routes }) => routes)) {
-    const { own = [], foreign = [] } = byProject(projectOf(spec.name), catalog);
-    const served = new Set(routesOf(own).map(claimOf));
-    for (const [index, route] of spec.routes!.entries()) {
-      if (served.has(claimOf(route))) continue;
+export function assertHostsFree(versions: readonly Version[], claims: ClaimTable): void {
+  const ofDeployers = claims.routes.filter(({ owner }) => owner.isInUse && owner.isConfined);
+  for (const { spec } of versions)
+    for (const [index, route] of (spec.routes ?? []).entries()) {
+      const project = projectOf(spec.name);
       const isMoreSpecific = (other: Route): boolean =>
         other.host === route.host
           ? !route.exact && other.path.startsWith(route.path)
           : other.host.replace(/^[^.]+/, "*") === route.host;
-      const owner = foreign.find(({ confined, spec }) => confined && spec.routes?.some(isMoreSpecific))?.spec;
-      if (owner)
+      const rival = ofDeployers.find(
+        (claim) => claim.owner.project !== project && isMoreSpecific(claim.route),
+      );
+      if (rival && !isServedBy(project, route, claims))
         throw invalid(
           spec,
           `routes.${index}`,
-          `${spec.name} cannot have the route ${routeId(route)}: a deployer's service, ${owner.name}, would keep receiving the requests for ${routeId(owner.routes!.find(isMoreSpecific)!)}; remove that route, or pass --share-hosts`,
+          `${spec.name} cannot have the route ${routeId(route)}: a deployer's service, ${rival.owner.service}, would keep receiving the requests for ${routeId(rival.route)}; remove that route, or pass --share-hosts`,
         );
     }
+}
+
+/** True if the owner still uses its names after a command that deploys `versions` and removes `leaving`. */
+function stays(
+  { service, isInUse }: Owner,
+  versions: readonly Version[],
+  leaving: readonly string[],
+): boolean {
+  return isInUse && !leaving.includes(service) && !versions.some(({ spec }) => spec.name === service);
+}
+
+/** Rule 4. */
+export function assertPortsFree(
+  versions: readonly Version[],
+  agentPorts: readonly number[],
+  claims: ClaimTable,
+  leaving: readonly string[] = [],
+): void {
+  const reserved = [...agentPorts.map((port) => `${port}/tcp`), ...networkPorts];
+  const published = claims.ports.filter(({ owner, isPublished }) => isPublished && owner.isInUse);
+  for (const version of versions) {
+    const { spec } = version;
+    const own = [...publishedPortsOf(spec), ...hostPortsOf(version)].find(
+      (port) => reserved.includes(port) || (version.network === "host" && hostNetworkPorts.includes(port)),
+    );
+    if (own)
+      throw invalid(
+        spec,
+        spec.publish.length > 0 ? "publish" : "health",
+        `${spec.name} cannot use port ${own}: it is reserved for the agent; choose another port`,
+      );
+    const held = published.filter(({ owner }) => owner.service === spec.name).map(({ port }) => port);
+    const wanted = publishedPortsOf(spec).filter((port) => !held.includes(port));
+    const rival = published.find(
+      ({ port, owner }) => wanted.includes(port) && stays(owner, versions, leaving),
+    );
+    if (rival)
+      throw invalid(
+        spec,
+        "publish",
+        `${spec.name} cannot publish port ${rival.port}: the service ${rival.owner.service} publishes it; choose another port, or remove that service`,
+      );
   }
+}
+
+/** Rule 4. */
+export function assertRoutesFree(
+  versions: readonly Version[],
+  claims: ClaimTable,
+  leaving: readonly string[] = [],
+): void {
+  const routes = claims.routes.filter(({ owner }) => stays(owner, versions, leaving));
+  const owners = new Map(routes.map(({ route, owner }) => [routeId(route), owner.service]));
+  const publisher = versions.find(ingressPortOf);
+  const rival = claims.ports.find(
+    ({ port, owner }) => ingressPorts.includes(port) && stays(owner, versions, leaving),
+  );
+  const service = publisher?.spec.name ?? rival?.owner.service;
+  const port = publisher ? ingressPortOf(publisher) : rival?.port;
+  const hasRoutes = publisher ? publisher.spec.routes : routes.some(({ owner }) => owner === rival?.owner);
+  for (const { spec } of versions)
+    for (const [index, route] of (spec.routes ?? []).entries()) {
+      const id = routeId(route);
+      const refuse = (cause: string): Error =>
+        invalid(spec, `routes.${index}`, `${spec.name} cannot have the route ${id}: ${cause}`);
+      if (owners.has(id))
+        throw refuse(`the service ${owners.get(id)} has it; choose another name or path, or remove it there`);
+      if (owners.size >= routeLimits.perCluster)
+        throw refuse(`the cluster has reached its limit of ${routeLimits.perCluster} routes`);
+      if (port && !isBlock(route))
+        throw refuse(
+          `routes need ports 80 and 443, and ${service} uses port ${port}; ${hasRoutes ? "remove that published port, because the route already leads to the service" : "give it a route or another port instead"}`,
+        );
+      owners.set(id, spec.name);
+    }
+  const served = routes.find(({ route }) => !isBlock(route));
+  if (publisher && served)
+    throw invalid(
+      publisher.spec,
+      "publish",
+      `${service} cannot use port ${port}: it serves routes, such as ${routeId(served.route)} of ${served.owner.service}; use Route= or another port, or remove all routes (for those from labels, run agent ingress set --ignore-labels and deploy again)`,
+    );
 }

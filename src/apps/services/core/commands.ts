@@ -5,6 +5,8 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { claimTableOf } from "./claim-table.ts";
+import { assertRoutesFree } from "./claims.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import type { Cluster } from "./observe.ts";
@@ -29,7 +31,6 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { skippedMembers } from "./replica-set.ts";
-import { assertRoutesFree } from "./routes.ts";
 import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
 import { Placement } from "./slots/placement.ts";
@@ -166,7 +167,7 @@ export function decideRollback(
       ...oldSecretWarnings(oldSecrets, name),
     ],
   };
-  assertRoutesFree([version], cluster.catalog);
+  assertRoutesFree([version], claimTableOf(cluster.catalog));
   const replaces = !running || unitVersionOf(running) !== unitVersionOf(version);
   const skipped = replaces ? skippedMembers(before, { changed: [name], force }, cluster) : undefined;
   if (replaces) {

@@ -19,6 +19,7 @@ import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../spec/volumes.ts";
 import { assertWithinBudget } from "./budget.ts";
 import type { Catalog } from "./catalog.ts";
+import { claimTableOf } from "./claim-table.ts";
 import { assertClaimsFree } from "./claims.ts";
 import type { Cluster } from "./observe.ts";
 import { type ProjectDeploy, selectedSpecs } from "./projects.ts";
@@ -114,7 +115,8 @@ function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
 
 export function assertDeployAllowed(deploy: ProjectDeploy, grant: Grant, catalog: Catalog): void {
   const { labelRoutes, prune } = deploy.application;
-  for (const spec of selectedSpecs(deploy)) assertClaimsFree(spec, grant, catalog, labelRoutes);
+  const claims = claimTableOf(catalog);
+  for (const spec of selectedSpecs(deploy)) assertClaimsFree(spec, grant, claims, labelRoutes);
   // The ports and routes of pruned services count as free.
   for (const name of prune ? deploy.orphans : []) assertUnprotected(name, catalog);
 }
@@ -143,6 +145,7 @@ export function confineDeploy(
 /** The last check of every command, on what it is about to write. */
 export function assertEditsAllowed(edits: readonly Edit[], grant: Grant, cluster: Cluster): void {
   const { catalog } = cluster;
+  const claims = claimTableOf(catalog);
   const goals = edits.flatMap(({ state, version }): Version | [] => {
     assertProject(grant, projectOf(state.name), "a service of the same rollout");
     assertUnprotected(state.name, catalog);
@@ -153,7 +156,7 @@ export function assertEditsAllowed(edits: readonly Edit[], grant: Grant, cluster
     const isNewTarget = state.target.version !== before?.version;
     if (isNewTarget && changesStandby(target.spec, catalog))
       throw forbidden(`that would change the standby of ${state.name}, which needs the operator role`);
-    assertClaimsFree(target.spec, grant, catalog);
+    assertClaimsFree(target.spec, grant, claims);
     return state.target === before ? [] : withReplicas(target, state.target.replicas);
   });
   assertWithinBudget(goals, grant, cluster);

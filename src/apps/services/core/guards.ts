@@ -4,16 +4,10 @@ import { imagesFeature } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import type { Catalog } from "./catalog.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
-import { isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
+import { isInProgress, type ServiceState, type Version } from "./records.ts";
 import { fits } from "./slots/placement.ts";
-import { hostPortsOf, needsOf, publishedPortsOf, stopsFirst, trialUnit } from "./template.ts";
-
-/** The default ports of the vxlan and udp backends. */
-const networkPorts = ["8472/udp", "8285/udp"];
-/** DNS and the wireguard backend. The balancer can publish these, because it leaves a port to the agent where that listens. */
-const hostNetworkPorts = ["53/udp", "53/tcp", "51820/udp", "51821/udp"];
+import { needsOf, stopsFirst, trialUnit } from "./template.ts";
 
 export function invalid(
   { name }: ServiceSpec,
@@ -117,43 +111,6 @@ export function assertSettingsSupported(
         `cannot deploy ${spec.name} on ${hostName(id, cluster)}, which has its volume: ${missing}`,
       );
     if (obstacle) throw conflict(`cannot deploy ${spec.name}: ${hostName(id, cluster)} ${obstacle}`);
-  }
-}
-
-export function assertPortsFree(
-  versions: readonly Version[],
-  agentPorts: readonly number[],
-  catalog: Catalog,
-  leaving: readonly string[] = [],
-): void {
-  const reserved = [...agentPorts.map((port) => `${port}/tcp`), ...networkPorts];
-  const deployed = new Set([...versions.map(({ spec }) => spec.name), ...leaving]);
-  for (const version of versions) {
-    const { spec } = version;
-    const own = [...publishedPortsOf(spec), ...hostPortsOf(version)].find(
-      (port) => reserved.includes(port) || (version.network === "host" && hostNetworkPorts.includes(port)),
-    );
-    if (own)
-      throw invalid(
-        spec,
-        spec.publish.length > 0 ? "publish" : "health",
-        `${spec.name} cannot use port ${own}: it is reserved for the agent; choose another port`,
-      );
-    const state = catalog.state(spec.name);
-    const kept = state ? catalog.specsInUse(state).flatMap(publishedPortsOf) : [];
-    const wanted = publishedPortsOf(spec).filter((port) => !kept.includes(port));
-    for (const other of wanted.length > 0 ? catalog.states() : []) {
-      const held = deployed.has(other.name)
-        ? []
-        : versionsInUse(other).flatMap((each) => catalog.version(other.name, each) ?? []);
-      const port = held.flatMap((each) => publishedPortsOf(each.spec)).find((each) => wanted.includes(each));
-      if (port)
-        throw invalid(
-          spec,
-          "publish",
-          `${spec.name} cannot publish port ${port}: the service ${other.name} publishes it; choose another port, or remove that service`,
-        );
-    }
   }
 }
 

@@ -10,14 +10,14 @@ import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { assertWithinBudget } from "./budget.ts";
-import { assertHostsFree, assertNetworksFree } from "./claims.ts";
+import { type ClaimTable, claimTableOf } from "./claim-table.ts";
+import { assertHostsFree, assertNetworksFree, assertPortsFree, assertRoutesFree } from "./claims.ts";
 import { outagesOf, prerequisitesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
 import {
   assertIdle,
   assertNotDraining,
   assertNotRestoring,
-  assertPortsFree,
   assertReplaceable,
   assertServersUpgraded,
   assertSettingsSupported,
@@ -39,7 +39,7 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
-import { assertLoginsRouted, assertRoutesFree } from "./routes.ts";
+import { assertLoginsRouted } from "./routes.ts";
 import type { Files } from "./slots/binding.ts";
 import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
@@ -90,6 +90,57 @@ export interface Draft {
   readonly restores?: Pick<ServiceState, "provenance" | "stoppedFrom">;
 }
 
+interface Proposal extends PlanFacts {
+  readonly changed: readonly Draft[];
+  /** Of the changed drafts. */
+  readonly versions: readonly Version[];
+  /** Of all drafts. */
+  readonly specs: readonly ServiceSpec[];
+  readonly pruned: readonly string[];
+  readonly placement: Placement;
+  readonly claims: ClaimTable;
+}
+
+const checks: readonly ((proposal: Proposal, cluster: Cluster) => void)[] = [
+  ({ specs, pruned }, { catalog }) => assertStandbyPossible(specs, pruned, catalog),
+  assertNamesFree,
+  ({ changed, grant }, cluster) => grant && assertWithinBudget(changed.map(goalOfDraft), grant, cluster),
+  ({ changed, serverNames }, cluster) => changed.length > 0 && assertServersUpgraded(serverNames, cluster),
+  assertCanRollOut,
+];
+
+function assertNamesFree(proposal: Proposal, { catalog }: Cluster): void {
+  const { changed, versions, specs, pruned, claims, application } = proposal;
+  assertPortsFree(versions, proposal.agentPorts, claims, pruned);
+  assertRoutesFree(versions, claims, pruned);
+  // A stored version does not say which of its networks were declared external.
+  if (proposal.isRollback) return;
+  const deployed = changed.filter(({ action, version }) => action !== "scale" && version.cause === "deploy");
+  const deployedSpecs = deployed.map(({ version }) => version.spec);
+  assertLoginsRouted(deployedSpecs, specs, catalog, pruned);
+  assertNetworksFree(versions, application?.sharedNetworks ?? [], claims);
+  if (!proposal.grant && !application?.sharesHosts) assertHostsFree(versions, claims);
+}
+
+function assertCanRollOut({ changed, placement, ...facts }: Proposal, cluster: Cluster): void {
+  for (const draft of changed) {
+    const { before, version, replicas } = draft;
+    const goal = goalOfDraft(draft);
+    if (before && facts.cause === "deploy") assertIdleOrFailing(before, cluster);
+    else if (before) assertIdle(before, cluster);
+    assertSettingsSupported(version, placement.hostsOf(goal.spec), facts.serverNames, cluster);
+    if (replacesUnits(draft, cluster)) {
+      assertNotDraining(goal, cluster);
+      assertReplaceable(goal, cluster);
+    }
+    if (!facts.skipsDownMembers) {
+      assertNoEmptyPrimary(goal.spec, placement);
+      if (before && replicas !== 0) assertNotRestoring(before);
+    }
+    if (replicas === "all") assertSomeHost(version, cluster);
+  }
+}
+
 /** The drafts succeed or roll back together. Throws ServiceError. */
 export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster: Cluster): Outcome {
   const stopped = stoppedOrphans(wanted, facts, cluster);
@@ -104,40 +155,11 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
       facts.paths,
       placement,
     );
-  const pruned = facts.application?.prune || facts.isRollback ? facts.orphans : [];
+  const pruned = facts.application?.prune || facts.isRollback ? (facts.orphans ?? []) : [];
   const versions = changed.map(({ version }) => version);
-  assertStandbyPossible(specs, pruned ?? [], cluster.catalog);
-  assertPortsFree(versions, facts.agentPorts, cluster.catalog, pruned);
-  assertRoutesFree(versions, cluster.catalog, pruned);
-  const deployed = changed.filter(({ action, version }) => action !== "scale" && version.cause === "deploy");
-  if (!facts.isRollback)
-    assertLoginsRouted(
-      deployed.map(({ version }) => version.spec),
-      specs,
-      cluster.catalog,
-      pruned,
-    );
-  // A stored version does not say which of its networks were declared external.
-  const claiming = facts.isRollback ? [] : versions.map(({ spec }) => spec);
-  assertNetworksFree(claiming, facts.application?.sharedNetworks ?? [], cluster.catalog);
-  if (!facts.grant && !facts.application?.sharesHosts) assertHostsFree(claiming, cluster.catalog);
-  if (facts.grant) assertWithinBudget(changed.map(goalOfDraft), facts.grant, cluster);
-  if (changed.length > 0) assertServersUpgraded(facts.serverNames, cluster);
-  for (const draft of changed) {
-    const { before, version, replicas } = draft;
-    if (before && facts.cause === "deploy") assertIdleOrFailing(before, cluster);
-    else if (before) assertIdle(before, cluster);
-    assertSettingsSupported(version, placement.hostsOf(goalOfDraft(draft).spec), facts.serverNames, cluster);
-    if (replacesUnits(draft, cluster)) {
-      assertNotDraining(goalOfDraft(draft), cluster);
-      assertReplaceable(goalOfDraft(draft), cluster);
-    }
-    if (!facts.skipsDownMembers) {
-      assertNoEmptyPrimary(goalOfDraft(draft).spec, placement);
-      if (before && replicas !== 0) assertNotRestoring(before);
-    }
-    if (replicas === "all") assertSomeHost(version, cluster);
-  }
+  const claims = claimTableOf(cluster.catalog);
+  for (const check of checks)
+    check({ ...facts, changed, versions, specs, pruned, placement, claims }, cluster);
   for (const { before } of stopped) assertIdle(before!, cluster);
   const own = [...changed, ...stopped].map(({ version }) => version.spec.name);
   const joining = unfinishedPeers(own, cluster);
@@ -163,11 +185,11 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   }));
   const plan = planOf([
     ...drafts.flatMap((draft, index) =>
-      draft.action === "none" || pruned?.includes(changes[index]!.name)
+      draft.action === "none" || pruned.includes(changes[index]!.name)
         ? []
         : transitionOf(draft, changes[index]!, cluster),
     ),
-    ...(pruned ?? []).map((name) => ({
+    ...pruned.map((name) => ({
       name,
       before: deployedAs(name, cluster),
       after: undefined,

@@ -7,7 +7,7 @@ import { withDependencies } from "../../spec/application.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
 import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
-import { earlierClaims } from "./claims.ts";
+import { claimTableOf } from "./claim-table.ts";
 import { invalid } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
 import { chooseProject, orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
@@ -129,9 +129,12 @@ function withPorts(
 ): readonly ServiceSpec[] {
   if (!specs.some(({ publish }) => publish.some(({ assigned }) => assigned))) return specs;
   const deployed = catalog.states().flatMap((state) => catalog.specsInUse(state));
+  const foreign = claimTableOf(catalog).ports.filter(
+    ({ owner, isPublished }) => isPublished && owner.project !== project,
+  );
   const taken = new Set([
     ...[...deployed, ...specs].flatMap(({ publish }) => publish.map(({ hostPort }) => hostPort)),
-    ...earlierClaims((owner) => owner !== project, catalog).ports.map((port) => Number.parseInt(port, 10)),
+    ...foreign.map(({ port }) => Number.parseInt(port, 10)),
   ]);
   const assign = (spec: ServiceSpec, { port, protocol }: PublishedPort): number => {
     const earlier = deployed

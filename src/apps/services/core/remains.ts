@@ -28,20 +28,15 @@ export function projectsIn(catalog: Catalog): Set<string> {
   return new Set([...catalog.names, ...catalog.allVolumes().map(({ owner }) => owner)].map(projectOf));
 }
 
-export function keptVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
+function keptVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
   return states.flatMap(({ name, versions }) =>
     versions.flatMap((each) => catalog.version(name, each) ?? []),
   );
 }
 
 /** A version that failed has no claim, so a mistake in a deploy holds no name. */
-export function claimingVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
-  return keptVersionsOf(states, catalog).filter(
-    ({ spec, version }) => !catalog.state(spec.name)?.failed.includes(version),
-  );
-}
-
-export function claimsOf(versions: readonly Version[]): Claims {
+function claimsOf(state: ServiceState, catalog: Catalog): Claims {
+  const versions = keptVersionsOf([state], catalog).filter(({ version }) => !state.failed.includes(version));
   return {
     hosts: [...new Set(versions.flatMap(({ spec }) => spec.routes?.map(({ host }) => host) ?? []))],
     ports: [...new Set(versions.flatMap(({ spec }) => publishedPortsOf(spec)))],
@@ -57,7 +52,7 @@ export function remainsAt(removedAt: number, state: ServiceState, catalog: Catal
   return {
     ...remainsOf(state, catalog),
     removedAt,
-    claims: claimsOf(claimingVersionsOf([state], catalog)),
+    claims: claimsOf(state, catalog),
     builtTags: [...new Set(builtTags)],
   };
 }

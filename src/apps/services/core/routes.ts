@@ -1,8 +1,8 @@
-/** Decides which routes a service serves, and whether a deploy may claim them. */
+/** Decides which routes a service serves. */
 
 import { settingFeature } from "../../../units/core/replica.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
-import { blockOf, isBlock } from "../../spec/proxy-labels.ts";
+import { blockOf } from "../../spec/proxy-labels.ts";
 import {
   ingressPorts,
   isProtected,
@@ -10,7 +10,6 @@ import {
   protectionOf,
   type Route,
   routeId,
-  routeLimits,
   type ServedRoute,
   upstreamOf,
 } from "../../spec/route.ts";
@@ -76,43 +75,6 @@ export function readyRoutes(
     known.has(routeId(route)) ||
     replicas.some(({ routePorts }) => routePorts?.[upstreamOf(route)]);
   return routes.filter((route) => !isServing || isReady(route));
-}
-
-/** `leaving` are services that the client removes after this deploy. */
-export function assertRoutesFree(
-  versions: readonly Version[],
-  catalog: Catalog,
-  leaving: readonly string[] = [],
-): void {
-  if (!versions.some((version) => version.spec.routes || ingressPortOf(version))) return;
-  const others = otherVersions([...versions.map(({ spec }) => spec.name), ...leaving], catalog);
-  const owners = ownersOf(others);
-  const publisher = [...versions, ...others].find(ingressPortOf);
-  for (const { spec } of versions)
-    for (const [index, route] of (spec.routes ?? []).entries()) {
-      const id = routeId(route);
-      const refuse = (cause: string): Error =>
-        invalid(spec, `routes.${index}`, `${spec.name} cannot have the route ${id}: ${cause}`);
-      if (owners.has(id))
-        throw refuse(`the service ${owners.get(id)} has it; choose another name or path, or remove it there`);
-      if (owners.size >= routeLimits.perCluster)
-        throw refuse(`the cluster has reached its limit of ${routeLimits.perCluster} routes`);
-      if (publisher && !isBlock(route))
-        throw refuse(
-          `routes need ports 80 and 443, and ${publisher.spec.name} uses port ${ingressPortOf(publisher)}; ${publisher.spec.routes ? "remove that published port, because the route already leads to the service" : "give it a route or another port instead"}`,
-        );
-      owners.set(id, spec.name);
-    }
-  const [id, owner] =
-    others.flatMap(({ spec }) =>
-      (spec.routes ?? []).filter((route) => !isBlock(route)).map((route) => [routeId(route), spec.name]),
-    )[0] ?? [];
-  if (publisher && owner && versions.includes(publisher))
-    throw invalid(
-      publisher.spec,
-      "publish",
-      `${publisher.spec.name} cannot use port ${ingressPortOf(publisher)}: it serves routes, such as ${id} of ${owner}; use Route= or another port, or remove all routes (for those from labels, run agent ingress set --ignore-labels and deploy again)`,
-    );
 }
 
 /** A route without its login service would reject every request. `specs` are all services of the deploy. */

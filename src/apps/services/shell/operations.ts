@@ -15,7 +15,8 @@ import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { assertOneOffWithinBudget } from "../core/budget.ts";
-import { assertClaimsFree } from "../core/claims.ts";
+import { claimTableOf } from "../core/claim-table.ts";
+import { assertClaimsFree, assertPortsFree } from "../core/claims.ts";
 import {
   decideCancel,
   decidePin,
@@ -29,7 +30,6 @@ import {
 import { assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
 import { wasJustPruned } from "../core/earlier-releases.ts";
-import { assertPortsFree } from "../core/guards.ts";
 import { runJobNow } from "../core/job.ts";
 import { forceDrain, isDrainedHost } from "../core/member-stops.ts";
 import type { Cluster } from "../core/observe.ts";
@@ -294,8 +294,9 @@ export class Operations {
       const earlier = rollbackVersion(name, wanted, cluster.catalog);
       const version = keepsSecrets ? withCurrentSecrets(earlier, current, cluster) : earlier;
       assertDiffers(earlier, version, running);
-      if (this.#grant) assertClaimsFree(version.spec, this.#grant, cluster.catalog);
-      assertPortsFree([version], this.#ports.agentPorts, cluster.catalog);
+      const claims = claimTableOf(cluster.catalog);
+      if (this.#grant) assertClaimsFree(version.spec, this.#grant, claims);
+      assertPortsFree([version], this.#ports.agentPorts, claims);
       return decideRollback(
         version,
         this.#ports.serverNames(),

@@ -20,6 +20,7 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
+import { claimTableOf } from "../core/claim-table.ts";
 import { assertClaimsFree } from "../core/claims.ts";
 import { assertEditsAllowed, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { summaryOf } from "../core/describe.ts";
@@ -204,7 +205,8 @@ export class Projects {
         ),
       );
       const { wayBack, drafts, orphans, notes } = this.#earlier(project, to);
-      for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, cluster.catalog);
+      const claims = claimTableOf(cluster.catalog);
+      for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, claims);
       for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
       const { agentPorts, serverNames } = this.#ports;
       const facts = {
