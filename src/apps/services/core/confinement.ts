@@ -5,6 +5,7 @@
  * 2. Any other service is protected. Its volumes, pod, secrets and image are too, because their contents could control it.
  *    So are the secrets and images of the ingress and of backups.
  * 3. It takes no name that another project owns (claims.ts), and stays within its budget (budget.ts).
+ * 4. It neither closes nor opens a network for a protected service or one of another project.
  */
 
 import type { Grant } from "../../../api/core/access.ts";
@@ -21,6 +22,7 @@ import { assertWithinBudget } from "./budget.ts";
 import type { Catalog } from "./catalog.ts";
 import { claimTableOf } from "./claim-table.ts";
 import { assertClaimsFree } from "./claims.ts";
+import { networkChanges } from "./network-changes.ts";
 import type { Cluster } from "./observe.ts";
 import { type ProjectDeploy, selectedSpecs } from "./projects.ts";
 import { type Version, withReplicas } from "./records.ts";
@@ -160,6 +162,22 @@ export function assertEditsAllowed(edits: readonly Edit[], grant: Grant, cluster
     return state.target === before ? [] : withReplicas(target, state.target.replicas);
   });
   assertWithinBudget(goals, grant, cluster);
+  assertNetworksUnchanged(edits, [], catalog);
+}
+
+/** Rule 4. `leaving` are services that the command removes after its edits. */
+export function assertNetworksUnchanged(
+  edits: readonly Edit[],
+  leaving: readonly string[],
+  catalog: Catalog,
+): void {
+  for (const { service, network, by, closes } of networkChanges(edits, leaving, catalog)) {
+    if (projectOf(service) === projectOf(by) && !protectionOf(service, catalog)) continue;
+    throw forbidden(
+      `changing ${by} would ${closes ? "close" : "open"} the network ${network} for a service that only an operator may change; ${closes ? "use a network of another name" : "keep the network internal"}, or let an operator make the change`,
+      { service: by, field: "networks" },
+    );
+  }
 }
 
 export function assertSecretUnprotected(secret: string, project: string, catalog: Catalog): void {

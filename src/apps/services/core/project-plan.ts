@@ -12,6 +12,7 @@ import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { assertWithinBudget } from "./budget.ts";
 import { type ClaimTable, claimTableOf } from "./claim-table.ts";
 import { assertHostsFree, assertNetworksFree, assertPortsFree, assertRoutesFree } from "./claims.ts";
+import { assertNetworksUnchanged } from "./confinement.ts";
 import { outagesOf, prerequisitesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
 import {
@@ -197,11 +198,12 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
       data: [],
     })),
   ]);
-  if (facts.dryRun) return { changes, edits: [], plan };
   const edits = [
     ...wanted.flatMap((draft) => editsOf(draft, names, facts, cluster)),
     ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),
   ];
+  if (facts.grant) assertNetworksUnchanged(edits, pruned, cluster.catalog);
+  if (facts.dryRun) return { changes, edits: [], plan };
   for (const state of joining) {
     const index = edits.findIndex((edit) => edit.state.name === state.name);
     const [edited] = index < 0 ? [] : edits.splice(index, 1);

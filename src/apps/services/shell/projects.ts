@@ -22,7 +22,12 @@ import { defaultProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { claimTableOf } from "../core/claim-table.ts";
 import { assertClaimsFree } from "../core/claims.ts";
-import { assertEditsAllowed, assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
+import {
+  assertEditsAllowed,
+  assertNetworksUnchanged,
+  assertSecretUnprotected,
+  assertUnprotected,
+} from "../core/confinement.ts";
 import { summaryOf } from "../core/describe.ts";
 import { decideStep, projectRecord } from "../core/earlier-releases.ts";
 import { hostLossOf } from "../core/host-loss.ts";
@@ -212,6 +217,7 @@ export class Projects {
       const facts = {
         cause: "rollback",
         isRollback: true,
+        grant,
         orphans,
         agentPorts,
         serverNames: serverNames(),
@@ -328,6 +334,7 @@ export class Projects {
       const { services, volumes, imageData } = this.status(project);
       if (deletesData && volumes.length + secrets.length + imageData.length > 0) assertDeletesData(grant);
       for (const { name } of grant ? services : []) assertUnprotected(name, cluster.catalog);
+      if (grant) assertNetworksUnchanged([], cluster.catalog.inProject(project), cluster.catalog);
       for (const name of grant ? secrets : []) assertSecretUnprotected(name, project, cluster.catalog);
       const request = {
         deletesData: deletesData && (!grant || grant.deleteData === true),

@@ -326,3 +326,53 @@ test("repeating a deploy that hangs starts no further operation", async (t) => {
   for (let i = 0; i < 3; i++) await ci("deploy", [service("web")], false, {}, { project: "shop" });
   t.equal(world.controller().operations.all().length, 1);
 });
+
+for (const project of ["shop", "blog"])
+  test(`a deployer neither closes nor opens a network for an operator's service in ${project}`, async (t) => {
+    const { world, ci, deploy } = await setUp(t);
+    const on = (name: string, internal: boolean) =>
+      service(name, { networks: [{ name: "back", ...(internal && { internal }) }] });
+    const isInternal = () => world.cluster().catalog.internalBy(`tool.${project}`, "shop_back") !== undefined;
+    const closes = {
+      ...forbidden,
+      message: /changing web.shop would close the network shop_back (?!.*blog)/,
+    };
+    const opens = { ...forbidden, message: /would open the network shop_back (?!.*blog)/ };
+    const file = { source: "shop/compose.yaml" };
+    await deploy(ci, "shop", [on("web", false), on("db", false)], file);
+    await deploy(ci, "shop", [on("web", true), on("db", false)], file);
+    await deploy(ci, "shop", [on("web", false), on("db", false)], file);
+    const tool = service("tool", { networks: [{ name: "shop_back" }], container: { privileged: true } });
+    await deploy(world.call, project, [tool], { sharedNetworks: ["shop_back"], source: "tool/compose.yaml" });
+
+    await t.rejects(deploy(ci, "shop", [on("web", true)], file), closes, "a deploy");
+    await t.rejects(
+      ci("deploy", [on("web", true)], true, {}, { project: "shop", ...file }),
+      closes,
+      "a dry run",
+    );
+    await t.rejects(ci("rollback", "web.shop", 2), closes, "a rollback");
+    t.notOk(isInternal());
+
+    await deploy(world.call, "shop", [on("web", true), on("db", false)], file);
+    await t.rejects(deploy(ci, "shop", [on("web", false)], file), opens, "a deploy");
+    await t.rejects(deploy(ci, "shop", [service("web")], file), opens, "leaving the network");
+    await t.rejects(
+      deploy(ci, "shop", [on("db", false)], { ...file, prune: true }),
+      project === "shop" ? forbidden : opens,
+      "a prune",
+    );
+    await t.rejects(ci("rollback", "web.shop", 1), opens, "a rollback");
+    await t.rejects(ci("rollbackProject", "shop"), opens, "a rollback of the project");
+    await t.rejects(ci("remove", "web.shop"), opens, "a removal beside another service of its file");
+
+    await deploy(ci, "shop", [on("web", true), on("db", true)], file);
+    for (const name of ["db.shop", "web.shop"]) {
+      await ci("remove", name);
+      await world.pass();
+    }
+    t.ok(isInternal(), "removing the whole file leaves the network closed");
+    await t.rejects(deploy(ci, "shop", [on("api", false)], file), forbidden, "the file returns");
+    await t.rejects(deploy(ci, "shop", [service("web")]), opens, "the name returns");
+    await t.resolves(deploy(ci, "shop", [service("api")], file), "another name and network");
+  });
