@@ -55,6 +55,7 @@ const migrate = service("migrate", ["/srv/db:/a"], { isJob: true });
 const web = service("web", ["uploads:/a"]);
 const twoWebs = { ...web, replicas: 2 };
 const cron = service("cron", ["uploads:/a"]);
+const renameWhileStopped = [deploy(web), project("stop"), deployAs({}, cron)];
 
 const regressions: Record<string, (Command | Step)[]> = {
   "a stop and a start keep the data in an image's VOLUME": [
@@ -83,6 +84,16 @@ const regressions: Record<string, (Command | Step)[]> = {
     project("start"),
     project("rollback"),
   ],
+  ...Object.fromEntries(
+    Object.entries({
+      "a start": [project("start")],
+      "a stop and a start": [project("stop"), project("start")],
+      "a rollback": [project("rollback"), project("stop"), project("start")],
+    }).map(([how, commands]) => [
+      `a service that was renamed while it was stopped has one writer after ${how}`,
+      [...renameWhileStopped, ...commands],
+    ]),
+  ),
   "a service's rollback is no deploy to undo": [
     deploy(web),
     deploy({ ...web, port: 9000 }),
@@ -294,6 +305,14 @@ test("sequences that have found bugs", async (t) => {
     );
     t.equal(violation?.message, undefined, title, { transcript: sequence.transcript });
   }
+});
+
+// The model accepts a refused start, because two stopped services can become rivals in other ways.
+test("a start is not refused after a rename in a stopped project", async (t) => {
+  const commands = [...renameWhileStopped, project("start"), project("stop"), project("start")];
+  const steps = commands.map((command) => ({ command }));
+  const { sequence } = await simulate(steps, t.testdir());
+  t.notMatch(String(sequence.transcript), /second writer/);
 });
 
 test("random sequences", async (t) => {

@@ -371,10 +371,12 @@ function stoppedOrphans(
 ): Draft[] {
   const stopped = new Map<string, Draft>();
   for (const { version: next, replicas } of orphans.length > 0 ? drafts : [])
-    for (const { state } of replicas === 0 ? [] : conflictsOf(next, cluster)) {
+    for (const { state } of replicas === 0 ? [] : conflictsOf(next, cluster, true)) {
       const mayStop = isRollback || application?.prune || state.provenance?.source === application?.source;
       if (!mayStop || !orphans.includes(state.name)) continue;
-      stopped.set(state.name, { ...scaleDraft(state, 0, cluster), action: "scale" });
+      // The next start of the project must leave out one that was stopped with it.
+      const staysOff = state.stoppedFrom ? { stoppedFrom: 0 } : {};
+      stopped.set(state.name, { ...scaleDraft(state, 0, cluster), action: "scale", ...staysOff });
     }
   return [...stopped.values()];
 }

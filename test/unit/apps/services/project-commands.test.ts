@@ -133,7 +133,8 @@ test("a start adds no second writer to a volume that was handed over during the 
   const world = await shopWorld(t);
   await world.deploy([spec("db", "good", { volumes: data() })]);
   await world.change("stopProject", "shop");
-  await world.deploy([spec("pg", "good", { volumes: data() })]);
+  await world.deploy([spec("pg", "good", { volumes: data(), replicas: 0 })]);
+  await world.change("scale", "pg.shop", 1);
   await t.rejects(world.change("startProject", "shop"), /pg\.shop/);
 });
 
@@ -210,3 +211,15 @@ for (const event of ["powerOff", "drain"])
     t.equal(verdictOf(changes[0], await world.status("db")).type, "succeeded");
     t.strictSame([world.stable().length, world.stops], [2, []]);
   });
+
+test("a start leaves out a service that was renamed while it was stopped", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([spec("db", "good", { volumes: data() })]);
+  await world.change("stopProject", "shop");
+  await world.deploy([spec("postgres", "bad", { volumes: data() })]);
+  await world.change("rollbackProject", "shop");
+  t.match(await world.status("db"), { stoppedWithProject: true }, "a cancelled deploy changes nothing");
+  await world.deploy([spec("postgres", "good", { volumes: data() })]);
+  await world.change("stopProject", "shop");
+  t.equal(await world.change("startProject", "shop"), "postgres");
+});

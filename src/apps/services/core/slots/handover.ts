@@ -98,13 +98,16 @@ export interface Conflict {
   readonly volume: VolumeName;
 }
 
-/** The services that would have to stop before `version` can run. */
-export function conflictsOf(version: Version, cluster: Cluster): Conflict[] {
+/** The services that would have to stop before `version` can run. `countsStopped` adds those that a start would bring back. */
+export function conflictsOf(version: Version, cluster: Cluster, countsStopped = false): Conflict[] {
   const { catalog } = cluster;
   return otherWritersOf(version.spec, catalog).flatMap((other) => {
     const state = catalog.state(other.spec.name)!;
-    const volume = other.spec.replicas !== 0 && !state.removing && contested(version, other, catalog);
-    return volume && !areKeptApart([version.spec, other.spec], cluster) ? { state, volume } : [];
+    const replicas = other.spec.replicas || (countsStopped && state.stoppedFrom) || 0;
+    const volume = replicas !== 0 && !state.removing && contested(version, other, catalog);
+    return volume && !areKeptApart([version.spec, { ...other.spec, replicas }], cluster)
+      ? { state, volume }
+      : [];
   });
 }
 
