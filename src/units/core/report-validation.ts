@@ -61,6 +61,9 @@ export const reportLimits = {
   problem: 500,
   imageVolumes: 500,
   primaryFailure: 128,
+  /** Enough for the ports of 500 routes. */
+  ports: 3500,
+  listeners: 256,
   metadataEntries: 1024,
   /** All keys and values together. */
   metadata: 32 * 1024,
@@ -287,6 +290,9 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(Number.isInteger(unit.checkStatus) && { checkStatus: Math.min(unit.checkStatus!, 999) }),
     ...(typeof unit.primary === "boolean" && { primary: unit.primary }),
     ...(unit.primaryFailure && { primaryFailure: line(unit.primaryFailure, reportLimits.primaryFailure) }),
+    ...(unit.openPorts && { openPorts: line(unit.openPorts, reportLimits.ports) }),
+    ...(unit.refusedPorts && { refusedPorts: line(unit.refusedPorts, reportLimits.ports) }),
+    ...(unit.listensOn && { listensOn: line(unit.listensOn, reportLimits.listeners) }),
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),

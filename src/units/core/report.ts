@@ -252,6 +252,10 @@ export function readReport(json: unknown): MachineReport | undefined {
     if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
     if (![unit.restarts ?? 0, unit.exitStatus ?? 0, unit.pulledBytes ?? 0].every(isCount)) return undefined;
     if (
+      ![unit.openPorts, unit.refusedPorts, unit.listensOn].every((text) => typeof (text ?? "") === "string")
+    )
+      return undefined;
+    if (
       ![unit.health, unit.problem, unit.primaryFailure, unit.address, unit.address6, unit.imageVolumes].every(
         (text) => typeof (text ?? "") === "string",
       )

@@ -58,6 +58,11 @@ export interface SystemdState {
   readonly primary?: boolean;
   /** Why that check failed. On a standby, this is no problem. */
   readonly primaryFailure?: string;
+  /** During a rollout, the ports of its routes that have accepted a connection, and those that refuse one, separated by ", ". */
+  readonly openPorts?: string;
+  readonly refusedPorts?: string;
+  /** With `refusedPorts`, where it listens instead, such as "3000, 127.0.0.1:9229". */
+  readonly listensOn?: string;
   /** Its overlay address. */
   readonly address?: string;
   /** Its IPv6 address, if it has one of each family. */
@@ -93,6 +98,9 @@ const stateFields = [
   "checkStatus",
   "primary",
   "primaryFailure",
+  "openPorts",
+  "refusedPorts",
+  "listensOn",
   "address",
   "address6",
   "imageVolumes",

@@ -12,6 +12,7 @@ import { type HostOffer, type MissingFeature, settingFeature } from "../../../un
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { addressFormat } from "../../spec/ingress.ts";
 import { oneOffFeature, operationsFeature } from "../../spec/replica-unit.ts";
+import { routeCheckFeature } from "../../spec/route-check.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { poolFeature } from "../../spec/standby.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
@@ -99,6 +100,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
       oneOffFeature,
       operationsFeature,
       checksFeature,
+      routeCheckFeature,
       architectureFeature(hostArchitecture),
     ],
   };

@@ -36,6 +36,7 @@ export class ReplicaDriver implements UnitDriver {
   readonly #replicas = new Map<string, Replica>();
   readonly #collector: ImageVolumeCollector;
   readonly #stopCollecting: () => void;
+  readonly #stopProbing: () => void;
   #listener: ((event: DriverEvent) => void) | null = null;
   /** Events that arrive during the inventory, which may be newer than its result. */
   #deferred: DriverEvent[] | null = null;
@@ -65,6 +66,9 @@ export class ReplicaDriver implements UnitDriver {
     };
     this.#collector = new ImageVolumeCollector(this.#host, (unit) => this.#replicas.has(unit));
     this.#stopCollecting = this.#host.local.listen(() => void this.#collector.collect());
+    this.#stopProbing = this.#host.local.listen(() => {
+      for (const replica of this.#replicas.values()) replica.probeRoutes();
+    });
     this.#inner.listen((event) => this.#take(event));
   }
 
@@ -136,6 +140,7 @@ export class ReplicaDriver implements UnitDriver {
   async close(): Promise<void> {
     for (const replica of this.#replicas.values()) replica.close();
     this.#stopCollecting();
+    this.#stopProbing();
     this.#closed.abort();
     this.#host.local.forget(this.#replicas);
     await Promise.all([this.#inner.close(), this.#host.records.close(), this.#host.jobs.close()]);

@@ -22,6 +22,7 @@ import type { ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
 import { ReplicaResources } from "./resources.ts";
+import { RouteProbe } from "./route-probe.ts";
 import { containerPidOf, createdContainer, ranOutOfMemory } from "./run-files.ts";
 
 const problemLengthMax = 500;
@@ -32,6 +33,7 @@ export class Replica implements LocalReplica {
   readonly #monitor: ReplicaMonitor;
   readonly #primary: PrimaryCheck | undefined;
   readonly #resources: Readonly<ReplicaResources>;
+  readonly #routeProbe: RouteProbe;
   #order = 0;
   #reported: SystemdState = unknownState;
   #timer: Timer | null = null;
@@ -51,6 +53,7 @@ export class Replica implements LocalReplica {
     this.#host = host;
     this.#resources = new ReplicaResources(unit, host);
     this.#primary = unit.settings.primary && new PrimaryCheck(unit.settings.primary);
+    this.#routeProbe = new RouteProbe(unit, host, () => this.#report());
     this.#log = new FailureLog(unit.name, host);
     const { mode, health, healthyForMs, container, memoryBytes } = unit.settings;
     const restartsEnded = (serviceOption(unit, "Restart") ?? "always") === "always";
@@ -233,7 +236,13 @@ export class Replica implements LocalReplica {
     return resume;
   }
 
+  probeRoutes(): void {
+    if (!this.#resources.isClosed)
+      this.#routeProbe.update(this.#monitor.isRunning, this.#resources.addresses[0]);
+  }
+
   close(): void {
+    this.#routeProbe.close();
     this.#resources.close();
     this.#timer?.cancel();
     this.#monitor.cancelAction();
@@ -276,6 +285,7 @@ export class Replica implements LocalReplica {
       ...(problem && { problem }),
       ...(primary !== undefined && { primary }),
       ...(primaryFailure && { primaryFailure }),
+      ...this.#routeProbe.state,
       ...(address && { address }),
       ...(address6 && { address6 }),
       ...(imageVolumes && { imageVolumes }),
@@ -301,6 +311,7 @@ export class Replica implements LocalReplica {
     // A server that exits cleanly as its host shuts down must start again at boot, so its result is not saved.
     if (result && !job?.result && !record.wasStable)
       this.#resources.finishJob({ order: this.#order, result }).then(() => this.#advance(), warn);
+    this.probeRoutes();
     this.#report();
     if (this.#unit.settings.volumes.length > 0) this.#host.local.changed();
     if (action === "launch") void this.#launch(signal);

@@ -1,0 +1,53 @@
+/** Which ports a host probes for a rollout, and which ones a replica listens on. */
+import ipaddr from "ipaddr.js";
+import { jsonOrNull } from "../../../base/json.ts";
+import { portsToReach, type RoutedVersion } from "../../spec/route-check.ts";
+import type { ClusterView } from "./volume-gate.ts";
+
+const listenersMax = 8;
+/** TCP_LISTEN in include/net/tcp_states.h. */
+const listenState = "0A";
+
+interface StoredState {
+  readonly rollout?: { readonly phase: string };
+  readonly stable?: { readonly version: number } | null;
+  readonly target?: { readonly version: number };
+}
+
+/** The ports are not in the unit, because a change of routes replaces no replica. `version` is that of the unit. */
+export function probedPorts(
+  { records }: ClusterView["registry"],
+  service: string,
+  version: number,
+): number[] {
+  const read = <Value>(key: string): Value | undefined =>
+    (jsonOrNull(records.get(key)?.value) ?? undefined) as Value | undefined;
+  const state = read<StoredState>(`state/${service}`);
+  if (state?.rollout?.phase !== "rolling" && state?.rollout?.phase !== "paused") return [];
+  const target = read<RoutedVersion>(`versions/${service}/${state.target?.version}`);
+  if (!target || (target.unitsOf ?? target.version) !== version) return [];
+  try {
+    return portsToReach(target, read(`versions/${service}/${state.stable?.version}`));
+  } catch {
+    // A record that was edited by hand must not stop the agent.
+    return [];
+  }
+}
+
+/** From the text of /proc/net/tcp and tcp6 (proc_net(5)). A loopback address is named, as in `127.0.0.1:3000`. */
+export function listenersIn(table: string, only?: readonly number[]): string[] {
+  const listeners = table.split("\n").flatMap((row) => {
+    const [, local = "", , state] = row.trim().split(/\s+/);
+    const [, hex, port] = /^([\dA-F]{8}|[\dA-F]{32}):([\dA-F]{4})$/.exec(local) ?? [];
+    if (!hex || state !== listenState) return [];
+    const number = Number.parseInt(port!, 16);
+    if (only && !only.includes(number)) return [];
+    // Each 32-bit word is little-endian.
+    const words = hex.match(/.{8}/g)!.map((word) => word.match(/../g)!.reverse());
+    const bytes = words.flat().map((byte) => Number.parseInt(byte, 16));
+    const address = ipaddr.process(ipaddr.fromByteArray(bytes).toString());
+    const host = address.kind() === "ipv6" ? `[${address}]` : `${address}`;
+    return `${address.range() === "loopback" ? `${host}:` : ""}${number}`;
+  });
+  return [...new Set(listeners)].sort().slice(0, listenersMax);
+}
