@@ -3,19 +3,21 @@
  *
  * 1. A new replica rejects its health check for `rejectedMs`, while the old one of its slot is stopped.
  * 2. The new replicas fail most of their requests for `failingMs`, and the old ones did not.
+ * 3. The port of a route refuses connections (route-check.ts).
  *
- * Neither applies while another part of the deploy is starting. It may be migrating data, and may be the cause of the errors.
+ * The first two do not apply while another part of the deploy is starting. It may be migrating data, and may be the cause of the errors.
  */
 import { shortDurationText } from "../../../base/duration.ts";
 import { batchMsFor, stretchFor } from "../../../units/core/pace.ts";
 import { type ReplicaCounts, type RequestCounts, replicaReportPeriodMs } from "../../../units/core/report.ts";
 import { defaultStartPeriodMs } from "../../spec/spec.ts";
 import { outageOf } from "./dependencies.ts";
-import { type Cluster, hostName, problemOf, type Replica, replicasOf } from "./observe.ts";
+import { type Cluster, hostName, isHealthy, problemOf, type Replica, replicasOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { siblingsOf } from "./replica-set.ts";
 import { hasTraffic, replicaRequests } from "./requests.ts";
+import { unreachedReplicas, unreachedRoute } from "./route-check.ts";
 
 const rejectedMs = 10_000;
 const failingMs = 10_000;
@@ -31,7 +33,19 @@ const firstCounts = { baselineMin: 3, requestMs: { min: 4000, max: 30_000 }, pol
 /** Null while the rollout may continue. */
 export function badReleaseOf(plan: Plan, version: Version, isLate: boolean): Rollout["failure"] {
   const current = plan.replicas.filter((replica) => replica.version === version.version);
-  return rejectedCheck(plan, version, current) ?? failedRequests(plan, version, current, isLate);
+  return (
+    rejectedCheck(plan, version, current) ??
+    refusedRoute(plan, version, isLate) ??
+    failedRequests(plan, version, current, isLate)
+  );
+}
+
+function refusedRoute(plan: Plan, version: Version, isLate: boolean): Rollout["failure"] {
+  if (unreachedReplicas(plan, version).length === 0) return null;
+  plan.wakeIn(pollMs);
+  const [, ...peers] = plan.cluster.catalog.deployOf(plan.state);
+  const mayBeStarting = setsStartPeriod(version) || peers.some((each) => isStarting(each, plan.cluster));
+  return unreachedRoute(plan, version, { isLate, mayBeStarting });
 }
 
 function rejectedCheck(plan: Plan, version: Version, current: readonly Replica[]): Rollout["failure"] {
@@ -180,10 +194,6 @@ function hasNoFallback(
 /** A 4xx is not enough for a rollback: Tomcat, for example, returns 404 until its application has started. */
 function rejectsCheck({ condition, report }: Replica, statusMin = 500): boolean {
   return condition === "live" && (report?.checkStatus ?? 0) >= statusMin;
-}
-
-function isHealthy({ health }: Replica): boolean {
-  return health === "healthy" || health === "stable";
 }
 
 function requestsOf(replicas: readonly Replica[], cluster: Cluster): ReplicaCounts {

@@ -6,6 +6,7 @@ import { conflict } from "../../spec/errors.ts";
 import { restrictionChanges, restrictionsOf } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
+import { checkedPortsOf } from "../../spec/route-check.ts";
 import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { failingReason } from "./bad-release.ts";
@@ -175,8 +176,10 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   const hasMoved = choice.hasMoved || local?.hasMoved;
   const warnings = [...choice.warnings, ...(local?.warnings ?? [])];
   const staysUnpinned = !pin && (request.lookup ? request.pull : running?.pull) === "never";
+  const checkedPorts = checkedPortsOf(spec.routes ?? [], catalog.version(name, before?.stable?.version));
   const version: Version = {
     ...unpinned,
+    ...(checkedPorts.length > 0 && { checkedPorts }),
     ...(pin && { image: pin }),
     ...(local?.builds && { builds: local.builds }),
     ...(staysUnpinned && { pull: "never" }),

@@ -109,6 +109,10 @@ export function observe(
   };
 }
 
+export function isHealthy({ health }: Replica): boolean {
+  return health === "healthy" || health === "stable";
+}
+
 /** What all replicas of a service are compared with. */
 interface Records {
   readonly withdrawn: readonly string[];

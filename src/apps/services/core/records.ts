@@ -65,6 +65,8 @@ export interface Version extends Writer {
   readonly pull?: "never";
   /** An earlier version that differs only in its routes. Both use its units, so a change of routes restarts nothing. */
   readonly unitsOf?: number;
+  /** The ports of its routes that its replicas must accept connections on (spec/route-check.ts). */
+  readonly checkedPorts?: readonly number[];
   /** The version that was deployed when this one was created. Releases before 0.5.0 do not record it. */
   readonly replaces?: number | undefined;
   /** The saved copies of the image's VOLUME that its command has named. They are deleted once it is deployed. */

@@ -37,6 +37,7 @@ import {
 } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { awaitedMember, siblingsOf } from "./replica-set.ts";
+import { unreachedReplicas } from "./route-check.ts";
 import { isOnHeldHost, movesInTurn, recordChangedSharing, recordUse } from "./slots/controller.ts";
 import { handoverReason } from "./slots/handover.ts";
 import { migrate, recordsSlots } from "./slots/migration.ts";
@@ -100,14 +101,15 @@ function planReplicas(plan: Plan): void {
   }
 }
 
-/** The health of the replicas says nothing about such a rollout. */
+/** Once the new ports are reached, the health of the replicas says nothing about such a rollout. */
 function changesOnlyRoutes(plan: Plan): boolean {
   const { stable, target, removing } = plan.state;
   const [before, after] = [plan.version(stable?.version), plan.version(target.version)];
   if (!before || !after || before === after || removing || stable!.replicas !== target.replicas) return false;
   return (
     unitVersionOf(before) === unitVersionOf(after) &&
-    plan.replicas.every(({ version }) => version === after.version)
+    plan.replicas.every(({ version }) => version === after.version) &&
+    unreachedReplicas(plan, after).length === 0
   );
 }
 

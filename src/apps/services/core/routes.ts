@@ -51,8 +51,11 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
 }
 
 /** A route that changes its port in a rollout reaches each replica on the port of that replica's version. */
-export function routePortsOf({ spec }: Version, routes: readonly ServedRoute[]): Endpoint["routePorts"] {
-  const own = new Map(spec.routes?.map((route) => [routeId(route), route]));
+export function routePortsOf(
+  served: readonly Route[],
+  routes: readonly ServedRoute[],
+): Endpoint["routePorts"] {
+  const own = new Map(served.map((route) => [routeId(route), route]));
   const ports: Record<string, number> = {};
   for (const route of routes) {
     const earlier = own.get(routeId(route));

@@ -26,6 +26,7 @@ import { hostName } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { choosePrimary, listedPrimary } from "./primary.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
+import { reachedRoutes } from "./route-check.ts";
 import { readyRoutes, routePortsOf, routesFeature, wantedRoutes } from "./routes.ts";
 import { drainMsOf } from "./template.ts";
 
@@ -139,10 +140,14 @@ export function updateEndpoints(plan: Plan): void {
   const starting =
     !primaryOnly && !hasMembers && goal && hasMembership(goal.spec) ? startingAddresses(plan) : [];
   const wanted = wantedRoutes(plan.state, plan.cluster.catalog);
+  const listed = new Map(
+    listedIn(before).map(({ unit, routePorts = {} }) => [unit, Object.values(routePorts)]),
+  );
   const listOf = (entries: readonly [Replica, Endpoint][]): Endpoint[] =>
     entries.map(([replica, { routePorts: _outdated, ...endpoint }]) => {
       const version = plan.version(replica.version);
-      const routePorts = version && routePortsOf(version, wanted);
+      const served = version ? reachedRoutes(plan, version, replica, listed.get(replica.name) ?? []) : [];
+      const routePorts = routePortsOf(served, wanted);
       return routePorts ? { ...endpoint, routePorts } : endpoint;
     });
   const best = primary

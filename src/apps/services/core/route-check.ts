@@ -1,0 +1,123 @@
+/** Applies the hosts' probes of route ports: a port gets requests, and its rollout succeeds, only after it has accepted a connection. */
+import { type Route, routeId } from "../../spec/route.ts";
+import { portsToReach, routeCheckFeature, sharesUnits } from "../../spec/route-check.ts";
+import { isHealthy, type Replica } from "./observe.ts";
+import type { Plan } from "./plan.ts";
+import type { Rollout, Version } from "./records.ts";
+
+/** How long a port may refuse connections, by how likely it is that the program still opens it. */
+const refusedMs = { running: 5000, misplaced: 10_000, healthy: 30_000, starting: 60_000 } as const;
+
+/** The replicas of `version` that the rollout waits for. */
+export function unreachedReplicas(plan: Plan, version: Version): Replica[] {
+  const candidates = plan.replicas.filter(
+    ({ version: own, report }) =>
+      own === version.version && report?.health !== "succeeded" && (!version.spec.primary || report?.primary),
+  );
+  const healthy = candidates.filter(isHealthy);
+  // One broken replica must not block a change of routes.
+  const awaited = healthy.length > 0 && sharesUnits(version, stableOf(plan)) ? healthy : candidates;
+  return awaited.filter((replica) => unreachedPorts(plan, version, replica).length > 0);
+}
+
+/** Null while the rollout may continue. Until the ports are reached, the replicas are not `stable`, so no further old one stops. */
+export function unreachedRoute(
+  plan: Plan,
+  version: Version,
+  { isLate, mayBeStarting }: Timing,
+): Rollout["failure"] {
+  const unreached = unreachedReplicas(plan, version);
+  for (const replica of unreached) {
+    const ports = unreachedPorts(plan, version, replica);
+    const refused = ports.find((port) => listOf(replica.report?.refusedPorts).includes(`${port}`));
+    if (replica.condition !== "live" || (!refused && !isHealthy(replica))) continue;
+    const waitMs = refused && timeoutOf(plan, version, replica, refused, mayBeStarting);
+    const isDue =
+      waitMs && plan.hasLasted(`refuses ${replica.name}`, `${version.version} ${refused}`, waitMs);
+    // The deadline's own message says more about a replica that fails its check or crashes.
+    if (isDue || (isLate && (isHealthy(replica) || replica.report?.listensOn)))
+      return {
+        reason: reasonOf(version, replica, refused ?? ports[0]!, Boolean(refused)),
+        unit: replica.name,
+      };
+  }
+  if (unreached.some(({ health }) => health === "stable")) plan.withholdStable(version.version);
+  return null;
+}
+
+interface Timing {
+  readonly isLate: boolean;
+  /** The version has a start period, or waits for another service. */
+  readonly mayBeStarting: boolean;
+}
+
+/** Undefined if only the deadline applies. */
+function timeoutOf(
+  plan: Plan,
+  version: Version,
+  replica: Replica,
+  port: number,
+  mayBeStarting: boolean,
+): number | undefined {
+  const stable = stableOf(plan);
+  if (replica.health === "stable" && sharesUnits(version, stable)) return refusedMs.running;
+  if (!isHealthy(replica) && mayBeStarting) return undefined;
+  const listeners = listOf(replica.report?.listensOn);
+  const ids = new Set(version.spec.routes?.filter((route) => route.port === port).map(routeId));
+  const keepsOldPort = stable?.spec.routes?.some(
+    (route) => ids.has(routeId(route)) && route.port !== port && listeners.includes(`${route.port}`),
+  );
+  if (keepsOldPort || isOnLoopback(replica, port)) return refusedMs.misplaced;
+  if (mayBeStarting || (listeners.length === 0 && version.network !== "host")) return undefined;
+  if (isHealthy(replica)) return refusedMs.healthy;
+  return listeners.length > 0 && !version.spec.health ? refusedMs.starting : undefined;
+}
+
+function reasonOf({ spec }: Version, replica: Replica, port: number, isRefused: boolean): string {
+  const { listensOn } = replica.report!;
+  const route = routeId(spec.routes!.find((each) => each.port === port)!);
+  const fault = `${replica.name} ${isRefused ? "refuses" : "does not accept"} connections on port ${port}`;
+  const advice = isOnLoopback(replica, port)
+    ? `make it listen on 0.0.0.0, so that the route ${route} can reach it`
+    : `check the port of the route ${route}`;
+  return [fault, ...(listensOn ? [`it listens on ${listensOn}`] : []), advice].join("; ");
+}
+
+/** The routes that the replica may serve. A replica that the deployed version shares keeps a route's old port until the new one is reached. */
+export function reachedRoutes(
+  plan: Plan,
+  version: Version,
+  replica: Replica,
+  listed: readonly number[],
+): readonly Route[] {
+  const { target, rollout } = plan.state;
+  const routes = version.spec.routes ?? [];
+  if (version.version !== target.version || rollout.phase === "ready") return routes;
+  // A new leader or a restarted agent has no results yet.
+  const unreached = unreachedPorts(plan, version, replica).filter((port) => !listed.includes(port));
+  const stable = stableOf(plan);
+  const earlier = (sharesUnits(version, stable) && stable?.spec.routes) || [];
+  return routes.flatMap((route) =>
+    unreached.includes(route.port ?? 0) ? earlier.filter((each) => routeId(each) === routeId(route)) : route,
+  );
+}
+
+/** Empty on a host of an earlier release, which does not probe. */
+function unreachedPorts(plan: Plan, version: Version, { machine, report }: Replica): number[] {
+  const offer = plan.cluster.table.machines.get(machine ?? "")?.report.machine.offer;
+  if (offer && !offer.features.includes(routeCheckFeature)) return [];
+  const open = listOf(report?.openPorts);
+  return portsToReach(version, stableOf(plan)).filter((port) => !open.includes(`${port}`));
+}
+
+function stableOf(plan: Plan): Version | undefined {
+  return plan.version(plan.state.stable?.version);
+}
+
+function isOnLoopback({ report }: Replica, port: number): boolean {
+  return listOf(report?.listensOn).some((listener) => listener.endsWith(`:${port}`));
+}
+
+function listOf(text: string | undefined): string[] {
+  return text?.split(", ") ?? [];
+}
