@@ -87,7 +87,7 @@ export const project: Group = {
           type: "string",
           noVariable: true,
           describe: "Number of the release; secrets keep their current values unless --old-secrets is set",
-          defaultDescription: "the one before the live release, unless the last deploy has failed",
+          defaultDescription: "undo the last deploy that changed something, unless one has just failed",
         },
         ...rollbackSecretOptions,
         ...forceOption,

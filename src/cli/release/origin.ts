@@ -1,12 +1,14 @@
 /** What the client knows about a release: its git commit and message, and a failure before the cluster has accepted it. */
 import { execFile } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { ClientFailure } from "../../apps/releases/core/views.ts";
 import type { ReleaseOrigin } from "../../apps/spec/application.ts";
+import { deployProject } from "../../apps/spec/grant.ts";
 import { isProjectName } from "../../apps/spec/names.ts";
 import { AgentError } from "../../base/errors.ts";
+import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
@@ -48,16 +50,20 @@ export function guessProject(
   given: Arguments,
   terminal: Terminal,
 ): string | undefined {
-  const inFile = (file: string): string | undefined => {
+  const search = (file: string, pattern: RegExp): string | undefined => {
     const found = statSync(file, { throwIfNoEntry: false });
-    if (!found?.isFile() || found.size > 2 ** 20) return undefined;
-    return /^\uFEFF?name:[ \t]*["']?([\w-]+)["']?[ \t]*(#.*)?\r?$/m.exec(readFileSync(file, "utf8"))?.[1];
+    return found?.isFile() && found.size <= 2 ** 20
+      ? pattern.exec(readFileSync(file, "utf8"))?.[1]
+      : undefined;
   };
+  const envFile = given.maybe("env-file") ?? join(dirname(files[0]!), ".env");
   try {
-    return (
-      given.maybe("project") ??
-      (terminal.environment.COMPOSE_PROJECT_NAME || files.map(inFile).findLast(Boolean))
-    );
+    const name =
+      given.maybe("project") ||
+      terminal.environment.COMPOSE_PROJECT_NAME ||
+      search(envFile, /^\s*(?:export +)?COMPOSE_PROJECT_NAME *[=:] *(\S+)/m) ||
+      files.map((file) => search(file, /^\uFEFF?name:[ \t]*(\S+)/m)).findLast(Boolean);
+    return name?.replaceAll(/["']/g, "");
   } catch {
     return undefined;
   }
@@ -73,12 +79,19 @@ export async function reportFailure(
     failure,
     release,
   }: { project: string | undefined; failure: ClientFailure; release: ReleaseOrigin },
-  client: () => ApiClient | Promise<ApiClient>,
+  connect: () => ApiClient | Promise<ApiClient>,
 ): Promise<void> {
-  if (project === undefined || !isProjectName(project)) return;
+  if (project !== undefined && !isProjectName(project)) return;
   try {
-    const input = { params: { name: project }, body: { failure, release }, timeoutMs: reportMs };
-    await (await client()).call("POST /argosy/v1/projects/:name/releases", input);
+    const client = await connect();
+    const grant = project === undefined && (await ownGrant(client));
+    const name = grant ? deployProject(grant, undefined) : project;
+    if (name === undefined) return;
+    await client.call("POST /argosy/v1/projects/:name/releases", {
+      params: { name },
+      body: { failure, release },
+      timeoutMs: reportMs,
+    });
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
   }

@@ -31,6 +31,8 @@ interface File {
 interface Release extends File {
   readonly number: number;
   readonly build: Build;
+  /** Equal for releases between which nothing changed. */
+  readonly state: object;
   /** The last release before it that a plain rollback returns to. */
   readonly previous: Release | undefined;
 }
@@ -125,7 +127,13 @@ export class Releases {
     writeFileSync(`${this.#root}/${project.name}/Dockerfile`, "FROM scratch\n");
     const { specs, application } = await readServiceFiles([path], { environment: {}, project: project.name });
     const pull = Object.fromEntries(builds ? specs.map(({ name }) => [name, "always"]) : []);
-    const described = { ...application, prune: true, ...(promotes && { imagesFrom: other.name }) };
+    const origin = random.chance(0.3) ? { message: `step ${this.transcript.length}` } : {};
+    const described = {
+      release: origin,
+      ...application,
+      prune: true,
+      ...(promotes && { imagesFrom: other.name }),
+    };
     const send = (dryRun: boolean) => this.#world.services.deploy(specs, dryRun, pull, described);
     const preview = await this.#perform(() => send(true));
     const { plan, release, hasFailed } = await this.#perform(() => send(false));
@@ -138,10 +146,12 @@ export class Releases {
       );
     project.lastFailed = hasFailed;
     if (hasFailed || release!.number === project.live?.number) return;
-    const next = { ...file, build, number: release!.number, previous: project.live };
+    const next = { ...file, build, number: release!.number, state: {}, previous: project.live };
     this.#checkPlan(project, next, plan!);
     // A deploy without a rollout leaves nothing to undo.
-    project.live = changesAnything(plan) ? next : { ...next, previous: project.live?.previous };
+    project.live = changesAnything(plan)
+      ? next
+      : { ...next, state: project.live!.state, previous: project.live!.previous };
     project.succeeded.push(project.live);
   }
 
@@ -165,10 +175,13 @@ export class Releases {
     if (!to && project.lastFailed) return;
     project.lastFailed = false;
     // A rollback that undoes no deploy is recorded as one.
-    const isOnTheWayBack = (from: Release | undefined): Release | undefined =>
-      from && (from.number === wanted.number ? from : isOnTheWayBack(from.previous));
-    const undone = wanted.number === live.number ? undefined : isOnTheWayBack(live.previous);
-    project.live = undone ?? { ...wanted, previous: changesAnything(result.plan) ? live : live.previous };
+    const onTheWayBack = (from: Release | undefined): Release | undefined =>
+      from &&
+      (from.state === wanted.state || from.number === wanted.number ? from : onTheWayBack(from.previous));
+    const undone = wanted.number === live.number ? undefined : onTheWayBack(live);
+    const { state, previous } =
+      undone ?? (changesAnything(result.plan) ? { state: {}, previous: live } : live);
+    project.live = { ...wanted, state, previous };
   }
 
   /** Sends the request, follows its operation, and lets the cluster settle. The leader may change meanwhile. */

@@ -30,7 +30,8 @@ export function checkExtensions(node: YamlNode, problems: Problems, path: Path =
 function problemOf(key: string, node: YamlNode, path: Path): string | undefined {
   const [, prefix, name = "", suffix] = /^(x[-_. ]*)?([^-_.]*)(?:[-_.](.+))?$/s.exec(key.toLowerCase()) ?? [];
   const typos = name.length > 8 ? Number.POSITIVE_INFINITY : distance(name, "argosy");
-  if (typos > 2 || (suffix && !prefix)) return undefined;
+  // Compose's own `args` is two edits away.
+  if (typos > (prefix ? 2 : 1) || (suffix && !prefix)) return undefined;
   const isInPlace = path.length === 0 || (path.length === 2 && /^(services|volumes)$/.test(path[0]!));
   if (key === extension && isInPlace) return undefined;
   // A top-level extension is the usual place to define an anchor.

@@ -53,7 +53,7 @@ const releasedService = view<ReleasedService>("ReleasedService", {
   version: integer(3),
   createdAt: time,
   replicas: either(integer(2), choice("all")),
-  isJob: optional(choice(true)),
+  runsOnce: optional(choice(true)),
   image: optional(text("localhost/shop-web:latest")),
   digest: optional(text(`sha256:${"0".repeat(64)}`)),
 });

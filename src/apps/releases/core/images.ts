@@ -1,6 +1,7 @@
 /** An image that `--build` made belongs to the releases of its project, whatever its tag means later. */
 import { conflict } from "../../spec/errors.ts";
 import type { ImagePin } from "../../spec/image.ts";
+import { keepsData } from "../../spec/mounts.ts";
 import { localName } from "../../spec/names.ts";
 import { qualifiedImage, type ServiceSpec } from "../../spec/spec.ts";
 
@@ -23,7 +24,8 @@ export function releasedPin(spec: ServiceSpec, images: readonly ReleasedImage[])
 
 /**
  * For `--images-from`: by service, the image of its namesake in `source`. The names of two projects' builds may differ, but a registry's
- * image is taken only under the same name. Throws ServiceError.
+ * image is taken only under the same name. A service with data keeps its own, because another build of a database may convert its
+ * files beyond a rollback. Throws ServiceError.
  */
 export function promotedPins(
   specs: readonly ServiceSpec[],
@@ -41,7 +43,7 @@ export function promotedPins(
   for (const spec of specs) {
     const sameImage = specs.filter(({ container }) => container && container.image === spec.container?.image);
     const pin = [spec, ...sameImage].map(ofNamesake).find(Boolean) ?? releasedPin(spec, images);
-    if (pin) pins.set(spec.name, pin);
+    if (pin && (pin.source === "pushed" || !keepsData(spec))) pins.set(spec.name, pin);
   }
   if (pins.size === 0)
     throw conflict(

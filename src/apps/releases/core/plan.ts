@@ -55,7 +55,11 @@ const namedSettingsMax = 8;
 const otherFields = /^(replicas|route|publish|standby\..*|container\.image)$/;
 const protections = { basicAuth: "password", allow: "address list", forwardAuth: "login" } as const;
 
-export function planOf(transitions: readonly Transition[]): PlanItem[] {
+/** `unchanged` are the project's other services. */
+export function planOf(
+  transitions: readonly Transition[],
+  unchanged: readonly ServiceSpec[] = [],
+): PlanItem[] {
   const specsOf = (side: "before" | "after"): ServiceSpec[] =>
     transitions.flatMap((each) => each[side]?.spec ?? []);
   const [before, after] = [specsOf("before"), specsOf("after")];
@@ -63,6 +67,7 @@ export function planOf(transitions: readonly Transition[]): PlanItem[] {
     const own = [
       ...serviceChanges(transition),
       ...routeChanges(transition, before, after),
+      ...blockChanges(transition, after),
       ...portChanges(transition, after),
       ...dataChanges(transition),
     ];
@@ -74,7 +79,13 @@ export function planOf(transitions: readonly Transition[]): PlanItem[] {
       service: transition.name,
     }));
   });
-  return [...ofServices, ...standbyChanges(before, after).map((change) => ({ ...change, service: null }))];
+  return [
+    ...ofServices,
+    ...standbyChanges([...before, ...unchanged], [...after, ...unchanged]).map((change) => ({
+      ...change,
+      service: null,
+    })),
+  ];
 }
 
 function serviceChanges({ before, after }: Transition): Change[] {
@@ -154,6 +165,21 @@ function routeChanges(
     return isSame ? lost : [{ kind: "route", text: `route ${id}: its options changed` }];
   });
   return [...removed, ...others];
+}
+
+/** Without its block, a path is served by any wider route. */
+function blockChanges({ before, after }: Transition, allAfter: readonly ServiceSpec[]): Change[] {
+  const blocksOf = (spec: ServiceSpec | undefined): string[] =>
+    spec?.routes?.filter(isBlock).map(routeId) ?? [];
+  const [old, kept] = [blocksOf(before?.spec), allAfter.flatMap(blocksOf)];
+  return [
+    ...old
+      .filter((id) => !kept.includes(id))
+      .map((id): Change => ({ kind: "protection", text: `REMOVES the block of ${id}`, isLoss: true })),
+    ...blocksOf(after?.spec)
+      .filter((id) => !old.includes(id))
+      .map((id): Change => ({ kind: "protection", text: `blocks ${id}` })),
+  ];
 }
 
 function portChanges({ before, after }: Transition, allAfter: readonly ServiceSpec[]): Change[] {

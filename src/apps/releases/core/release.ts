@@ -12,7 +12,8 @@ export interface ReleasedService {
   /** Of the version. It tells it from the same number of a later service with that name. */
   readonly createdAt: number;
   readonly replicas: ServiceSpec["replicas"];
-  readonly isJob?: true | undefined;
+  /** A job without a schedule, which no rollback runs again. */
+  readonly runsOnce?: true | undefined;
   readonly image?: string | undefined;
   /** Absent if each host looks up the name itself. */
   readonly digest?: string | undefined;
@@ -31,6 +32,8 @@ export interface Release extends ReleaseOrigin {
   /** All of the project. For a release that has not succeeded, what it would have been. */
   readonly services: readonly ReleasedService[];
   readonly plan: readonly PlanItem[];
+  /** Once it has succeeded, the ID of the newest deploy that a rollback could undo. That is an earlier one if it changed nothing. */
+  readonly deploy?: number | undefined;
 }
 
 /** A leader of release 0.5.0 keeps these fields, but does not update them. Two of them therefore name the `latest` for which they hold. */
@@ -40,8 +43,8 @@ export interface ReleaseHistory {
   /** Newest first. */
   readonly releases?: readonly Release[] | undefined;
   readonly live?: { readonly number: number; readonly latest: number } | undefined;
-  /** The value of `latest` when the newest release failed. */
-  readonly failedAt?: number | undefined;
+  /** The release that ended last, if it failed. */
+  readonly failed?: { readonly number: number; readonly latest: number } | undefined;
 }
 
 /** A record that was edited by hand must not stop the leader. */
@@ -70,9 +73,9 @@ export function nextNumber({ releases = [] }: ReleaseHistory): number {
   return (releases[0]?.number ?? 0) + 1;
 }
 
-/** The newest release, if it has failed and the project has not changed since. */
-export function lastFailure({ releases = [], failedAt, latest }: ReleaseHistory): Release | undefined {
-  return releases[0]?.result === "failed" && failedAt === latest ? releases[0] : undefined;
+/** The number of the release that ended last, if it failed and the project has not changed since. */
+export function lastFailure({ failed, latest }: ReleaseHistory): number | undefined {
+  return failed?.latest === latest ? failed.number : undefined;
 }
 
 /** A deploy that changes nothing is a release only if the record would otherwise be wrong about it. */
@@ -95,7 +98,11 @@ export function withRelease<History extends ReleaseHistory>(history: History, ad
   const mayGo = ({ number, result }: Release): boolean =>
     number !== added.number && number !== liveNumber(history) && result !== "running";
   while (releases.length > releaseLimits.count || JSON.stringify(releases).length > releaseLimits.bytes) {
-    const oldest = releases.findLastIndex(mayGo);
+    // Many failures must not displace the releases that a rollback needs.
+    const failures = releases.filter(({ result }) => result === "failed").length;
+    const oldest = releases.findLastIndex(
+      (each) => mayGo(each) && (failures <= releaseLimits.count / 2 || each.result === "failed"),
+    );
     // Releases that an earlier leader has ended stay marked as running.
     if (oldest < 0 && releases.length <= releaseLimits.count) break;
     releases.splice(
@@ -111,15 +118,19 @@ export function withLive<History extends ReleaseHistory>(
   history: History,
   number: number | undefined,
 ): History {
-  return { ...history, live: number === undefined ? undefined : { number, latest: history.latest } };
+  return {
+    ...history,
+    failed: undefined,
+    live: number === undefined ? undefined : { number, latest: history.latest },
+  };
 }
 
 export function withSuccess<History extends ReleaseHistory>(
   history: History,
   number: number,
-  services: readonly ReleasedService[],
+  facts: Pick<Release, "services" | "deploy">,
 ): History {
-  return updated(history, number, { result: "succeeded", services });
+  return updated(history, number, { result: "succeeded", ...facts });
 }
 
 export function withFailure<History extends ReleaseHistory>(
@@ -131,7 +142,7 @@ export function withFailure<History extends ReleaseHistory>(
     result: "failed",
     reason: reason.slice(0, releaseLimits.reasonLength).toWellFormed(),
   });
-  return number === history.releases?.[0]?.number ? { ...failed, failedAt: history.latest } : failed;
+  return { ...failed, failed: { number, latest: history.latest } };
 }
 
 function updated<History extends ReleaseHistory>(

@@ -59,12 +59,11 @@ export function toRelease(
     throw conflict(
       `release ${number} of ${project} ${release ? "has not succeeded" : "is not recorded"}; choose one from agent project releases ${project}`,
     );
-  const since = history.deploys.slice(
-    0,
-    history.deploys.findIndex(({ previous }) => previous === number) + 1,
-  );
+  const own = history.deploys.findIndex(({ id }) => id === release.deploy);
+  const count = own >= 0 ? own : history.deploys.findIndex(({ previous }) => previous === number) + 1;
+  const since = history.deploys.slice(0, count);
   const isChain =
-    since.length > 0 && since.every(({ undo }) => undo.length > 0) && number !== liveNumber(history);
+    (own >= 0 || count > 0) && since.every(({ undo }) => undo.length > 0) && number !== liveNumber(history);
   return isChain
     ? { release: number, undoes: since.map(({ id }) => id), undo: combined(since) }
     : { release: number, undoes: [], undo: restoring(release, present) };
@@ -73,10 +72,10 @@ export function toRelease(
 /** Why a rollback without a number must not go further back: a pipeline runs it after each failed deploy. */
 export function failureNote(project: string, history: History): string | undefined {
   const failed = lastFailure(history);
-  if (!failed) return undefined;
+  if (failed === undefined) return undefined;
   const live = liveNumber(history);
   const state = live === undefined ? "" : `, and release ${live} is still live`;
-  return `nothing was changed, because release ${failed.number} has failed${state}; to go further back, run agent project rollback ${project} --to NUMBER`;
+  return `nothing was changed, because release ${failed} has failed${state}; to go further back, run agent project rollback ${project} --to NUMBER`;
 }
 
 /** For each service, the oldest deploy says what it was. */
@@ -91,7 +90,7 @@ function combined(deploys: readonly UndoableDeploy[]): Undo[] {
 
 function restoring({ services }: Release, present: readonly string[]): Undo[] {
   const added = present.filter((name) => !services.some((each) => each.name === name));
-  const wanted = services.filter(({ name, isJob }) => !isJob || present.includes(name));
+  const wanted = services.filter(({ name, runsOnce }) => !runsOnce || present.includes(name));
   return [
     ...wanted.map(
       ({ name, version, createdAt, replicas }): Undo => ({

@@ -4,7 +4,7 @@ import { lastFailure, liveNumber, type Release, type ReleaseHistory } from "./re
 
 export const releaseStates = ["live", "running", "succeeded", "failed", "unknown"] as const;
 
-export interface ReleaseView extends Omit<Release, "result"> {
+export interface ReleaseView extends Omit<Release, "result" | "deploy"> {
   /** `unknown`: its operation ended under a leader that could not record the result. */
   readonly state: (typeof releaseStates)[number];
 }
@@ -17,7 +17,7 @@ export interface LiveRelease extends Pick<Release, "number" | "time" | "commit" 
 export interface ReleaseList {
   /** Newest first. */
   readonly releases: readonly ReleaseView[];
-  /** The newest has failed, and nothing has changed since, so a rollback without a number does nothing. */
+  /** The last to end has failed, and nothing has changed since, so a rollback without a number does nothing. */
   readonly lastFailed: boolean;
 }
 
@@ -43,7 +43,7 @@ export function releaseListOf(history: ReleaseHistory, operations: readonly numb
     return result === "running" && !operations.includes(operation ?? 0) ? "unknown" : result;
   };
   const releases = (history.releases ?? []).map((release) => {
-    const { result: _result, ...rest } = release;
+    const { result: _result, deploy: _deploy, ...rest } = release;
     return { ...rest, state: stateOf(release) };
   });
   return { releases, lastFailed: lastFailure(history) !== undefined };

@@ -164,7 +164,7 @@ export const projectRoutes = {
     route("POST /argosy/v1/projects/:name/releases/rollback", {
       summary: "Cancel a project's rollouts, or return to an earlier release",
       description:
-        "Without `to`, it returns to the release before the live one, unless the newest has failed.",
+        "Without `to`, it undoes the last deploy that changed something, unless a release has just failed.",
       ...changing,
       dashboard: { fields: ["to", "keepSecrets"] },
       body: closed({ to: optional(integer(13, "The number of a release")), force, keepSecrets }, {}),

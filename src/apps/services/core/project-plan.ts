@@ -184,7 +184,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     ...compared(draft, { ...facts, placement, specs, onlyScales: draft.action === "none" }),
     placement: placements?.get(draft) ?? [],
   }));
-  const plan = planOf([
+  const transitions: Transition[] = [
     ...drafts.flatMap((draft, index) =>
       draft.action === "none" || pruned.includes(changes[index]!.name)
         ? []
@@ -197,7 +197,14 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
       order: null,
       data: [],
     })),
-  ]);
+  ];
+  const unchanged = cluster.catalog
+    .inProject(projectOf(transitions[0]?.name ?? ""))
+    .filter((name) => !transitions.some((each) => each.name === name));
+  const plan = planOf(
+    transitions,
+    unchanged.flatMap((name) => deployedAs(name, cluster)?.spec ?? []),
+  );
   const edits = [
     ...wanted.flatMap((draft) => editsOf(draft, names, facts, cluster)),
     ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),

@@ -3,6 +3,7 @@ import type { ReleasedImage } from "../../releases/core/images.ts";
 import { findRelease, liveNumber, originOf, type ReleasedService } from "../../releases/core/release.ts";
 import type { LiveRelease } from "../../releases/core/views.ts";
 import { projectOf } from "../../spec/names.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import type { NamedTarget } from "./project-operations.ts";
 import { countOf, type ProjectRecord, storedProject } from "./project-record.ts";
@@ -14,6 +15,10 @@ interface Changes {
   /** They hold the versions that are not stored yet. */
   readonly edits?: readonly Edit[];
   readonly pruned: readonly string[];
+}
+
+function isOneShot({ mode, schedule }: ServiceSpec): boolean {
+  return mode === "job" && schedule === null;
 }
 
 /** The project's services once a deploy has succeeded. */
@@ -31,8 +36,16 @@ export function releasedServices(
     if (!found || pruned.includes(name) || (!target && state!.removing)) return [];
     const { version, createdAt, spec, image } = found;
     const replicas = target?.replicas ?? countOf(state!);
-    const isJob = spec.mode === "job" || undefined;
-    return { name, version, createdAt, replicas, isJob, image: spec.container?.image, digest: image?.digest };
+    const runsOnce = isOneShot(spec) || undefined;
+    return {
+      name,
+      version,
+      createdAt,
+      replicas,
+      runsOnce,
+      image: spec.container?.image,
+      digest: image?.digest,
+    };
   });
 }
 
@@ -40,7 +53,7 @@ export function releasedServices(
 function releasedVersion(service: string, catalog: Catalog): Version | undefined {
   const record = storedProject(projectOf(service), catalog);
   const job = findRelease(record, liveNumber(record))?.services.find(
-    ({ name, isJob }) => isJob && name === service,
+    ({ name, runsOnce }) => runsOnce && name === service,
   );
   const released = catalog.version(service, job?.version);
   const isKept = released !== undefined && released.createdAt === job?.createdAt;
@@ -50,9 +63,9 @@ function releasedVersion(service: string, catalog: Catalog): Version | undefined
 /** A job that shares its image with a service is left out, because only the service shows which build is live. */
 export function releasedImages(project: string, catalog: Catalog): ReleasedImage[] {
   const versions = catalog.inProject(project).flatMap((name) => releasedVersion(name, catalog) ?? []);
-  const served = versions.filter(({ spec }) => spec.mode !== "job").map(({ spec }) => spec.container?.image);
-  return versions.flatMap(({ spec: { name, mode, container }, image: pin }) =>
-    pin && container && (mode !== "job" || !served.includes(container.image))
+  const served = versions.filter(({ spec }) => !isOneShot(spec)).map(({ spec }) => spec.container?.image);
+  return versions.flatMap(({ spec, spec: { name, container }, image: pin }) =>
+    pin && container && (!isOneShot(spec) || !served.includes(container.image))
       ? { service: name, name: container.image, pin }
       : [],
   );
@@ -68,7 +81,8 @@ export function liveReleaseOf(record: ProjectRecord, catalog: Catalog): LiveRele
   const changed = live.services
     .filter(
       (each) =>
-        !each.isJob && !isSame(each, catalog.version(each.name, catalog.state(each.name)?.stable?.version)),
+        !each.runsOnce &&
+        !isSame(each, catalog.version(each.name, catalog.state(each.name)?.stable?.version)),
     )
     .map(({ name }) => name);
   return { number: live.number, time: live.time, ...originOf(live), changed };

@@ -1,4 +1,5 @@
 /** Applies the hosts' probes of route ports: a port gets requests, and its rollout succeeds, only after it has accepted a connection. */
+import { keepsData } from "../../spec/mounts.ts";
 import { type Route, routeId } from "../../spec/route.ts";
 import { portsToReach, routeCheckFeature, sharesUnits } from "../../spec/route-check.ts";
 import { isHealthy, type Replica } from "./observe.ts";
@@ -6,7 +7,7 @@ import type { Plan } from "./plan.ts";
 import type { Rollout, Version } from "./records.ts";
 
 /** How long a port may refuse connections, by how likely it is that the program still opens it. */
-const refusedMs = { running: 5000, misplaced: 10_000, healthy: 30_000, starting: 60_000 } as const;
+const refusedMs = { running: 5000, misplaced: 10_000, healthy: 30_000 } as const;
 
 /** The replicas of `version` that the rollout waits for. */
 export function unreachedReplicas(plan: Plan, version: Version): Replica[] {
@@ -67,10 +68,11 @@ function timeoutOf(
   const keepsOldPort = stable?.spec.routes?.some(
     (route) => ids.has(routeId(route)) && route.port !== port && listeners.includes(`${route.port}`),
   );
-  if (keepsOldPort || isOnLoopback(replica, port)) return refusedMs.misplaced;
+  // A database may listen on loopback while it prepares its files, and must not be stopped then.
+  const mayBePreparing = !isHealthy(replica) && (!stable || keepsData(version.spec));
+  if (keepsOldPort || (isOnLoopback(replica, port) && !mayBePreparing)) return refusedMs.misplaced;
   if (mayBeStarting || (listeners.length === 0 && version.network !== "host")) return undefined;
-  if (isHealthy(replica)) return refusedMs.healthy;
-  return listeners.length > 0 && !version.spec.health ? refusedMs.starting : undefined;
+  return isHealthy(replica) ? refusedMs.healthy : undefined;
 }
 
 function reasonOf({ spec }: Version, replica: Replica, port: number, isRefused: boolean): string {

@@ -274,7 +274,11 @@ export class Deploys {
     const source = application?.imagesFrom;
     if (source === undefined) return new Map();
     assertProject(this.#grant, source, source);
-    return promotedPins(specs, source, releasedImages(source, this.#controller.cluster.catalog));
+    // Any other name could be that of another project's repository, or need its login.
+    const own = specs.filter(
+      ({ container }) => !this.#grant || projectOfImage(container?.image ?? "") === application!.project,
+    );
+    return promotedPins(own, source, releasedImages(source, this.#controller.cluster.catalog));
   }
 
   /** Once per name, so that the services of one deploy get the same image. */

@@ -181,7 +181,10 @@ export function beginRollout(
   const unchanged = { ...record, source: source ?? record.source };
   if (repeatsLive(record, origin)) return save(unchanged, undefined, liveNumber(record));
   return save(
-    withLive(withRelease(unchanged, { ...release, result: "succeeded" }), number),
+    withLive(
+      withRelease(unchanged, { ...release, result: "succeeded", deploy: record.deploys[0]?.id }),
+      number,
+    ),
     undefined,
     number,
   );

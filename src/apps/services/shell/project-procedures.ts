@@ -108,11 +108,14 @@ export class ProjectProcedures {
     let record = afterSuccess(storedProject(project, this.#catalog), operation);
     const release = findRelease(record, request.release);
     if (release && kind === "deploy")
-      record = withSuccess(
-        record,
-        release.number,
-        releasedServices(project, { targets: request.targets, pruned: result.pruning }, this.#catalog),
-      );
+      record = withSuccess(record, release.number, {
+        services: releasedServices(
+          project,
+          { targets: request.targets, pruned: result.pruning },
+          this.#catalog,
+        ),
+        deploy: record.deploys[0]?.id,
+      });
     putProject(write, project, record, this.#catalog);
     if (release)
       write.projectEvent(project, `${releaseTitle(release)} is live${kind === "rollback" ? " again" : ""}`);

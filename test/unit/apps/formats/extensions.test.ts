@@ -64,6 +64,7 @@ test("overrides, include and extends", async (t) => {
 test("anchors and other extensions", async (t) => {
   const usedBy = (top: string) => ({ "c.yaml": `${top}\nservices: {a: {image: app, x-argosy: {<<: *d}}}` });
   for (const files of [
+    compose("build: {context: ., args: {Network: mainnet}}"),
     ...["x-argosy-defaults", "x-argosy", "x-argos"].map((key) => usedBy(`${key}: &d ${route}`)),
     usedBy(`x-argosy: {web: &d ${route}}`),
     compose("x-argocd: {replicas: 2}, x-argo: {sync: true}, x-other: {Route: a, x-argosy: {Mode: b}}"),

@@ -12,6 +12,7 @@ import {
 } from "../../../../src/apps/releases/core/release.ts";
 import { toRelease } from "../../../../src/apps/releases/core/rollback.ts";
 import { releaseListOf } from "../../../../src/apps/releases/core/views.ts";
+import { blockOf } from "../../../../src/apps/spec/proxy-labels.ts";
 import { readSpec } from "../../../../src/apps/spec/spec.ts";
 
 const pin = (letter, source = "pushed") => ({ digest: `sha256:${letter.repeat(64)}`, source });
@@ -43,6 +44,11 @@ test("the plan", async (t) => {
     ],
     [deployed({ publish: [{ hostPort: 81, port: 80 }] }), deployed(), ["REMOVES the published port 81/tcp"]],
     [deployed(standby), deployed({ volumes: standby.volumes }), [/^REMOVES the standby/]],
+    [
+      deployed({ routes: [route, blockOf({ host: "shop.test", path: "/admin" })] }),
+      deployed({ routes: [route] }),
+      ["REMOVES the block of shop.test/admin"],
+    ],
     [deployed(), undefined, [/^REMOVES the service/]],
     [deployed(), deployed({}, "b"), ["new image bbbbbbbb", "is down while it restarts"], "stop-first"],
   ];
@@ -55,6 +61,8 @@ test("the plan", async (t) => {
     t.equal(plan.length, texts.length);
     for (const { text, isLoss = false } of plan) t.equal(isLoss, text.startsWith("REMOVES"));
   }
+  const pruned = { name: "web", before: deployed(standby), after: undefined, order: null, data: [] };
+  t.equal(planOf([pruned], [spec(standby, "db")]).length, 1, "the standby stays with the other service");
   const moved = planOf([
     { name: "old", before: deployed({ routes: [route] }), after: deployed(), order: null, data: [] },
     { name: "new", before: deployed(), after: deployed({ routes: [route] }), order: null, data: [] },
@@ -80,7 +88,7 @@ test("a deploy under an earlier leader ends what the record says", async (t) => 
   const first = withLive(withRelease({ latest: 5 }, release(1)), 1);
   const running = withRelease(first, release(2, { result: "running", operation: 7 }));
   const failed = withFailure(running, 2, "it crashed");
-  t.same([liveNumber(failed), lastFailure(failed).number], [1, 2]);
+  t.same([liveNumber(failed), lastFailure(failed)], [1, 2]);
   const later = { ...failed, latest: 9 };
   t.same([liveNumber(later), lastFailure(later)], [undefined, undefined]);
   t.match(releaseListOf(running, [7]).releases, [{ state: "running" }, { state: "live" }]);
@@ -114,6 +122,12 @@ test("a rollback over several deploys returns each service to its oldest state",
     ],
   };
   t.same(toRelease("shop", 1, history, []), { release: 1, undoes: [30, 20], undo: history.deploys[1].undo });
+  const afterNoChange = { ...history, releases: [release(7, { deploy: 20 })] };
+  t.match(
+    toRelease("shop", 7, afterNoChange, []),
+    { undoes: [30] },
+    "a release without a rollout is on the way",
+  );
   t.throws(() => toRelease("shop", 4, history, []), /has not succeeded/);
   t.throws(() => toRelease("shop", 9, history, []), /is not recorded/);
 });
@@ -136,5 +150,10 @@ test("--images-from takes builds under any name, and a registry's image only und
     cron: pin("a"),
     cache: pin("c", "registry"),
   });
+  const withData = spec(
+    { container: { image: "redis:7" }, volumes: [{ source: "data", target: "/d" }] },
+    "cache",
+  );
+  t.notOk(promotedPins([specs[0], withData], "staging", images).has("cache"), "a database keeps its image");
   t.throws(() => promotedPins(specs, "typo", []), /typo has deployed none/);
 });
