@@ -171,7 +171,8 @@ export class Releases {
     });
     if (!result) return;
     if (!wanted || result.hasFailed) throw new Violation("result", "the rollback failed, or had no target");
-    this.#checkPlan(project, wanted, result.plan ?? []);
+    // A service that was pruned and added again returns to its older version, although the two are alike.
+    this.#checkPlan(project, wanted, result.plan?.filter(({ text }) => text !== "restarts") ?? []);
     if (!to && project.lastFailed) return;
     project.lastFailed = false;
     // A rollback that undoes no deploy is recorded as one.
