@@ -36,6 +36,8 @@ export async function removeDemo(): Promise<void> {
     await until("the demo has stopped", async () => !(await send({ type: "state" })));
   }
   await sweep();
+  // It would go with the killed demo's namespace, but the kernel frees that in the background.
+  await attempt(["ip", "link", "delete", deviceName]);
   removeState();
 }
 

@@ -26,7 +26,9 @@ const prefix = "argosy-lab-";
 function startedAt(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19];
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    // A killed process stays a zombie until process 1 reaps it, which may take seconds.
+    return fields[0] === "Z" ? undefined : fields[19];
   } catch {
     return undefined;
   }
