@@ -24,6 +24,7 @@ const levels = [
   ["apps/backup", "apps/ingress"],
   ["apps/certificates"],
   [
+    "apps/projects",
     "apps/volumes",
     "apps/images",
     "apps/dns",

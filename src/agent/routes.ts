@@ -16,9 +16,9 @@ import { hostImageRoutes, hostImageUploadRoutes } from "../apps/images/api/host-
 import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
+import { projectRoutes } from "../apps/projects/api/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { operationRoutes } from "../apps/services/api/operation-routes.ts";
-import { projectRoutes } from "../apps/services/api/project-routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
 import { storeAccessRoutes } from "../apps/store-access/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";

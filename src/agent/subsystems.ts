@@ -11,6 +11,7 @@ import { openImages } from "../apps/images/open.ts";
 import { openIngress, openIngressUnit } from "../apps/ingress/open.ts";
 import { openIsolation } from "../apps/isolation/open.ts";
 import { openLogs } from "../apps/logs/open.ts";
+import { openProjects } from "../apps/projects/open.ts";
 import { openRuntime } from "../apps/runtime/open.ts";
 import { openSecrets, serveSecrets } from "../apps/secrets/open.ts";
 import { openServices } from "../apps/services/open.ts";
@@ -49,6 +50,7 @@ export function openSubsystems(context: AgentContext) {
     .add(openIngressUnit)
     .add(openRuntime)
     .add(openServices)
+    .add(openProjects)
     .add(serveSecrets)
     .add(openStoreAccess)
     .add(openIsolation)

@@ -3,6 +3,7 @@ import { cpus } from "node:os";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import process from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
+import { leadProjects } from "../../src/apps/projects/shell/commands.ts";
 import { Controller } from "../../src/apps/services/shell/controller.ts";
 import { Operations } from "../../src/apps/services/shell/operations.ts";
 import { defaultSpec } from "../../src/apps/spec/spec.ts";
@@ -37,6 +38,7 @@ cluster.lead((context) => {
   return controller;
 });
 const operations = new Operations(await started.promise, { ...modules, ...ports });
+leadProjects(await started.promise, { ...modules, ...ports });
 await delay(2000);
 
 const loop = monitorEventLoopDelay({ resolution: 1 });

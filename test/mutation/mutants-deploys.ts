@@ -60,7 +60,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "prune-never-finished",
     what: "the leader leaves the pruning after a rollout to the client",
-    file: "src/apps/services/shell/project-procedures.ts",
+    file: "src/apps/projects/shell/procedures.ts",
     find: "while (operation.record.result.pruning.length > 0) await this.#pruneSome(operation);",
     replace: "",
     ...randomEdits,

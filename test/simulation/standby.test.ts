@@ -20,7 +20,7 @@ function fault(project: Project, type: string, { name }, forMs = 3_000_000) {
 }
 
 const problemsOf = ({ world }: Project) => standbyFindings(world.controller.cluster, new Map());
-const lossOf = async ({ world }: Project) => (await world.run(world.services.project("shop"))).hostLoss;
+const lossOf = async ({ world }: Project) => (await world.run(world.projects.project("shop"))).hostLoss;
 
 test("a lost primary is replaced, another standby is made, and the loss is reported", async (t) => {
   for (const type of ["power loss", "partition"]) {
@@ -63,7 +63,7 @@ test("a new project of the same name cannot restore the data of a removed one", 
   await project.pass(40_000);
   project.isWriting = false;
   await project.command("remove", () =>
-    world.services.removeProject("shop", { volumes: true, confirm: "shop" }),
+    world.projects.removeProject("shop", { volumes: true, confirm: "shop" }),
   );
   await project.pass(15_000);
   await project.deploy({ line });
@@ -179,7 +179,9 @@ test("neither a deployer nor an earlier client changes a standby", async (t) => 
   await project.deploy({ line });
   await project.pass(60_000);
   t.match(
-    await project.command("roll back", () => confined("rollbackProject", "shop", false)),
+    await project.command("roll back", () =>
+      project.world.projects.confined(grant, "rollbackProject", ["shop", false]),
+    ),
     "needs the operator role",
   );
   await project.deploy({ line, release: 2 }, { isOldClient: true });

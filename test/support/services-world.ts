@@ -1,9 +1,11 @@
 /** The real controller, engine and machine reconcilers on one store in virtual time, without faults. A test sets each replica's health. */
 
+import { leadProjects, type ProjectCommands } from "../../src/apps/projects/shell/commands.ts";
 import { Secrets } from "../../src/apps/secrets/shell/store.ts";
 import { eventsAfter } from "../../src/apps/services/core/events.ts";
 import { Controller } from "../../src/apps/services/shell/controller.ts";
 import { Directory } from "../../src/apps/services/shell/directory.ts";
+import { commandOf } from "../../src/apps/services/shell/leader-commands.ts";
 import { Operations } from "../../src/apps/services/shell/operations.ts";
 import { ServiceError } from "../../src/apps/spec/errors.ts";
 import { settingsOf } from "../../src/apps/spec/replica-unit.ts";
@@ -70,6 +72,7 @@ export async function servicesWorld(
   const store = new Secrets({ clusterKeys: async () => ["key"] }, modules);
   let addresses = 1;
   let operations: Operations;
+  let projects: ProjectCommands;
   let controller: Controller;
   let volumes: ReturnType<typeof openOperations>;
   const off = new Set();
@@ -90,7 +93,7 @@ export async function servicesWorld(
       serverNames: () => ["h1"],
       secretVersions: async () => secrets,
     };
-    operations = new Operations(controller, {
+    const operationPorts = {
       ...ports,
       secrets: store,
       hasSecret: async (name, version) => secrets.has(name) || store.has(name, version),
@@ -104,7 +107,9 @@ export async function servicesWorld(
           off.has(machine) ? null : Boolean(disks.disk(machine, { owner: "db", name }).active),
         ),
       joinedHosts: async () => [...machines.keys()].map((name) => ({ machineId: name, name })),
-    });
+    };
+    operations = new Operations(controller, operationPorts);
+    projects = leadProjects(controller, operationPorts);
     volumes = openOperations(controller, { ...modules, ...ports, hosts: volumeHosts });
     return controller;
   };
@@ -218,7 +223,10 @@ export async function servicesWorld(
   }
 
   const pass = (ms = 3000, stepMs = 50) => clock.pass(ms, stepMs);
-  const call = (operation, ...args) => settle(operation, operations[operation](...args), 200);
+  const call = (operation, ...args) => {
+    const commands = commandOf({ operation, args }) in operations ? operations : projects;
+    return settle(operation, commands[operation](...args), 200);
+  };
   /** Lets at least `ms` pass while a command runs. */
   async function settle(operation, result, ms) {
     let isSettled = false;

@@ -12,7 +12,6 @@ import type { UnitsModule } from "../../units/shell/units.ts";
 import { operationsFeature } from "../spec/replica-unit.ts";
 import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
-import { projectRoutes } from "./api/project-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
 import type { OperationPorts } from "./shell/deploys.ts";
@@ -108,7 +107,6 @@ export function openServices(context: Context): DeployExtensions & { services: L
   });
   const userOf = (request: FastifyRequest): string | undefined => (security ? callerOf(request) : undefined);
   context.serve(
-    serveRoutes(projectRoutes, { leader: services, userOf }),
     serveRoutes(operationRoutes, { leader: operations }),
     serveRoutes(serviceRoutes, {
       leader: services,

@@ -1,5 +1,5 @@
 /** The project commands, for a leader that keeps no record of a project. */
-import { healthOf, type ProjectSummary } from "../../apps/services/core/project-status.ts";
+import { healthOf, type ProjectSummary } from "../../apps/projects/core/status.ts";
 import type { ServiceChange } from "../../apps/services/core/views.ts";
 import { projectOfVolume } from "../../apps/spec/grant.ts";
 import { projectOf } from "../../apps/spec/names.ts";

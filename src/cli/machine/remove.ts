@@ -1,7 +1,7 @@
 /** `agent machine remove`. */
 
 import { isatty } from "node:tty";
-import type { ImageDataView } from "../../apps/services/core/project-status.ts";
+import type { ImageDataView } from "../../apps/projects/core/status.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { checkedName } from "../../trust/core/records.ts";

@@ -1,12 +1,13 @@
 /** `agent project list`, `status` and `remove`. */
-import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
+
 import {
   type DeployView,
   type HostLoss,
   lossOutcomeText,
   type ProjectStatus,
   type ProjectSummary,
-} from "../../apps/services/core/project-status.ts";
+} from "../../apps/projects/core/status.ts";
+import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
 import { assertDeletesData } from "../../apps/spec/grant.ts";
 import { defaultProject } from "../../apps/spec/names.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";

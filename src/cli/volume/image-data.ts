@@ -1,5 +1,5 @@
 /** The data in an image's VOLUME, which does not follow its replica to another host. */
-import type { ImageDataView } from "../../apps/services/core/project-status.ts";
+import type { ImageDataView } from "../../apps/projects/core/status.ts";
 import type { ApiClient } from "../client.ts";
 import { CliError } from "../errors.ts";
 

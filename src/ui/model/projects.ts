@@ -1,7 +1,7 @@
 /** Groups services, routes and usage by project. */
 
 import type { RouteView } from "../../apps/ingress/core/views.ts";
-import { healthOf, type ProjectSummary } from "../../apps/services/core/project-status.ts";
+import { healthOf, type ProjectSummary } from "../../apps/projects/core/status.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { projectOf } from "../../apps/spec/names.ts";
 import { routeState, type State, serviceState, stateOf, worstFirst } from "./states.ts";

@@ -1,6 +1,6 @@
 /** What the loss of each host would do to a project. */
 import type { JSX } from "preact";
-import type { HostLoss, ProjectStatus } from "../../apps/services/core/project-status.ts";
+import type { HostLoss, ProjectStatus } from "../../apps/projects/core/status.ts";
 import { Badge, Card, Empty, Name } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import type { State } from "../model/states.ts";

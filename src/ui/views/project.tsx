@@ -1,7 +1,7 @@
 /** A project: its card on the overview, and its own page. */
 
 import type { JSX } from "preact";
-import type { ProjectSummary } from "../../apps/services/core/project-status.ts";
+import type { ProjectSummary } from "../../apps/projects/core/status.ts";
 import { localName, projectOf } from "../../apps/spec/names.ts";
 import type { ServiceUsage, Usage } from "../../apps/usage/core/views.ts";
 import { call } from "../api.ts";

@@ -1,7 +1,7 @@
 /** A project's releases, each with what it changed. */
 import type { JSX } from "preact";
+import type { ProjectStatus } from "../../apps/projects/core/status.ts";
 import { type ReleaseView, shortCommit } from "../../apps/releases/core/views.ts";
-import type { ProjectStatus } from "../../apps/services/core/project-status.ts";
 import { localName } from "../../apps/spec/names.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";

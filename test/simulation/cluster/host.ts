@@ -6,6 +6,7 @@
 import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
 import { DirectGrpcServer } from "../../../src/api/transport/direct-grpc-server.ts";
 import { v3Methods } from "../../../src/api/v3/methods.ts";
+import { projectTask } from "../../../src/apps/projects/shell/commands.ts";
 import { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
@@ -427,6 +428,7 @@ export class Host {
         joinedHosts: async () => [],
         lookUpImage: deployer.images.lookUp,
       });
+    life.services?.addTask(projectTask(life.services.modules));
     if (deployer) this.#startVolumes(life, server);
     this.#modules.partial?.lead(this, life, logger);
     const startController = (context: EngineContext) => {

@@ -151,7 +151,7 @@ function changedVolumes({ kind, state, result }): string[] {
 }
 
 async function request(command: Command, files, world: World): Promise<Partial<DeployResponse>> {
-  const { services, volumes, backups } = world;
+  const { services, projects, volumes, backups } = world;
   switch (command.type) {
     case "deploy":
       return services.deploy(files.specs, false, {}, { ...files.application, prune: command.prune });
@@ -173,14 +173,14 @@ async function request(command: Command, files, world: World): Promise<Partial<D
       return {};
     case "project stop":
     case "project start":
-      return services.switchProject(command.project, command.type === "project stop");
+      return projects.switchProject(command.project, command.type === "project stop");
     case "project rollback":
-      return services[command.keepsSecrets ? "rollbackProjectWithSecrets" : "rollbackProject"](
+      return projects[command.keepsSecrets ? "rollbackProjectWithSecrets" : "rollbackProject"](
         command.project,
         false,
       );
     case "project remove":
-      return services.removeProject(command.project, {
+      return projects.removeProject(command.project, {
         volumes: command.deletesVolumes,
         confirm: command.project,
       });

@@ -162,7 +162,7 @@ export class Releases {
     const wanted = to ?? (project.lastFailed ? live : live.previous);
     const options = { to: to?.number, force: false, keepsSecrets: false };
     const result = await this.#perform(() =>
-      this.#world.services.rollbackRelease(project.name, options),
+      this.#world.projects.rollbackRelease(project.name, options),
     ).catch((error: unknown) => {
       if (!(error instanceof ServiceError)) throw error;
       const isRemoved =
@@ -236,7 +236,7 @@ export class Releases {
       .map(({ service, container, digest }) => `${service} ${digest} ${container!.environment[0]?.value}`);
     const routes =
       world.controller.cluster.catalog.endpoints(`web.${name}`)?.routes?.map(({ host }) => host) ?? [];
-    const recorded = live && (await world.run(world.services.project(name))).release;
+    const recorded = live && (await world.run(world.projects.project(name))).release;
     const found = {
       serving: serving.sort(),
       routes,

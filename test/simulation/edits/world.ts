@@ -1,6 +1,7 @@
 /** The real engine, controller and volume tasks with simulated hosts. Time jumps from one event to the next. */
 
 import { BackupOperations } from "../../../src/apps/backup/shell/operations.ts";
+import { leadProjects, type ProjectCommands } from "../../../src/apps/projects/shell/commands.ts";
 import { Controller } from "../../../src/apps/services/shell/controller.ts";
 import type { OperationPorts } from "../../../src/apps/services/shell/deploys.ts";
 import { Operations } from "../../../src/apps/services/shell/operations.ts";
@@ -66,6 +67,7 @@ export class World {
   engine: EngineLoop;
   controller: Controller;
   services: Operations;
+  projects: ProjectCommands;
   volumes: VolumeOperations;
   backups: BackupOperations;
   writesUntilElection = 0;
@@ -208,7 +210,7 @@ export class World {
       secrets: { readInternal: async () => Buffer.from("{}") },
       callHost: (machine, call) => on(machine, () => this.restic.onHost(machine, call)),
     });
-    this.services = new Operations(controller, {
+    const ports = {
       clock,
       serverNames,
       agentPorts: [2379],
@@ -226,6 +228,8 @@ export class World {
           paths.map((path) => Boolean(this.host(machine).paths.get(path)?.rows.length)),
         ).catch(() => paths.map(() => null)),
       joinedHosts: async () => this.hosts.map(({ id, name }) => ({ machineId: id, name })),
-    });
+    };
+    this.services = new Operations(controller, ports);
+    this.projects = leadProjects(controller, ports);
   }
 }

@@ -70,11 +70,11 @@ async function takeSteps(project: Project, random): Promise<void> {
       await deploy({ release: 1 + random.below(3) }, { isOldClient: true });
       if (before && !wasWanted()) throw new Violation("old client", "its deploy has removed the standby");
     },
-    () => project.command("roll back", () => world.services.rollbackProject("shop", false)),
+    () => project.command("roll back", () => world.projects.rollbackProject("shop", false)),
     async () => {
-      await project.command("stop", () => world.services.switchProject("shop", true));
+      await project.command("stop", () => world.projects.switchProject("shop", true));
       await project.pass(random.below(30_000));
-      await project.command("start", () => world.services.switchProject("shop", false));
+      await project.command("start", () => world.projects.switchProject("shop", false));
     },
     () => project.command("move", () => world.volumes.move(id(), { to: pick(world.hosts).name })),
     () => project.drain(someHost()),

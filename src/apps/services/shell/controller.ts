@@ -6,6 +6,7 @@
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
@@ -76,6 +77,8 @@ export class Controller implements EngineCompanion {
   /** Resolves when the hosts have had time to report to this leader. */
   readonly ready: Promise<void>;
   readonly operations: OperationRunner;
+  /** Two applications must not both find a name free, and one command must not prune the files of another. */
+  readonly deploys = new SerialQueue();
 
   constructor(context: EngineContext, modules: ControllerModules) {
     this.#context = context;

@@ -2,7 +2,6 @@
 
 import type { Grant } from "../../../api/core/access.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
-import type { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { promotedPins } from "../../releases/core/images.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
@@ -112,13 +111,11 @@ function boundIfPossible(deploy: ProjectDeploy, cluster: Cluster): readonly Serv
 export class Deploys {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
-  readonly #queue: SerialQueue;
   readonly #grant: Grant | undefined;
 
-  constructor(controller: Controller, ports: OperationPorts, queue: SerialQueue, grant: Grant | undefined) {
+  constructor(controller: Controller, ports: OperationPorts, grant: Grant | undefined) {
     this.#controller = controller;
     this.#ports = ports;
-    this.#queue = queue;
     this.#grant = grant;
   }
 
@@ -132,7 +129,7 @@ export class Deploys {
     await this.#measureForBudget();
     await awaitRecords(this.#controller);
     const intent = { cause: "deploy", user, skipsDownMembers: request.force === true, dryRun, pull, images };
-    if (application) return this.#queue.run(() => this.#deployFiles(specs, application, intent));
+    if (application) return this.#controller.deploys.run(() => this.#deployFiles(specs, application, intent));
     const notes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(specs, pull) : [];
     const withStandby: SpecsOf = ({ catalog }) =>
       settingOf(specs) ? specs : checkedSpecs(withPresentStandby(specs, [], catalog));

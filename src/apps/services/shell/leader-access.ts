@@ -1,6 +1,5 @@
 /** Starts the service controller and the table of tasks on the leader, and runs service commands there. */
 
-import { type Grant, hasNewerLimits } from "../../../api/core/access.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
 import type { OperationKind } from "../../operations/core/records.ts";
@@ -8,7 +7,13 @@ import type { Catalog } from "../core/catalog.ts";
 import type { Cluster } from "../core/observe.ts";
 import { Controller, type ControllerModules } from "./controller.ts";
 import type { OperationPorts } from "./deploys.ts";
-import { type ForwardingModules, LeaderCommands } from "./leader-commands.ts";
+import {
+  commandOf,
+  type ForwardedCall,
+  type ForwardedResult,
+  type ForwardingModules,
+  LeaderCommands,
+} from "./leader-commands.ts";
 import { Operations } from "./operations.ts";
 
 export type LeaderAccessModules = OperationPorts & ControllerModules & ForwardingModules;
@@ -17,6 +22,8 @@ export type LeaderAccessModules = OperationPorts & ControllerModules & Forwardin
 export interface LeaderTask<Commands> {
   /** The last part of the route that forwards its commands. */
   readonly name: string;
+  /** For a task with the name `services`: the commands of that route that it runs. */
+  readonly serviceCommands?: readonly string[];
   /** Called for every record of the registry when the leadership starts, and then for each one that is written. */
   isNeededFor?(key: string, catalog: Catalog): boolean;
   /** It is needed to finish the operations of these kinds. */
@@ -28,7 +35,7 @@ export interface LeaderTask<Commands> {
 }
 
 interface TaskRow extends LeaderTask<object> {
-  readonly commands: Pick<LeaderCommands<object>, "lead" | "local">;
+  readonly commands: Pick<LeaderCommands<object>, "lead" | "local" | "perform">;
 }
 
 export class LeaderAccess extends LeaderCommands<Operations> {
@@ -42,11 +49,9 @@ export class LeaderAccess extends LeaderCommands<Operations> {
     this.modules = modules;
   }
 
-  /** Runs commands within a deployer's grant. An earlier leader would ignore a further argument, but rejects an unknown command. */
-  within(grant: Grant | undefined): Pick<LeaderAccess, "call"> {
-    if (!grant) return this;
-    const wrapper = hasNewerLimits(grant) ? "restricted" : "confined";
-    return { call: (operation, ...args) => this.call(wrapper, grant, operation, args) as Promise<never> };
+  override perform(call: ForwardedCall): Promise<ForwardedResult> {
+    const task = this.#tasks.find(({ serviceCommands }) => serviceCommands?.includes(commandOf(call)));
+    return task ? task.commands.perform(call) : super.perform(call);
   }
 
   /** Called whenever this agent becomes the leader. */
@@ -56,7 +61,7 @@ export class LeaderAccess extends LeaderCommands<Operations> {
     void controller.ready.then(() => {
       if (controller.isClosed) return;
       this.#informed = controller;
-      // It finishes the operations on projects.
+      // It rolls out changed secrets.
       void this.local();
       for (const task of this.#tasks) this.#openWhenNeeded(task, controller);
     });

@@ -4,6 +4,7 @@
  * Across a change of leader, a command is repeated if it was never sent, or if the leader responds that it did nothing. After any other
  * failure it may have run, so only reads and idempotent commands are repeated.
  */
+import { type Grant, hasNewerLimits } from "../../../api/core/access.ts";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { type Lazy, lazy } from "../../../base/lazy.ts";
 import type { Clock } from "../../../base/ports.ts";
@@ -115,6 +116,14 @@ export class LeaderCommands<Operations extends object> {
     const own = this.#own;
     await own?.controller.ready;
     return own && !own.controller.isClosed ? own.open() : null;
+  }
+
+  /** Runs commands within a deployer's grant. An earlier leader would ignore a further argument, but rejects an unknown command. */
+  within(grant: Grant | undefined): Pick<LeaderCommands<Operations>, "call"> {
+    if (!grant) return this;
+    const wrapper = hasNewerLimits(grant) ? "restricted" : "confined";
+    const call = this.call.bind(this) as (...command: unknown[]) => Promise<never>;
+    return { call: (operation, ...args) => call(wrapper, grant, operation, args) };
   }
 
   /** Rejects with ServiceError. */

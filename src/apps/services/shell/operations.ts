@@ -1,13 +1,11 @@
 /** The service commands as the leader performs them. Their arguments come from clients and are checked here or in the cores. */
 
 import type { Grant } from "../../../api/core/access.ts";
-import { SerialQueue } from "../../../base/serial-queue.ts";
+import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
-import type { ClientFailure } from "../../releases/core/views.ts";
-import { readReleaseOrigin } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertProject, forbidden, hasProject, projectOfSecret, resolveGranted } from "../../spec/grant.ts";
 import type { ImagePin } from "../../spec/image.ts";
@@ -39,7 +37,6 @@ import { statesIn } from "../core/project-commands.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import type { Outcome } from "../core/project-plan.ts";
 import { emptyProject, prunedIn, putProject, storedProject } from "../core/project-record.ts";
-import type { ProjectStatus, ProjectSummary } from "../core/project-status.ts";
 import { decideRebalance } from "../core/rebalance.ts";
 import { versionsInUse } from "../core/records.ts";
 import { assertDiffers, oldSecretsOf, withCurrentSecrets } from "../core/secret-values.ts";
@@ -57,11 +54,8 @@ import type {
 import type { Write } from "../core/writes.ts";
 import { type Controller, freesSpace, type WriteOptions } from "./controller.ts";
 import { Deploys, type OperationPorts, userName } from "./deploys.ts";
-import { Expiry } from "./expiry.ts";
 import { awaitRecords, operationsOn } from "./project-intents.ts";
-import { ProjectProcedures } from "./project-procedures.ts";
-import { assertSecretsKept, Projects, type RemovalOptions, type RollbackOptions } from "./projects.ts";
-import { currentSecrets, SecretRollouts } from "./secret-rollouts.ts";
+import { assertSecretsKept, currentSecrets, SecretRollouts } from "./secret-rollouts.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
 export interface SecretUse {
@@ -101,50 +95,47 @@ const deployerCommands = [
   "startOneOff",
   "runJob",
   "checkSecret",
-  "projects",
-  "project",
-  "switchProject",
-  "removeProject",
-  "stopProject",
-  "startProject",
-  "rollbackProject",
   "rollbackWithSecrets",
-  "rollbackProjectWithSecrets",
-  "rollbackRelease",
-  "recordFailedRelease",
   "previewRollback",
-  "previewProjectRollback",
 ] as const;
+
+export function summariesOf(
+  controller: Controller,
+  clock: Clock,
+  grant: Grant | undefined,
+): Promise<ServiceSummary[]> {
+  function* steps(): Steps<ServiceSummary[]> {
+    const summaries: ServiceSummary[] = [];
+    for (const state of controller.cluster.catalog.states()) {
+      if (hasProject(grant, projectOf(state.name))) summaries.push(summaryOf(state, controller.cluster));
+      yield;
+    }
+    return summaries;
+  }
+  return runSliced(steps(), sliceMs, clock);
+}
 
 export class Operations {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
-  /** Two applications must not both find a name free, and one deploy must not prune the files of another. */
-  readonly #queue: SerialQueue;
   readonly #grant: Grant | undefined;
   readonly #deploys: Deploys;
-  readonly #projects: Projects;
   readonly #secretRollouts: SecretRollouts;
 
-  constructor(controller: Controller, ports: OperationPorts, queue = new SerialQueue(), grant?: Grant) {
+  constructor(controller: Controller, ports: OperationPorts, grant?: Grant) {
     this.#controller = controller;
     this.#ports = ports;
-    this.#queue = queue;
     this.#grant = grant;
-    this.#deploys = new Deploys(controller, ports, queue, grant);
-    this.#projects = new Projects(controller, ports, grant);
+    this.#deploys = new Deploys(controller, ports, grant);
     this.#secretRollouts = new SecretRollouts(controller, ports, this.#deploys, grant);
-    if (grant) return;
-    this.#secretRollouts.start();
-    new ProjectProcedures(controller, ports, queue).register();
-    new Expiry(controller, ports).start();
+    if (!grant) this.#secretRollouts.start();
   }
 
   /** Runs a command of a deployer. */
   async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
     const command = deployerCommands.find((each) => each === operation);
     if (!command) throw forbidden("this command needs the operator role");
-    const operations = new Operations(this.#controller, this.#ports, this.#queue, grant);
+    const operations = new Operations(this.#controller, this.#ports, grant);
     return Reflect.apply(operations[command], operations, args);
   }
 
@@ -162,17 +153,7 @@ export class Operations {
   }
 
   async list(): Promise<{ services: ServiceSummary[] }> {
-    return { services: await runSliced(this.#summaries(), sliceMs, this.#ports.clock) };
-  }
-
-  *#summaries(): Steps<ServiceSummary[]> {
-    const summaries: ServiceSummary[] = [];
-    for (const state of this.#controller.cluster.catalog.states()) {
-      if (hasProject(this.#grant, projectOf(state.name)))
-        summaries.push(summaryOf(state, this.#controller.cluster));
-      yield;
-    }
-    return summaries;
+    return { services: await summariesOf(this.#controller, this.#ports.clock, this.#grant) };
   }
 
   async status(name: string): Promise<ServiceStatus> {
@@ -308,56 +289,6 @@ export class Operations {
     return { changes };
   }
 
-  async projects(): Promise<{ projects: ProjectSummary[] }> {
-    return { projects: this.#projects.list((await this.list()).services) };
-  }
-
-  async project(name: string): Promise<ProjectStatus> {
-    await awaitRecords(this.#controller);
-    return this.#projects.status(name);
-  }
-
-  switchProject(project: string, stops: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.switch(project, stops, userName(user));
-  }
-
-  stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
-    return this.#projects.step(project, true, inOrder);
-  }
-
-  startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
-    return this.#projects.step(project, false, inOrder);
-  }
-
-  rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { force, keepsSecrets: false }, userName(user));
-  }
-
-  rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { force, keepsSecrets: true }, userName(user));
-  }
-
-  rollbackRelease(project: string, options: RollbackOptions, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { ...options, staysAfterFailure: true }, userName(user));
-  }
-
-  recordFailedRelease(
-    project: string,
-    failure: ClientFailure,
-    origin: unknown,
-    user?: unknown,
-  ): Promise<{ number: number }> {
-    return this.#projects.recordFailure(project, failure, readReleaseOrigin(origin ?? {}), userName(user));
-  }
-
-  previewProjectRollback(project: string): Promise<{ oldSecrets: string[] }> {
-    return this.#projects.previewRollback(project);
-  }
-
-  removeProject(project: string, options: RemovalOptions, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.remove(project, options, userName(user));
-  }
-
   /** Unlike `rollback`, it does nothing to a rollout that has finished or been replaced in the meantime. */
   async abort(given: string, version: number): Promise<DeployResponse> {
     const name = this.#resolve(given);
@@ -385,7 +316,7 @@ export class Operations {
       return { edits: [decideRemove(name, catalog)] };
     };
     const withFiles = [name, ...prunedIn(storedProject(project, cluster.catalog), cluster.catalog)];
-    await this.#queue.run(() =>
+    await this.#controller.deploys.run(() =>
       this.#deploys.contents.pruning(withFiles, () => this.#change(decide, freesSpace)),
     );
     for (let i = 0; i < attemptsMax && this.#controller.cluster.catalog.state(name)?.removing; i++)

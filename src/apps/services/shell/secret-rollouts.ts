@@ -120,3 +120,14 @@ export class SecretRollouts {
     });
   }
 }
+
+export async function assertSecretsKept(
+  { spec, secretVersions }: Version,
+  { hasSecret }: OperationPorts,
+): Promise<void> {
+  for (const [secret, version] of Object.entries(secretVersions)) {
+    if (await hasSecret(secret, version)) continue;
+    const problem = `that version of ${spec.name} uses a value of the secret ${secret} that has been deleted`;
+    throw conflict(`${problem}; deploy its file again instead`);
+  }
+}

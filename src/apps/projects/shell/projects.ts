@@ -1,4 +1,4 @@
-/** The commands on a whole project. Each checks its whole plan, and stores an operation that project-procedures.ts finishes. */
+/** The commands on a whole project. Each checks its whole plan, and stores an operation that procedures.ts finishes. */
 
 import type { Grant } from "../../../api/core/access.ts";
 import { nextNumber, withFailure, withRelease } from "../../releases/core/release.ts";
@@ -15,23 +15,17 @@ import {
   releaseListOf,
   releaseTitle,
 } from "../../releases/core/views.ts";
-import type { ReleaseOrigin } from "../../spec/application.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
-import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
-import { volumeId } from "../../spec/volumes.ts";
-import { claimTableOf } from "../core/claim-table.ts";
-import { assertClaimsFree } from "../core/claims.ts";
+import { claimTableOf } from "../../services/core/claim-table.ts";
+import { assertClaimsFree } from "../../services/core/claims.ts";
 import {
   assertEditsAllowed,
   assertNetworksUnchanged,
   assertSecretUnprotected,
   assertUnprotected,
-} from "../core/confinement.ts";
-import { summaryOf } from "../core/describe.ts";
-import { decideStep, projectRecord } from "../core/earlier-releases.ts";
-import { hostLossOf } from "../core/host-loss.ts";
-import { type Cluster, hostName } from "../core/observe.ts";
+} from "../../services/core/confinement.ts";
+import { summaryOf } from "../../services/core/describe.ts";
+import { decideStep, projectRecord } from "../../services/core/earlier-releases.ts";
+import { type Cluster, hostName } from "../../services/core/observe.ts";
 import {
   assertDeletable,
   assertNamedProject,
@@ -44,7 +38,7 @@ import {
   servicesOf,
   statesIn,
   stillSwitching,
-} from "../core/project-commands.ts";
+} from "../../services/core/project-commands.ts";
 import {
   assertNoneOf,
   projectKinds,
@@ -53,8 +47,8 @@ import {
   type RolloutResult,
   type SwitchRequest,
   type SwitchResult,
-} from "../core/project-operations.ts";
-import { type Draft, type Outcome, planRollout } from "../core/project-plan.ts";
+} from "../../services/core/project-operations.ts";
+import { type Draft, type Outcome, planRollout } from "../../services/core/project-plan.ts";
 import {
   type DeployRecord,
   emptyProject,
@@ -62,25 +56,25 @@ import {
   type ProjectRecord,
   putProject,
   storedProject,
-} from "../core/project-record.ts";
-import {
-  type DeployView,
-  healthOf,
-  type ProjectStatus,
-  type ProjectSummary,
-} from "../core/project-status.ts";
-import type { Version } from "../core/records.ts";
-import { liveReleaseOf } from "../core/releases.ts";
-import { draftWithSecrets, oldSecretsOf } from "../core/secret-values.ts";
-import { latestSpecsOf, settingOf } from "../core/standby.ts";
-import { standbyProblems } from "../core/standby-problems.ts";
-import type { DeployResponse, ServiceSummary } from "../core/views.ts";
-import type { Write } from "../core/writes.ts";
-import { type Controller, freesSpace } from "./controller.ts";
-import type { OperationPorts } from "./deploys.ts";
-import { awaitRecords, beginRollout, operationsOn } from "./project-intents.ts";
-import { currentSecrets } from "./secret-rollouts.ts";
-import { writeOutcome } from "./write-outcome.ts";
+} from "../../services/core/project-record.ts";
+import { liveReleaseOf } from "../../services/core/releases.ts";
+import { draftWithSecrets, oldSecretsOf } from "../../services/core/secret-values.ts";
+import { latestSpecsOf, settingOf } from "../../services/core/standby.ts";
+import { standbyProblems } from "../../services/core/standby-problems.ts";
+import type { DeployResponse, ServiceSummary } from "../../services/core/views.ts";
+import type { Write } from "../../services/core/writes.ts";
+import { type Controller, freesSpace } from "../../services/shell/controller.ts";
+import type { OperationPorts } from "../../services/shell/deploys.ts";
+import { awaitRecords, beginRollout, operationsOn } from "../../services/shell/project-intents.ts";
+import { assertSecretsKept, currentSecrets } from "../../services/shell/secret-rollouts.ts";
+import { writeOutcome } from "../../services/shell/write-outcome.ts";
+import type { ReleaseOrigin } from "../../spec/application.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { volumeId } from "../../spec/volumes.ts";
+import { hostLossOf } from "../core/host-loss.ts";
+import { type DeployView, healthOf, type ProjectStatus, type ProjectSummary } from "../core/status.ts";
 
 export interface RemovalOptions {
   readonly volumes?: boolean;
@@ -439,15 +433,4 @@ function viewOf({ time, cause, user, source, undo }: DeployRecord): DeployView {
     changed: named(({ isNew, isPruned }) => !isNew && !isPruned),
     pruned: named(({ isPruned }) => isPruned),
   };
-}
-
-export async function assertSecretsKept(
-  { spec, secretVersions }: Version,
-  { hasSecret }: OperationPorts,
-): Promise<void> {
-  for (const [secret, version] of Object.entries(secretVersions)) {
-    if (await hasSecret(secret, version)) continue;
-    const problem = `that version of ${spec.name} uses a value of the secret ${secret} that has been deleted`;
-    throw conflict(`${problem}; deploy its file again instead`);
-  }
 }

@@ -20,16 +20,25 @@ import {
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { operationId } from "../../operations/api/schemas.ts";
 import { liveRelease, releaseList } from "../../releases/api/schemas.ts";
+import { serviceErrors } from "../../services/api/errors.ts";
+import { serviceNotes } from "../../services/api/notes.ts";
+import {
+  changed,
+  closed,
+  force,
+  keepSecrets,
+  name,
+  rollbackPreview,
+  serviceSummary,
+} from "../../services/api/schemas.ts";
+import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.ts";
 import { standbyStates } from "../../spec/volumes.ts";
-import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/project-status.ts";
-import type { LeaderAccess } from "../shell/leader-access.ts";
-import { serviceErrors } from "./errors.ts";
-import { serviceNotes } from "./notes.ts";
-import { changed, closed, force, keepSecrets, name, rollbackPreview, serviceSummary } from "./schemas.ts";
+import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/status.ts";
+import type { ProjectCommands } from "../shell/commands.ts";
 
 interface Modules {
-  readonly leader: LeaderAccess;
+  readonly leader: LeaderCommands<ProjectCommands>;
   readonly userOf: (request: FastifyRequest) => string | undefined;
 }
 

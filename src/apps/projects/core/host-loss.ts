@@ -1,13 +1,14 @@
 /** What would happen to a project if one host were lost. */
+
+import { type Cluster, hostName, type Replica, replicasOf } from "../../services/core/observe.ts";
+import type { ServiceState, Version } from "../../services/core/records.ts";
+import { isUp, replicaSetOf } from "../../services/core/replica-set.ts";
+import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { dataMountsOf, isReplicated } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath, isSameName, type Volume, volumeId } from "../../spec/volumes.ts";
-import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
-import type { HostLoss } from "./project-status.ts";
-import type { ServiceState, Version } from "./records.ts";
-import { isUp, replicaSetOf } from "./replica-set.ts";
-import { constraintsOf, trialUnit } from "./template.ts";
+import type { HostLoss } from "./status.ts";
 
 interface Effect {
   readonly outcome: HostLoss["outcome"];

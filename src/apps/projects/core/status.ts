@@ -1,8 +1,8 @@
 /** The bodies of the project routes, and the one rule for a project's health. */
 import type { LiveRelease, ReleaseList } from "../../releases/core/views.ts";
+import type { Source } from "../../services/core/project-record.ts";
+import type { ServiceSummary } from "../../services/core/views.ts";
 import type { StandbyRecord } from "../../spec/volumes.ts";
-import type { Source } from "./project-record.ts";
-import type { ServiceSummary } from "./views.ts";
 
 export interface ProjectHealth {
   /** One word or a short phrase: the status of the service that most needs attention, or else that of the whole project. */

@@ -6,17 +6,17 @@ import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { findRelease, withFailure, withSuccess } from "../../releases/core/release.ts";
 import { releaseTitle } from "../../releases/core/views.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
-import { savedPathOf } from "../../spec/image-data.ts";
-import { ingressFlagOfSecret } from "../../spec/ingress.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
-import { secretNamesOf } from "../../spec/spec.ts";
-import { volumeId } from "../../spec/volumes.ts";
-import type { Catalog } from "../core/catalog.ts";
-import { decideRemove } from "../core/commands.ts";
-import { startsAfter } from "../core/dependencies.ts";
-import { type Cluster, isExiting, stoppingProblem } from "../core/observe.ts";
-import { decideCancelAll, decideSwitch, leftToSwitch, runsOnce, statesIn } from "../core/project-commands.ts";
+import type { Catalog } from "../../services/core/catalog.ts";
+import { decideRemove } from "../../services/core/commands.ts";
+import { startsAfter } from "../../services/core/dependencies.ts";
+import { type Cluster, isExiting, stoppingProblem } from "../../services/core/observe.ts";
+import {
+  decideCancelAll,
+  decideSwitch,
+  leftToSwitch,
+  runsOnce,
+  statesIn,
+} from "../../services/core/project-commands.ts";
 import {
   afterSuccess,
   assertNotDeployedSince,
@@ -28,19 +28,31 @@ import {
   type SwitchRequest,
   type SwitchResult,
   stillRolling,
-} from "../core/project-operations.ts";
-import { prunedForm, prunedIn, prunedKey, putProject, storedProject } from "../core/project-record.ts";
-import { isInProgress, recordKeys } from "../core/records.ts";
-import { releasedServices } from "../core/releases.ts";
-import { savesImageData } from "../core/slots/migration.ts";
-import { healthText, isSettled } from "../core/verdict.ts";
-import type { ServiceStatus } from "../core/views.ts";
-import type { Edit, Write } from "../core/writes.ts";
-import { awaitService } from "./await-service.ts";
-import { type Controller, freesSpace } from "./controller.ts";
-import { DeployContents } from "./deploy-contents.ts";
-import type { OperationPorts } from "./deploys.ts";
-import { writeOutcome } from "./write-outcome.ts";
+} from "../../services/core/project-operations.ts";
+import {
+  prunedForm,
+  prunedIn,
+  prunedKey,
+  putProject,
+  storedProject,
+} from "../../services/core/project-record.ts";
+import { isInProgress, recordKeys } from "../../services/core/records.ts";
+import { releasedServices } from "../../services/core/releases.ts";
+import { savesImageData } from "../../services/core/slots/migration.ts";
+import { healthText, isSettled } from "../../services/core/verdict.ts";
+import type { ServiceStatus } from "../../services/core/views.ts";
+import type { Edit, Write } from "../../services/core/writes.ts";
+import { awaitService } from "../../services/shell/await-service.ts";
+import { type Controller, freesSpace } from "../../services/shell/controller.ts";
+import { DeployContents } from "../../services/shell/deploy-contents.ts";
+import type { OperationPorts } from "../../services/shell/deploys.ts";
+import { writeOutcome } from "../../services/shell/write-outcome.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { savedPathOf } from "../../spec/image-data.ts";
+import { ingressFlagOfSecret } from "../../spec/ingress.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import { secretNamesOf } from "../../spec/spec.ts";
+import { volumeId } from "../../spec/volumes.ts";
 
 type Rollouts = RunningOperation<RolloutRequest, RolloutResult>;
 type Switch = RunningOperation<SwitchRequest, SwitchResult>;
@@ -57,14 +69,11 @@ export class ProjectProcedures {
   readonly #controller: Controller;
   readonly #catalog: Catalog;
   readonly #ports: OperationPorts;
-  /** The queue of the deploys, whose files a removal must not delete. */
-  readonly #queue: SerialQueue;
 
-  constructor(controller: Controller, ports: OperationPorts, queue: SerialQueue) {
+  constructor(controller: Controller, ports: OperationPorts) {
     this.#controller = controller;
     this.#catalog = controller.cluster.catalog;
     this.#ports = ports;
-    this.#queue = queue;
   }
 
   register(): void {
@@ -359,7 +368,7 @@ export class ProjectProcedures {
   #removing(services: readonly string[], operation: RunningOperation, decide: Decide): Promise<void> {
     const write = (): Promise<void> => this.#write(operation, decide);
     if (services.length === 0) return write();
-    return this.#queue.run(() =>
+    return this.#controller.deploys.run(() =>
       new DeployContents(this.#ports.secrets, this.#catalog).pruning(services, write),
     );
   }

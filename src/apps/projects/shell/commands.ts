@@ -1,0 +1,123 @@
+/** The commands on projects, under the names and with the arguments that every release forwards to the leader. */
+import type { Grant } from "../../../api/core/access.ts";
+import type { ClientFailure } from "../../releases/core/views.ts";
+import type { DeployResponse } from "../../services/core/views.ts";
+import type { Controller } from "../../services/shell/controller.ts";
+import { type OperationPorts, userName } from "../../services/shell/deploys.ts";
+import type { LeaderTask } from "../../services/shell/leader-access.ts";
+import { summariesOf } from "../../services/shell/operations.ts";
+import { awaitRecords } from "../../services/shell/project-intents.ts";
+import { readReleaseOrigin } from "../../spec/application.ts";
+import { forbidden } from "../../spec/grant.ts";
+import type { ProjectStatus, ProjectSummary } from "../core/status.ts";
+import { Expiry } from "./expiry.ts";
+import { ProjectProcedures } from "./procedures.ts";
+import { Projects, type RemovalOptions, type RollbackOptions } from "./projects.ts";
+
+/** A deployer may run each of them within its grant. */
+const projectCommandNames = [
+  "projects",
+  "project",
+  "switchProject",
+  "stopProject",
+  "startProject",
+  "removeProject",
+  "rollbackProject",
+  "rollbackProjectWithSecrets",
+  "rollbackRelease",
+  "previewProjectRollback",
+  "recordFailedRelease",
+] as const;
+
+export function projectTask(ports: OperationPorts): LeaderTask<ProjectCommands> {
+  return {
+    name: "services",
+    serviceCommands: projectCommandNames,
+    isNeededAtStart: async () => true,
+    open: (controller) => leadProjects(controller, ports),
+  };
+}
+
+/** Also starts the leader's own work on projects, which ends with the controller. */
+export function leadProjects(controller: Controller, ports: OperationPorts): ProjectCommands {
+  new ProjectProcedures(controller, ports).register();
+  new Expiry(controller, ports).start();
+  return new ProjectCommands(controller, ports);
+}
+
+export class ProjectCommands {
+  readonly #controller: Controller;
+  readonly #ports: OperationPorts;
+  readonly #grant: Grant | undefined;
+  readonly #projects: Projects;
+
+  constructor(controller: Controller, ports: OperationPorts, grant?: Grant) {
+    this.#controller = controller;
+    this.#ports = ports;
+    this.#grant = grant;
+    this.#projects = new Projects(controller, ports, grant);
+  }
+
+  async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
+    const command = projectCommandNames.find((each) => each === operation);
+    if (!command) throw forbidden("this command needs the operator role");
+    const commands = new ProjectCommands(this.#controller, this.#ports, grant);
+    return Reflect.apply(commands[command], commands, args);
+  }
+
+  restricted(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
+    return this.confined(grant, operation, args);
+  }
+
+  async projects(): Promise<{ projects: ProjectSummary[] }> {
+    return {
+      projects: this.#projects.list(await summariesOf(this.#controller, this.#ports.clock, this.#grant)),
+    };
+  }
+
+  async project(name: string): Promise<ProjectStatus> {
+    await awaitRecords(this.#controller);
+    return this.#projects.status(name);
+  }
+
+  switchProject(project: string, stops: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.switch(project, stops, userName(user));
+  }
+
+  stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    return this.#projects.step(project, true, inOrder);
+  }
+
+  startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
+    return this.#projects.step(project, false, inOrder);
+  }
+
+  rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: false }, userName(user));
+  }
+
+  rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: true }, userName(user));
+  }
+
+  rollbackRelease(project: string, options: RollbackOptions, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { ...options, staysAfterFailure: true }, userName(user));
+  }
+
+  recordFailedRelease(
+    project: string,
+    failure: ClientFailure,
+    origin: unknown,
+    user?: unknown,
+  ): Promise<{ number: number }> {
+    return this.#projects.recordFailure(project, failure, readReleaseOrigin(origin ?? {}), userName(user));
+  }
+
+  previewProjectRollback(project: string): Promise<{ oldSecrets: string[] }> {
+    return this.#projects.previewRollback(project);
+  }
+
+  removeProject(project: string, options: RemovalOptions, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.remove(project, options, userName(user));
+  }
+}
