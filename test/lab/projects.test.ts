@@ -1,6 +1,6 @@
 /** Projects on a cluster made by `agent init`: the file and the commands of docs/guide/compose.md. h1 is a server, and h2 a worker. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import process from "node:process";
 import tap, { test } from "tap";
 import { readDrills } from "../support/drill/page.ts";
@@ -91,6 +91,53 @@ test("projects", { skip }, async (t) => {
     await installImages(lab.hosts, ["postgres", "redis", "nginx", "app"]);
     await agent("init");
     t.ok(await run(h2, `agent join ${await run(h1, "agent token create --role worker")}`));
+  });
+
+  const noProxy = !existsSync("/usr/sbin/haproxy") && "needs haproxy";
+  steps.add("the staging guide, and routes that no proxy serves", { skip: noProxy }, async (t) => {
+    const page = readFileSync(new URL("staging.md", guide), "utf8");
+    const inRepository = (line: string) => attempt(h1, `cd /root/site && ${line} 2>&1`);
+    const must = async (line: string) => {
+      const { code, stdout } = await inRepository(line);
+      assert.equal(code, 0, stdout);
+      return stdout;
+    };
+    const commit = (version: string) =>
+      must(
+        `printf 'FROM localhost/app\\nENV VERSION=${version}\\n' >Dockerfile && git add . && git -c user.name=a -c user.email=a@b.test commit -qm ${version}`,
+      );
+    const served = (name: string) => run(h1, `${curl} -k --resolve ${name}:443:${h1.ip} https://${name}/`);
+    const file = /```yaml\n([\s\S]*?)```/.exec(page)[1].replace(":8080", ":8000\n      HealthyFor: 200ms");
+    h1.write("/root/site/compose.yaml", `${file}    stop_grace_period: 0s\n`);
+    h1.write("/root/site/.gitignore", "*.env\n");
+    await must("git init -q");
+    await commit("tested");
+    const lines = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].flatMap(([, block]) =>
+      block.trim().split("\n"),
+    );
+    for (const line of lines) {
+      if (line.startsWith("LOG_LEVEL=")) {
+        await commit("untested");
+        await must("agent deploy -p staging --build");
+      }
+      const output = await must(line);
+      if (!line.includes("agent deploy -p shop") || line.includes("--dry-run")) continue;
+      t.ok(output.trim().split("\n").length <= 12, output);
+      t.match(output, /built by release 1 of staging at \w{7}\n[\s\S]*is live/);
+    }
+    t.match([await served("shop.internal"), await served("staging.internal")], [/^tested /, /^untested /]);
+
+    await agent("machine metadata h1 role=edge");
+    await agent("ingress set --hosts role=edge");
+    await agent("machine metadata h1 role=other");
+    const { code, stdout } = await inRepository("DOMAIN=other.internal agent deploy -p staging");
+    t.match(
+      { code, stdout },
+      { code: 1, stdout: /no host runs a proxy for the route other.internal[\s\S]*release 2 is still live/ },
+    );
+    await agent("ingress set --reset");
+    for (const project of ["shop", "staging"])
+      await agent(`project remove ${project} --volumes --confirm ${project}`);
   });
 
   const deployed = steps.add("one file deploys twice, and each project has its own data", async (t) => {

@@ -4,6 +4,7 @@ import { serveRoutes } from "../../api/serve-routes.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
 import { lazy } from "../../base/lazy.ts";
 import { networkText } from "../../network/core/cni/delegate.ts";
+import { tcpConnect } from "../../network/host/probe/tcp-connect.ts";
 import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
 import type { BalancerOfAgent } from "../balancer/shell/open.ts";
 import type { FetchTool } from "../images/core/tools.ts";
@@ -15,6 +16,7 @@ import { ServiceError } from "../spec/errors.ts";
 import { defaultProxyImage, ingressSettingsIn, unicastAddress } from "../spec/ingress.ts";
 import { openAddress } from "./address/open.ts";
 import { ingressRoutes } from "./api/routes.ts";
+import { connectTimeoutMs } from "./core/reachability.ts";
 import type { SecretRef } from "./core/state.ts";
 import type { HostStatus } from "./core/views.ts";
 import { IngressUnit } from "./host/ingress-unit.ts";
@@ -161,6 +163,8 @@ async function openHost(
     gateway: () => subnet()?.gateway ?? null,
     balancedRevision: () => balancer.report?.revision,
     connected: (addresses) => connectedAmong(addresses, subnet(), clock),
+    connects: async ({ address, port }) =>
+      (await tcpConnect(address, port, connectTimeoutMs, subnet()?.gateway ?? null)) === "open",
     report: (report, isUrgent) => units.describe({ ingress: report }, isUrgent),
   });
   const unwatch = attacher?.onChange(() => ingress.refresh());

@@ -74,6 +74,9 @@ const application = object({
   confirm: line.optional().describe("The project's name, if it exists and gets its first `lifetimeMs`"),
   prune: flag.optional().describe("Removes the `orphans` once the rollout has succeeded"),
   release: origin.optional().describe("Recorded with the project's release"),
+  keepsBuilds: flag
+    .optional()
+    .describe("The `pull` policy `always` does not follow the tags that builds have moved"),
   imagesFrom: line.optional().describe("A project whose deployed images the services get"),
 });
 

@@ -1,9 +1,13 @@
-/** Which ports of its routes a rollout must reach. Hosts probe them, and the leader waits for the results, so both use this rule. */
+/** Which routes and ports a rollout must reach. Hosts probe them, and the leader waits for the results, so both use these rules. */
+import { jsonOrNull } from "../../base/json.ts";
+import { isBlock } from "./proxy-labels.ts";
 import { type Route, routeId } from "./route.ts";
 import type { ServiceSpec } from "./spec.ts";
 
 /** Offered by hosts that report `openPorts` and `refusedPorts`. */
 export const routeCheckFeature = "route-check";
+/** Offered by hosts that report `routeChecks`. */
+export const proxyCheckFeature = "proxy-check";
 
 /** The fields of a stored version that the rule reads. */
 export interface RoutedVersion {
@@ -27,6 +31,43 @@ export function portsToReach(target: RoutedVersion, stable: RoutedVersion | unde
   }
   // The port may belong to another service of the pod, which starts only after this rollout.
   return spec.pod ? [] : [...checkedPorts];
+}
+
+/** The new and changed routes, which a proxy must load and use. */
+export function routesToReach(target: RoutedVersion, stable: RoutedVersion | undefined): Route[] {
+  const before = new Set(stable?.spec.routes?.map((route) => JSON.stringify(route)));
+  if (target.spec.pod && !sharesUnits(target, stable)) return [];
+  return (target.spec.routes ?? []).filter(
+    (route) =>
+      !isBlock(route) &&
+      !before.has(JSON.stringify(route)) &&
+      (!route.port || target.checkedPorts?.includes(route.port)),
+  );
+}
+
+interface StoredState {
+  readonly rollout?: { readonly phase: string };
+  readonly stable?: { readonly version: number } | null;
+  readonly target?: { readonly version: number };
+}
+
+/** Applies a rule to the versions of the service's unfinished rollout. Undefined if it has none. */
+export function ofRollout<Result>(
+  records: ReadonlyMap<string, { readonly value: string }>,
+  service: string,
+  rule: (target: RoutedVersion, stable: RoutedVersion | undefined) => Result,
+): Result | undefined {
+  const read = <Value>(key: string): Value | undefined =>
+    (jsonOrNull(records.get(key)?.value) ?? undefined) as Value | undefined;
+  const state = read<StoredState>(`state/${service}`);
+  if (state?.rollout?.phase !== "rolling" && state?.rollout?.phase !== "paused") return undefined;
+  const target = read<RoutedVersion>(`versions/${service}/${state.target?.version}`);
+  try {
+    return target && rule(target, read(`versions/${service}/${state.stable?.version}`));
+  } catch {
+    // A record that was edited by hand must not stop the agent.
+    return undefined;
+  }
 }
 
 export function sharesUnits(target: RoutedVersion, stable: RoutedVersion | undefined): boolean {

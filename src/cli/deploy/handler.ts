@@ -100,6 +100,8 @@ export async function deployFiles(
     startEmpty: given.flag("start-empty"),
     ...(given.flag("share-hosts") && { sharesHosts: true }),
     ...lifetimeOf(given),
+    ...(!given.flag("pull") &&
+      [...files.sources.values()].some(({ pull }) => pull === "always") && { keepsBuilds: true }),
   };
   const failing =
     (failure: ClientFailure) =>

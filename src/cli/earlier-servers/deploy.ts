@@ -38,8 +38,8 @@ export async function submit(
     if (digests && error.message.includes('unknown field "digests"'))
       return submit(unchecked, client, terminal, simplify);
     const { application, ...plain } = body;
-    if (application?.release && error.detail.at?.field === "application.release") {
-      const { release: _release, ...known } = application;
+    if (application && /^application\.(release|keepsBuilds)$/.test(error.detail.at?.field ?? "")) {
+      const { release: _release, keepsBuilds: _keepsBuilds, ...known } = application;
       return submit({ ...body, application: known }, client, terminal, simplify);
     }
     if (error.detail.at?.field === "application.imagesFrom" && error.message.includes("is not a known field"))

@@ -1,5 +1,6 @@
 /** `agent project releases`. */
 import {
+  buildText,
   type LiveRelease,
   type ReleaseView,
   releaseTitle,
@@ -43,8 +44,8 @@ export function releaseNumber(text: string): number {
 }
 
 /** Such as `14, 3f2a9c1`. */
-export function liveText({ number, commit, changed }: LiveRelease): string {
-  return `${number}${commit ? `, ${shortCommit(commit)}` : ""}${changed.length > 0 ? `, except ${changed.join(", ")}` : ""}`;
+export function liveText({ number, commit, build, changed }: LiveRelease): string {
+  return `${number}${commit ? `, ${shortCommit(commit)}` : ""}${build?.commit ? `, built at ${shortCommit(build.commit)}` : ""}${changed.length > 0 ? `, except ${changed.join(", ")}` : ""}`;
 }
 
 export function releasesText(releases: readonly ReleaseView[]): string {
@@ -54,7 +55,8 @@ export function releasesText(releases: readonly ReleaseView[]): string {
     DEPLOYED: ({ time }) => timeText(time),
     BY: ({ user, cause }) => user ?? (cause === "deploy" ? null : cause),
     COMMIT: ({ commit }) => commit && shortCommit(commit),
-    NOTE: ({ reason, message, commit }) => reason ?? message ?? commit?.subject,
+    NOTE: ({ reason, message, commit, build }) =>
+      reason ?? ([message ?? commit?.subject, build && buildText(build)].filter(Boolean).join("; ") || null),
   });
 }
 

@@ -1,7 +1,7 @@
 /** A project's releases, each with what it changed. */
 import type { JSX } from "preact";
 import type { ProjectStatus } from "../../apps/projects/core/status.ts";
-import { type ReleaseView, shortCommit } from "../../apps/releases/core/views.ts";
+import { buildText, type ReleaseView, shortCommit } from "../../apps/releases/core/views.ts";
 import { localName } from "../../apps/spec/names.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
@@ -38,12 +38,18 @@ export function ReleasesCard({
         columns={[
           {
             title: "Number",
-            cell: ({ number, commit, message }) => (
+            cell: ({ number, commit, message, build }) => (
               <>
                 Release {number}
                 <small>
                   {visible(
-                    [commit && shortCommit(commit), message ?? commit?.subject].filter(Boolean).join(" "),
+                    [
+                      commit && shortCommit(commit),
+                      message ?? commit?.subject,
+                      build && `(${buildText(build)})`,
+                    ]
+                      .filter(Boolean)
+                      .join(" "),
                   )}
                 </small>
               </>

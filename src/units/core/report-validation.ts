@@ -222,7 +222,7 @@ function validBalancer({ revision, busyPorts, problem }: BalancerReport, registr
 }
 
 function validIngress(
-  { revision, requests, connections, problem, rejectedRoutes, traffic }: IngressReport,
+  { revision, requests, connections, problem, rejectedRoutes, traffic, routeChecks }: IngressReport,
   registry: Registry,
 ): IngressReport {
   const addresses = (list: readonly string[]): string[] =>
@@ -237,6 +237,14 @@ function validIngress(
         .map((id) => line(id, reportLimits.url)),
     }),
     ...(traffic && { traffic: validTraffic(traffic) }),
+    ...(routeChecks && {
+      routeChecks: routeChecks.slice(0, reportLimits.trafficEntries).map((each) => ({
+        service: line(each.service, reportLimits.url),
+        version: each.version,
+        isReached: each.isReached === true,
+        ...(each.problem && { problem: line(each.problem, reportLimits.problem) }),
+      })),
+    }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
   };
 }

@@ -63,6 +63,16 @@ export interface IngressReport {
   readonly rejectedRoutes?: readonly string[];
   /** Absent without recent requests, and in older releases. */
   readonly traffic?: TrafficReport;
+  /** From a host that should run a proxy, for each rollout with new or changed routes. */
+  readonly routeChecks?: readonly RouteCheck[];
+}
+
+export interface RouteCheck {
+  readonly service: string;
+  readonly version: number;
+  /** The proxy has loaded the routes, and can connect to a replica of each. */
+  readonly isReached: boolean;
+  readonly problem?: string;
 }
 
 export interface RequestCounts {
@@ -286,6 +296,10 @@ function isIngressReport(report: unknown): boolean {
     isTexts(report.connections) &&
     isTexts(report.rejectedRoutes ?? []) &&
     isTexts([report.problem ?? ""]) &&
+    Array.isArray(report.routeChecks ?? []) &&
+    ((report.routeChecks ?? []) as unknown[]).every(
+      (each) => isObject(each) && isCount(each.version) && isTexts([each.service, each.problem ?? ""]),
+    ) &&
     (report.traffic === undefined || isTrafficReport(report.traffic))
   );
 }

@@ -71,6 +71,8 @@ export class Releases {
   readonly #world = new World();
   readonly #projects = projects.map((name) => new Project(name));
   readonly #builds: Build[] = [];
+  /** By digest, the project and the number of the release that built it. */
+  readonly #builders = new Map<string, string>();
   readonly #random: ReturnType<typeof seededRandom>;
   readonly #root: string;
 
@@ -126,15 +128,20 @@ export class Releases {
     writeFileSync(path, composeText(project.name, file));
     writeFileSync(`${this.#root}/${project.name}/Dockerfile`, "FROM scratch\n");
     const { specs, application } = await readServiceFiles([path], { environment: {}, project: project.name });
-    const pull = Object.fromEntries(builds ? specs.map(({ name }) => [name, "always"]) : []);
+    // As with `pull_policy: always` in the file.
+    const keepsBuilds = !builds && this.transcript.length % 3 === 0;
+    const pull = Object.fromEntries(builds || keepsBuilds ? specs.map(({ name }) => [name, "always"]) : []);
+    const digests = builds ? { [specs[0]!.container!.image]: build.digest } : undefined;
     const origin = random.chance(0.3) ? { message: `step ${this.transcript.length}` } : {};
     const described = {
       release: origin,
       ...application,
       prune: true,
+      ...(keepsBuilds && { keepsBuilds }),
       ...(promotes && { imagesFrom: other.name }),
     };
-    const send = (dryRun: boolean) => this.#world.services.deploy(specs, dryRun, pull, described);
+    const send = (dryRun: boolean) =>
+      this.#world.services.deploy(specs, dryRun, pull, described, undefined, false, digests);
     const preview = await this.#perform(() => send(true));
     const { plan, release, hasFailed } = await this.#perform(() => send(false));
     if (!isDeepStrictEqual(preview.plan, plan))
@@ -145,6 +152,16 @@ export class Releases {
         `a release with a build that is ${build.quality} ${hasFailed ? "failed" : "succeeded"}`,
       );
     project.lastFailed = hasFailed;
+    if (builds) this.#builders.set(build.digest, `${project.name} ${release!.number}`);
+    const builder = this.#builders.get(build.digest)!;
+    if (
+      !builder.startsWith(project.name) &&
+      `${release!.build?.project} ${release!.build?.number}` !== builder
+    )
+      throw new Violation(
+        "origin",
+        `${builder} made the image, but the release names ${JSON.stringify(release!.build)}`,
+      );
     if (hasFailed || release!.number === project.live?.number) return;
     const next = { ...file, build, number: release!.number, state: {}, previous: project.live };
     this.#checkPlan(project, next, plan!);

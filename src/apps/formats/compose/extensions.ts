@@ -29,7 +29,9 @@ export function checkExtensions(node: YamlNode, problems: Problems, path: Path =
 
 function problemOf(key: string, node: YamlNode, path: Path): string | undefined {
   const [, prefix, name = "", suffix] = /^(x[-_. ]*)?([^-_.]*)(?:[-_.](.+))?$/s.exec(key.toLowerCase()) ?? [];
-  const typos = name.length > 8 ? Number.POSITIVE_INFINITY : distance(name, "argosy");
+  // Unit files have [X-Deploy], and the command is `agent`.
+  const isSynonym = prefix !== undefined && !suffix && (name === "deploy" || name === "agent");
+  const typos = isSynonym ? 2 : name.length > 8 ? Number.POSITIVE_INFINITY : distance(name, "argosy");
   // Compose's own `args` is two edits away.
   if (typos > (prefix ? 2 : 1) || (suffix && !prefix)) return undefined;
   const isInPlace = path.length === 0 || (path.length === 2 && /^(services|volumes)$/.test(path[0]!));

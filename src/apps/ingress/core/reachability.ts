@@ -8,6 +8,8 @@ import type { WantedServers } from "./servers.ts";
 import { noRequests, type Tallies } from "./state.ts";
 
 const passesMin = 3;
+/** Time for the kernel to repeat a lost SYN once. */
+export const connectTimeoutMs = 1500;
 
 export class Reachability {
   /** By server name. */

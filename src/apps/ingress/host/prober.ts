@@ -2,15 +2,12 @@
 
 import type { Logger } from "../../../base/ports.ts";
 import { tcpConnect } from "../../../network/host/probe/tcp-connect.ts";
-import type { Reachability } from "../core/reachability.ts";
+import { connectTimeoutMs, type Reachability } from "../core/reachability.ts";
 
 interface ProberModules {
   readonly logger: Logger;
   readonly onChange: () => void;
 }
-
-/** Time for the kernel to repeat a lost SYN once. */
-const timeoutMs = 1500;
 
 export class Prober {
   readonly #reachability: Reachability;
@@ -30,7 +27,7 @@ export class Prober {
     const { logger, onChange } = this.#modules;
     this.#running.add(server);
     const [address, port] = server.split(":");
-    const outcome = await tcpConnect(address!, Number(port), timeoutMs, source);
+    const outcome = await tcpConnect(address!, Number(port), connectTimeoutMs, source);
     const change = this.#reachability.probed(server, outcome === "open");
     this.#running.delete(server);
     if (change === "avoided") logger.warn({ replica: server }, "proxy cannot reach a replica");

@@ -4,15 +4,17 @@ import { isDeepStrictEqual } from "node:util";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
-import type { IngressReport, TrafficReport } from "../../../units/core/report.ts";
+import type { IngressReport, RouteCheck, TrafficReport } from "../../../units/core/report.ts";
 import { reportLimits } from "../../../units/core/report-validation.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { certificatesPrefix, servedCertificates, thumbprintIn } from "../../certificates/core/served.ts";
 import { refreshedImage, toolKey } from "../../images/core/tools.ts";
 import type { Directory, DirectoryChange } from "../../services/shell/directory.ts";
 import { defaultProxyImage, ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
-import { routeId } from "../../spec/route.ts";
-import type { ProxyPort, ProxyState, ResponseTimes } from "../core/state.ts";
+import { type Route, routeId } from "../../spec/route.ts";
+import { ofRollout, routesToReach } from "../../spec/route-check.ts";
+import { checkRoutes } from "../core/route-check.ts";
+import type { ProxyPort, ProxyState, ResponseTimes, Target } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import { hasNewFailure, TrafficLog } from "../core/traffic.ts";
 import type { HostStatus } from "../core/views.ts";
@@ -28,13 +30,17 @@ export interface HostIngressModules {
   readonly balancedRevision: () => number | undefined;
   /** Those of the addresses to which this host has TCP connections, other than the proxy's. */
   readonly connected: (addresses: ReadonlySet<string>) => Promise<readonly string[]>;
+  /** Opens a TCP connection as the proxy would. */
+  readonly connects: (target: Target) => Promise<boolean>;
   readonly report: (report: IngressReport, isUrgent: boolean) => void;
   readonly clock: Clock;
 }
 
-const pollMs = { balancer: 20, requests: 100, connections: 500 } as const;
+const pollMs = { balancer: 20, requests: 100, connections: 500, routes: 100 } as const;
 /** Certificates expire, and metadata and the subnet change, without a change of the records. */
 const refreshMs = 30_000;
+
+type TimerName = "apply" | "check" | "rollouts";
 
 export class HostIngress {
   readonly table: RouteTable;
@@ -44,7 +50,11 @@ export class HostIngress {
   readonly #checks = new SharedRun(() => this.#check());
   /** By address, the withdrawn replicas that may still have connections. */
   readonly #withdrawn = new Map<string, string>();
-  readonly #timers = new Map<"apply" | "check", Timer>();
+  readonly #rolloutChecks = new SharedRun(() => this.#checkRollouts());
+  /** By service, the rollouts that have routes to reach. */
+  readonly #rollouts = new Map<string, { version: number; routes: readonly Route[] }>();
+  readonly #timers = new Map<TimerName, Timer>();
+  #routeChecks: readonly RouteCheck[] = [];
   #certificates: ProxyState["certificates"] | null = null;
   #routesChanged = true;
   /** The proxy has the endpoints of this revision. */
@@ -71,7 +81,9 @@ export class HostIngress {
       const isOwn = (key: string): boolean =>
         key === ingressSettingsKey || key === toolKey("haproxy") || key.startsWith(certificatesPrefix);
       if (everywhere || metadata.size > 0 || [...records].some(isOwn)) this.refresh();
+      this.#noteRollouts(everywhere ? [...view.registry.records.keys(), ...records] : records);
     });
+    this.#noteRollouts(view.registry.records.keys());
     this.refresh();
   }
 
@@ -80,6 +92,7 @@ export class HostIngress {
     this.#certificates = null;
     this.#routesChanged = true;
     void this.#applies.run();
+    this.#noteRollouts([]);
   }
 
   get proxyStatus(): ProxyPort["status"] {
@@ -155,13 +168,13 @@ export class HostIngress {
 
   /** Undefined if it is not known. */
   #desired(): ProxyState | null | undefined {
-    const { view, metadata, gateway, clock } = this.#modules;
+    const { view, gateway, clock } = this.#modules;
     const { registry } = view;
     const { routes } = this.table;
     const settings = ingressSettingsIn(registry.records);
     if (routes.length === 0) return null;
     if (!settings) return undefined;
-    if (!runsProxy(settings, registry.metadataOf({ id: this.#machine, metadata: metadata() }))) return null;
+    if (!this.#runsProxy()) return null;
     this.#certificates ??= servedCertificates(registry.records, this.table.secureHosts, clock.wallMs());
     const thumbprint = thumbprintIn(registry.records);
     const refreshedAt =
@@ -194,6 +207,45 @@ export class HostIngress {
     if (next.requests.length + next.connections.length > 0) again(pollMs.requests);
   }
 
+  #noteRollouts(keys: Iterable<string>): void {
+    for (const key of keys) {
+      if (!key.startsWith("state/")) continue;
+      const service = key.slice("state/".length);
+      const rollout = ofRollout(this.#modules.view.registry.records, service, (target, stable) => ({
+        version: target.version,
+        routes: routesToReach(target, stable),
+      }));
+      if (rollout?.routes.length) this.#rollouts.set(service, rollout);
+      else this.#rollouts.delete(service);
+    }
+    if (this.#rollouts.size + this.#routeChecks.length > 0) void this.#rolloutChecks.run();
+  }
+
+  /** A rollout that has been reached is not checked again. */
+  async #checkRollouts(): Promise<void> {
+    const { proxy, directory, connects } = this.#modules;
+    const isApplied = this.#revision === directory.revision;
+    const proxyNow = { served: isApplied ? this.table.routes : [], status: proxy.status };
+    const rollouts = this.#runsProxy() ? [...this.#rollouts] : [];
+    this.#routeChecks = await Promise.all(
+      rollouts.map(async ([service, { version, routes }]) => {
+        const last = this.#routeChecks.find((each) => each.service === service && each.version === version);
+        if (last?.isReached || (last && !isApplied)) return last;
+        return { service, version, ...(await checkRoutes(routes, proxyNow, connects)) };
+      }),
+    );
+    if (this.#report) this.#send(this.#report);
+    if (this.#routeChecks.some(({ isReached }) => !isReached))
+      this.#after("rollouts", pollMs.routes, () => void this.#rolloutChecks.run());
+  }
+
+  #runsProxy(): boolean {
+    const { view, metadata } = this.#modules;
+    const settings = ingressSettingsIn(view.registry.records);
+    const all = view.registry.metadataOf({ id: this.#machine, metadata: metadata() });
+    return Boolean(settings) && runsProxy(settings!, all);
+  }
+
   #send({ revision, requests, connections }: IngressReport, isUrgent = true): void {
     const { problem, routeProblems } = this.#modules.proxy.status;
     const rejectedRoutes = [...routeProblems.keys()].slice(0, reportLimits.trafficEntries);
@@ -204,12 +256,13 @@ export class HostIngress {
       ...(problem && { problem }),
       ...(rejectedRoutes.length > 0 && { rejectedRoutes }),
       ...(this.#traffic && { traffic: this.#traffic }),
+      ...(this.#routeChecks.length > 0 && { routeChecks: this.#routeChecks }),
     };
     if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) this.#modules.report(next, isUrgent);
     this.#report = next;
   }
 
-  #after(name: "apply" | "check", ms: number, work: () => void): void {
+  #after(name: TimerName, ms: number, work: () => void): void {
     const { clock } = this.#modules;
     this.#timers.get(name)?.cancel();
     if (!this.#isClosed) this.#timers.set(name, clock.at(Instant(clock.now() + ms), work));

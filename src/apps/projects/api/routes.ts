@@ -36,9 +36,11 @@ import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.
 import { standbyStates } from "../../spec/volumes.ts";
 import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/status.ts";
 import type { ProjectCommands } from "../shell/commands.ts";
+import type { RollbackClients } from "./earlier-clients.ts";
 
 interface Modules {
   readonly leader: LeaderCommands<ProjectCommands>;
+  readonly clients: RollbackClients;
   readonly userOf: (request: FastifyRequest) => string | undefined;
 }
 
@@ -155,20 +157,25 @@ export const projectRoutes = {
       ...reading,
       response: rollbackPreview,
       errors: changing.errors,
-      handle: ({ params }, { leader }) => leader.call("previewProjectRollback", params.name),
+      handle(request, { leader, clients, userOf }) {
+        clients.notePreview(userOf(request), request.params.name);
+        return leader.call("previewProjectRollback", request.params.name);
+      },
     }),
     route("POST /argosy/v1/projects/:name/rollback", {
       summary: "Cancel a project's rollouts, or undo its last deploy",
       ...changing,
       body: closed({ force, keepSecrets }, {}),
       event: ({ params }) => ({ project: params.name, message: "project rolled back" }),
-      handle: (request, { leader, userOf }) =>
-        leader.call(
-          request.body.keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject",
-          request.params.name,
-          request.body.force === true,
-          userOf(request),
-        ),
+      handle(request, { leader, clients, userOf }) {
+        const { name: project } = request.params;
+        const { force = false, keepSecrets } = request.body;
+        const user = userOf(request);
+        const client = clients.takeRollback(request, user, project);
+        return keepSecrets
+          ? leader.call("rollbackProjectWithSecrets", project, force, user)
+          : leader.call("rollbackProject", project, force, user, client === "0.4.0");
+      },
     }),
     route("POST /argosy/v1/projects/:name/releases/rollback", {
       summary: "Cancel a project's rollouts, or return to an earlier release",
@@ -179,7 +186,8 @@ export const projectRoutes = {
       body: closed({ to: optional(integer(13, "The number of a release")), force, keepSecrets }, {}),
       event: ({ params }, { changes }) =>
         changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
-      handle(request, { leader, userOf }) {
+      handle(request, { leader, clients, userOf }) {
+        clients.takeRollback(request, userOf(request), request.params.name);
         const { to, force = false, keepSecrets = false } = request.body;
         return leader.call(
           "rollbackRelease",

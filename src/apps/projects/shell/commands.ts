@@ -92,8 +92,13 @@ export class ProjectCommands {
     return this.#projects.step(project, false, inOrder);
   }
 
-  rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { force, keepsSecrets: false }, userName(user));
+  rollbackProject(
+    project: string,
+    force: boolean,
+    user?: unknown,
+    undoesLastChange = false,
+  ): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: false, undoesLastChange }, userName(user));
   }
 
   rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {

@@ -4,7 +4,7 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { findRelease, withFailure, withSuccess } from "../../releases/core/release.ts";
+import { findRelease, withBuildOrigins, withFailure, withSuccess } from "../../releases/core/release.ts";
 import { releaseTitle } from "../../releases/core/views.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { decideRemove } from "../../services/core/commands.ts";
@@ -118,10 +118,9 @@ export class ProjectProcedures {
     const release = findRelease(record, request.release);
     if (release && kind === "deploy")
       record = withSuccess(record, release.number, {
-        services: releasedServices(
-          project,
-          { targets: request.targets, pruned: result.pruning },
-          this.#catalog,
+        services: withBuildOrigins(
+          releasedServices(project, { targets: request.targets, pruned: result.pruning }, this.#catalog),
+          [release, ...record.releases!],
         ),
         deploy: record.deploys[0]?.id,
       });

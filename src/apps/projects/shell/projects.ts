@@ -24,7 +24,7 @@ import {
   assertUnprotected,
 } from "../../services/core/confinement.ts";
 import { summaryOf } from "../../services/core/describe.ts";
-import { decideStep, projectRecord } from "../../services/core/earlier-releases.ts";
+import { beforeLastChange, decideStep, projectRecord } from "../../services/core/earlier-releases.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import {
   assertDeletable,
@@ -90,6 +90,8 @@ export interface RollbackOptions {
   readonly to?: number | undefined;
   /** Clients before 0.6.0 expect a rollback to go back even right after a failed release. */
   readonly staysAfterFailure?: boolean;
+  /** For a client of release 0.4.0. */
+  readonly undoesLastChange?: boolean;
 }
 
 export class Projects {
@@ -177,7 +179,7 @@ export class Projects {
 
   async rollback(
     project: string,
-    { force, keepsSecrets, to, staysAfterFailure }: RollbackOptions,
+    { force, keepsSecrets, to, staysAfterFailure, undoesLastChange }: RollbackOptions,
     user: string | undefined,
   ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
@@ -189,7 +191,7 @@ export class Projects {
       const note = staysAfterFailure && failureNote(project, this.#recordOf(project));
       if (note) return { changes, notes: [note] };
     }
-    const earlier = this.#earlier(project, to).drafts;
+    const earlier = this.#earlier(project, to, undoesLastChange).drafts;
     const current = await currentSecrets(
       earlier.map(({ version }) => version),
       this.#ports,
@@ -203,7 +205,7 @@ export class Projects {
           ({ result }) => !(result as Partial<RolloutResult>).isRecorded,
         ),
       );
-      const { wayBack, drafts, orphans, notes } = this.#earlier(project, to);
+      const { wayBack, drafts, orphans, notes } = this.#earlier(project, to, undoesLastChange);
       const claims = claimTableOf(cluster.catalog);
       for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, claims);
       for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
@@ -240,12 +242,13 @@ export class Projects {
     };
   }
 
-  #earlier(project: string, to?: number): EarlierProject & { wayBack: WayBack } {
+  #earlier(project: string, to?: number, undoesLastChange = false): EarlierProject & { wayBack: WayBack } {
     const { cluster } = this.#controller;
     const record = this.#recordOf(project);
     const present = servicesOf(project, cluster.catalog).map(({ name }) => name);
     const wayBack =
-      to === undefined ? beforeLastDeploy(project, record) : toRelease(project, to, record, present);
+      (undoesLastChange && beforeLastChange(project, record, cluster)) ||
+      (to === undefined ? beforeLastDeploy(project, record) : toRelease(project, to, record, present));
     return { ...earlierProject(wayBack, record, cluster), wayBack };
   }
 

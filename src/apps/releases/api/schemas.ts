@@ -13,17 +13,16 @@ import {
   view,
 } from "../../../api/openapi/schema.ts";
 import { type PlanItem, planKinds } from "../core/plan.ts";
-import type { ReleasedService } from "../core/release.ts";
+import type { BuildOrigin, ReleasedService } from "../core/release.ts";
 import { type LiveRelease, type ReleaseTarget, type ReleaseView, releaseStates } from "../core/views.ts";
 
 const service = text("web.shop");
 const number = integer(14, "The number of the release");
-const origin = {
-  commit: optional(
-    object({ id: text("3f2a9c1".padEnd(40, "0")), subject: text("Add invoices"), isDirty: flag(false) }),
-  ),
-  message: optional(text("Spring sale")),
-};
+const commit = optional(
+  object({ id: text("3f2a9c1".padEnd(40, "0")), subject: text("Add invoices"), isDirty: flag(false) }),
+);
+const build = optional(view<BuildOrigin>("BuildOrigin", { project: text("staging"), number, commit }));
+const origin = { commit, message: optional(text("Spring sale")), build };
 
 export const plan = list(
   view<PlanItem>("PlanItem", {
@@ -56,6 +55,7 @@ const releasedService = view<ReleasedService>("ReleasedService", {
   runsOnce: optional(choice(true)),
   image: optional(text("localhost/shop-web:latest")),
   digest: optional(text(`sha256:${"0".repeat(64)}`)),
+  builtBy: build,
 });
 
 export const releaseList = {

@@ -6,6 +6,13 @@ import type { PlanItem } from "./plan.ts";
 /** Every host holds the record, so the oldest releases go once it is large. */
 export const releaseLimits = { count: 20, bytes: 64 * 1024, planItems: 50, reasonLength: 400 } as const;
 
+/** The release whose `--build` made an image. */
+export interface BuildOrigin {
+  readonly commit?: ReleaseOrigin["commit"] | undefined;
+  readonly project: string;
+  readonly number: number;
+}
+
 export interface ReleasedService {
   readonly name: string;
   readonly version: number;
@@ -17,9 +24,15 @@ export interface ReleasedService {
   readonly image?: string | undefined;
   /** Absent if each host looks up the name itself. */
   readonly digest?: string | undefined;
+  readonly builtBy?: BuildOrigin | undefined;
 }
 
-export interface Release extends ReleaseOrigin {
+export interface Origin extends ReleaseOrigin {
+  /** Set if it runs a build of another project or commit. */
+  readonly build?: BuildOrigin | undefined;
+}
+
+export interface Release extends Origin {
   readonly number: number;
   readonly time: number;
   /** `deploy` or `auto-update`. */
@@ -56,8 +69,33 @@ export function withValidReleases<History extends ReleaseHistory>(history: Histo
   return Array.isArray(releases) && releases.every(isValid) ? history : { ...history, releases: undefined };
 }
 
-export function originOf({ commit, message }: ReleaseOrigin): ReleaseOrigin {
-  return { ...(commit && { commit }), ...(message !== undefined && { message }) };
+export function originOf({ commit, message, build }: Origin): Origin {
+  return { ...(commit && { commit }), ...(message !== undefined && { message }), ...(build && { build }) };
+}
+
+/** Gives each service the origin of its image: `own` for the digests in `built`, or else what the first of `earlier` with that image says. */
+export function withBuildOrigins(
+  services: readonly ReleasedService[],
+  earlier: readonly Release[],
+  { built, own }: { readonly built?: readonly string[] | undefined; readonly own?: BuildOrigin } = {},
+): ReleasedService[] {
+  const known = earlier.flatMap((release) => release.services.filter(({ builtBy }) => builtBy));
+  return services.map((service) => ({
+    ...service,
+    builtBy: built?.includes(service.digest ?? "")
+      ? own
+      : known.find(({ digest }) => digest === service.digest)?.builtBy,
+  }));
+}
+
+export function foreignBuild(
+  services: readonly ReleasedService[],
+  own: BuildOrigin,
+): BuildOrigin | undefined {
+  const isForeign = ({ project, number, commit }: BuildOrigin): boolean =>
+    project !== own.project ||
+    (number !== own.number && (commit?.id !== own.commit?.id || commit?.isDirty === true));
+  return services.flatMap(({ builtBy }) => builtBy ?? []).find(isForeign);
 }
 
 export function findRelease({ releases }: ReleaseHistory, number: number | undefined): Release | undefined {
@@ -79,13 +117,14 @@ export function lastFailure({ failed, latest }: ReleaseHistory): number | undefi
 }
 
 /** A deploy that changes nothing is a release only if the record would otherwise be wrong about it. */
-export function repeatsLive(history: ReleaseHistory, { commit, message }: ReleaseOrigin): boolean {
+export function repeatsLive(history: ReleaseHistory, { commit, message, build }: Origin): boolean {
   const [newest] = history.releases ?? [];
   return (
     newest !== undefined &&
     newest.number === liveNumber(history) &&
     newest.commit?.id === commit?.id &&
     newest.commit?.isDirty === commit?.isDirty &&
+    (newest.build === undefined || build !== undefined) &&
     (message === undefined || newest.message === message)
   );
 }

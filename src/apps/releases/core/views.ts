@@ -1,6 +1,13 @@
 /** Releases as the HTTP API returns them, and in the words of the command line, the events and the dashboard. */
 import type { ReleaseOrigin } from "../../spec/application.ts";
-import { lastFailure, liveNumber, type Release, type ReleaseHistory } from "./release.ts";
+import {
+  type BuildOrigin,
+  lastFailure,
+  liveNumber,
+  type Origin,
+  type Release,
+  type ReleaseHistory,
+} from "./release.ts";
 
 export const releaseStates = ["live", "running", "succeeded", "failed", "unknown"] as const;
 
@@ -9,7 +16,7 @@ export interface ReleaseView extends Omit<Release, "result" | "deploy"> {
   readonly state: (typeof releaseStates)[number];
 }
 
-export interface LiveRelease extends Pick<Release, "number" | "time" | "commit" | "message"> {
+export interface LiveRelease extends Pick<Release, "number" | "time" | "commit" | "message" | "build"> {
   /** The services that a command on a single service has since removed, or given another deployed version. */
   readonly changed: readonly string[];
 }
@@ -22,7 +29,7 @@ export interface ReleaseList {
 }
 
 /** In the response to a deploy or a rollback: the release that it makes live. */
-export interface ReleaseTarget extends ReleaseOrigin {
+export interface ReleaseTarget extends Origin {
   readonly project: string;
   readonly number: number;
 }
@@ -53,17 +60,24 @@ export function shortCommit({ id, isDirty }: NonNullable<ReleaseOrigin["commit"]
   return id.slice(0, 7) + (isDirty ? "-dirty" : "");
 }
 
+/** Such as `built by release 9 of staging at 3f2a9c1`. */
+export function buildText({ project, number, commit }: BuildOrigin): string {
+  return `built by release ${number} of ${project}${commit ? ` at ${shortCommit(commit)}` : ""}`;
+}
+
 /** Such as `release 14, commit 3f2a9c1 "Add invoices"`. */
 export function releaseTitle({
   number,
   commit,
   message,
-}: ReleaseOrigin & { readonly number: number }): string {
+  build,
+}: Origin & { readonly number: number }): string {
   const text = message ?? commit?.subject;
   return [
     `release ${number}`,
     commit ? `, commit ${commit.id.slice(0, 7)}` : "",
     commit?.isDirty ? " (with uncommitted changes)" : "",
     text ? ` "${text}"` : "",
+    build ? `, ${buildText(build)}` : "",
   ].join("");
 }

@@ -1,18 +1,11 @@
 /** Which ports a host probes for a rollout, and which ones a replica listens on. */
 import ipaddr from "ipaddr.js";
-import { jsonOrNull } from "../../../base/json.ts";
-import { portsToReach, type RoutedVersion } from "../../spec/route-check.ts";
+import { ofRollout, portsToReach } from "../../spec/route-check.ts";
 import type { ClusterView } from "./volume-gate.ts";
 
 const listenersMax = 8;
 /** TCP_LISTEN in include/net/tcp_states.h. */
 const listenState = "0A";
-
-interface StoredState {
-  readonly rollout?: { readonly phase: string };
-  readonly stable?: { readonly version: number } | null;
-  readonly target?: { readonly version: number };
-}
 
 /** The ports are not in the unit, because a change of routes replaces no replica. `version` is that of the unit. */
 export function probedPorts(
@@ -20,18 +13,10 @@ export function probedPorts(
   service: string,
   version: number,
 ): number[] {
-  const read = <Value>(key: string): Value | undefined =>
-    (jsonOrNull(records.get(key)?.value) ?? undefined) as Value | undefined;
-  const state = read<StoredState>(`state/${service}`);
-  if (state?.rollout?.phase !== "rolling" && state?.rollout?.phase !== "paused") return [];
-  const target = read<RoutedVersion>(`versions/${service}/${state.target?.version}`);
-  if (!target || (target.unitsOf ?? target.version) !== version) return [];
-  try {
-    return portsToReach(target, read(`versions/${service}/${state.stable?.version}`));
-  } catch {
-    // A record that was edited by hand must not stop the agent.
-    return [];
-  }
+  const ports = ofRollout(records, service, (target, stable) =>
+    (target.unitsOf ?? target.version) === version ? portsToReach(target, stable) : [],
+  );
+  return ports ?? [];
 }
 
 /** From the text of /proc/net/tcp and tcp6 (proc_net(5)). A loopback address is named, as in `127.0.0.1:3000`. */

@@ -12,7 +12,7 @@ import { type HostOffer, type MissingFeature, settingFeature } from "../../../un
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { addressFormat } from "../../spec/ingress.ts";
 import { oneOffFeature, operationsFeature } from "../../spec/replica-unit.ts";
-import { routeCheckFeature } from "../../spec/route-check.ts";
+import { proxyCheckFeature, routeCheckFeature } from "../../spec/route-check.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { poolFeature } from "../../spec/standby.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
@@ -101,6 +101,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
       operationsFeature,
       checksFeature,
       routeCheckFeature,
+      proxyCheckFeature,
       architectureFeature(hostArchitecture),
     ],
   };

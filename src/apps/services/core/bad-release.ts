@@ -145,6 +145,8 @@ export function failingReason(state: ServiceState, cluster: Cluster): string | n
     recorded?.[unit] !== undefined &&
     (health === "pending" ||
       (health === "starting" && report?.active === "active" && !setsStartPeriod(version)));
+  const refusing = current.find((each) => isHealthy(each) && each.report?.refusedPorts);
+  if (refusing) return `${refusing.name} refuses connections on port ${refusing.report!.refusedPorts}`;
   const failing = current.find(
     (each) => each.health === "unhealthy" || rejectsCheck(each, 400) || isOverdue(each),
   );

@@ -6,6 +6,7 @@ import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import { assertDeployAllowed } from "./confinement.ts";
+import type { ImageLookup } from "./image-choice.ts";
 import { withLabelRoutes } from "./label-routes.ts";
 import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
 import type { Cluster } from "./observe.ts";
@@ -53,6 +54,23 @@ export function checkDeploy(
   // With `never`, each host would run its own image of that name.
   const policies = Object.entries(command.pull ?? {}).filter(([, policy]) => !grant || policy !== "never");
   return { ...command, specs, application, pull: new Map(policies) };
+}
+
+/** By service. A promotion follows its source, and a policy in the file does not follow the build of another deploy. */
+export function pullPolicies(
+  { specs, application, pull, digests = {} }: CheckedDeploy,
+  images: ReadonlyMap<string, ImageLookup>,
+  promoted: ReadonlyMap<string, unknown>,
+): Map<string, PullPolicy> {
+  const policies = new Map(pull);
+  for (const { name, container } of specs) {
+    const lookup = images.get(name);
+    const isEarlierBuild =
+      lookup?.type === "found" && lookup.isBuild && !Object.hasOwn(digests, container!.image);
+    if (promoted.has(name)) policies.set(name, "always");
+    else if (application?.keepsBuilds && isEarlierBuild && pull.get(name) === "always") policies.delete(name);
+  }
+  return policies;
 }
 
 /** Throws ServiceError. */

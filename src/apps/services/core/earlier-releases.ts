@@ -1,7 +1,7 @@
 /** What only the leaders and clients of releases before 0.5.0 make necessary. Those keep no record of a project. */
 
 import type { Operation } from "../../operations/core/records.ts";
-import type { Undo } from "../../releases/core/rollback.ts";
+import type { Undo, WayBack } from "../../releases/core/rollback.ts";
 import type { Catalog } from "./catalog.ts";
 import { dependsOn } from "./dependencies.ts";
 import type { Cluster } from "./observe.ts";
@@ -60,6 +60,34 @@ function undoToPrevious(state: ServiceState, catalog: Catalog): Undo | [] {
     version: { version, createdAt },
     ...(!isCounted && { replicas: spec.replicas }),
   };
+}
+
+/**
+ * What a rollback means to a client of release 0.4.0: the last change is undone, so a second rollback undoes the first. Undefined if that
+ * change is the last deploy, where all releases agree.
+ */
+export function beforeLastChange(
+  project: string,
+  record: ProjectRecord,
+  { catalog }: Cluster,
+): WayBack | undefined {
+  const deployed = statesIn(project, catalog).filter((state) => countOf(state) !== 0);
+  const last = Math.max(...deployed.map(({ changedBy }) => Number(changedBy ?? 0)));
+  const undo = deployed.flatMap((state) =>
+    Number(state.changedBy) === last ? undoToPrevious(state, catalog) : [],
+  );
+  if (undo.length === 0 || last === record.deploys[0]?.id) return undefined;
+  const timeOf = (name: string): number | undefined =>
+    (
+      undo.find((each) => each.name === name)?.version ??
+      catalog.version(name, catalog.state(name)?.stable?.version)
+    )?.createdAt;
+  const release = record.releases?.find(
+    ({ result, services }) =>
+      result === "succeeded" &&
+      services.every(({ name, createdAt, runsOnce }) => runsOnce || timeOf(name) === createdAt),
+  );
+  return { release: release?.number, undoes: [], undo };
 }
 
 /** One request of a client that stops or starts a project step by step. Services that depend on each other in a cycle go at once. */

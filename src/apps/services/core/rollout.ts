@@ -37,7 +37,7 @@ import {
 } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { awaitedMember, siblingsOf } from "./replica-set.ts";
-import { unreachedReplicas } from "./route-check.ts";
+import { proxyVerdict, unreachedReplicas } from "./route-check.ts";
 import { isOnHeldHost, movesInTurn, recordChangedSharing, recordUse } from "./slots/controller.ts";
 import { handoverReason } from "./slots/handover.ts";
 import { migrate, recordsSlots } from "./slots/migration.ts";
@@ -82,7 +82,8 @@ function planReplicas(plan: Plan): void {
     migrate(plan, version?.spec);
     recordUse(plan, version?.spec);
   }
-  if (plan.isEmpty && state.rollout.phase === "rolling" && changesOnlyRoutes(plan)) succeed(plan);
+  if (plan.isEmpty && state.rollout.phase === "rolling" && changesOnlyRoutes(plan))
+    awaitProxy(plan, version!);
   if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
   if (plan.isEmpty) stopForOthers(plan);
   if (plan.isEmpty && version) planDrains(plan, version);
@@ -280,12 +281,20 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
   }
 }
 
-function awaitPrimary(plan: Plan, { spec }: Version): void {
+function awaitPrimary(plan: Plan, version: Version): void {
+  const { spec } = version;
   const { name, rollout } = plan.state;
   const fault = rollout.needsPrimary && primaryFault(name, plan.replicas, plan.cluster);
-  if (!fault) succeed(plan);
+  if (!fault) awaitProxy(plan, version);
   else if (plan.hasLasted("election", rollout.id, Math.min(electionMs, spec.rollout.deadlineMs)))
     fail(plan, { reason: `${name} ${fault.text}`, unit: null }, spec.rollout.onFailure === "pause");
+}
+
+function awaitProxy(plan: Plan, version: Version): void {
+  const verdict = proxyVerdict(plan, version, isPastDeadline(plan, version));
+  if (verdict === "reached") succeed(plan);
+  else if (verdict !== "waiting")
+    fail(plan, { ...verdict, unit: null }, version.spec.rollout.onFailure === "pause");
 }
 
 /** A rollback ends even if the old version is not healthy either. Replicas keep converging afterwards. */

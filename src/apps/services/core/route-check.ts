@@ -1,13 +1,58 @@
 /** Applies the hosts' probes of route ports: a port gets requests, and its rollout succeeds, only after it has accepted a connection. */
+import { isGone } from "../../../units/core/host-state.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { type Route, routeId } from "../../spec/route.ts";
-import { portsToReach, routeCheckFeature, sharesUnits } from "../../spec/route-check.ts";
+import {
+  portsToReach,
+  proxyCheckFeature,
+  routeCheckFeature,
+  routesToReach,
+  sharesUnits,
+} from "../../spec/route-check.ts";
 import { isHealthy, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Rollout, Version } from "./records.ts";
 
 /** How long a port may refuse connections, by how likely it is that the program still opens it. */
 const refusedMs = { running: 5000, misplaced: 10_000, healthy: 30_000 } as const;
+/** A proxy repeats a failed reload or pull within this time. */
+const proxyProblemMs = 30_000;
+const proxyPollMs = 100;
+
+/** One proxy is enough, because a host with a broken one must not block all releases. `waiting` ends at the deadline. */
+export function proxyVerdict(
+  plan: Plan,
+  version: Version,
+  isLate: boolean,
+): "reached" | "waiting" | { readonly reason: string } {
+  const { name, rollout } = plan.state;
+  const [route] = routesToReach(version, stableOf(plan));
+  const hosts = [...plan.cluster.table.machines]
+    .filter(([id]) => !isGone(id, plan.cluster))
+    .map(([, { report }]) => report.machine);
+  const serves = plan.replicas.some(
+    (each) => isHealthy(each) && (!version.spec.primary || each.report?.primary),
+  );
+  // A host of an earlier release may run the only proxy.
+  if (!route || !serves || hosts.some(({ offer }) => !offer?.features.includes(proxyCheckFeature)))
+    return "reached";
+  const checks = hosts.flatMap(({ name: host, ingress }) => {
+    const check = ingress?.routeChecks?.find(
+      (each) => each.service === name && each.version === version.version,
+    );
+    return check ? { host, ...check } : [];
+  });
+  if (checks.some(({ isReached }) => isReached)) return "reached";
+  plan.wakeIn(proxyPollMs);
+  const isDue = checks.every(({ problem }) => problem) && plan.hasLasted("proxy", rollout.id, proxyProblemMs);
+  if (!isDue && !isLate) return "waiting";
+  const check = checks.find(({ problem }) => problem) ?? checks[0];
+  if (!check)
+    return { reason: `no host runs a proxy for the route ${routeId(route)}; see agent ingress status` };
+  return {
+    reason: `the proxy on ${check.host} ${check.problem ?? `has not loaded the route ${routeId(route)}; see agent ingress status`}`,
+  };
+}
 
 /** The replicas of `version` that the rollout waits for. */
 export function unreachedReplicas(plan: Plan, version: Version): Replica[] {

@@ -16,7 +16,13 @@ import type { Volume } from "../../spec/volumes.ts";
 import { assertDiskWithinBudget } from "../core/budget.ts";
 import { confineDeploy, pullsFrom } from "../core/confinement.ts";
 import { boundSpecs, type DeployFacts, decideDeploy } from "../core/deploy.ts";
-import { type CheckedDeploy, checkDeploy, completeDeploy, type DeployCommand } from "../core/deploy-steps.ts";
+import {
+  type CheckedDeploy,
+  checkDeploy,
+  completeDeploy,
+  type DeployCommand,
+  pullPolicies,
+} from "../core/deploy-steps.ts";
 import { checkForExternalEtcd } from "../core/external-etcd.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import type { Cluster } from "../core/observe.ts";
@@ -91,7 +97,7 @@ function isDeploy({ cause }: Intent): boolean {
 }
 
 /** What a command says about its specs. */
-type Intent = Omit<DeployFacts, keyof GatheredFacts> & Pick<RolloutIntent, "lifetime" | "project">;
+type Intent = Omit<DeployFacts, keyof GatheredFacts> & Pick<RolloutIntent, "lifetime" | "project" | "built">;
 type GatheredFacts = Pick<
   DeployFacts,
   "grant" | "secretVersions" | "hasOverlay" | "lacksClusterKey" | "paths" | "agentPorts" | "serverNames"
@@ -125,10 +131,19 @@ export class Deploys {
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     const promoted = this.#promotedPins(request);
     const images = await this.#lookUpImages(request, promoted);
-    const pull = new Map([...request.pull, ...[...promoted.keys()].map((name) => [name, "always"] as const)]);
+    const pull = pullPolicies(request, images, promoted);
     await this.#measureForBudget();
     await awaitRecords(this.#controller);
-    const intent = { cause: "deploy", user, skipsDownMembers: request.force === true, dryRun, pull, images };
+    const built = Object.values(request.digests ?? {});
+    const intent = {
+      cause: "deploy",
+      built,
+      user,
+      skipsDownMembers: request.force === true,
+      dryRun,
+      pull,
+      images,
+    };
     if (application) return this.#controller.deploys.run(() => this.#deployFiles(specs, application, intent));
     const notes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(specs, pull) : [];
     const withStandby: SpecsOf = ({ catalog }) =>

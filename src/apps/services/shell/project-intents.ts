@@ -3,15 +3,18 @@ import type { Grant } from "../../../api/core/access.ts";
 import type { Operation, OperationKind } from "../../operations/core/records.ts";
 import {
   findRelease,
+  foreignBuild,
   liveNumber,
   nextNumber,
   originOf,
   repeatsLive,
+  withBuildOrigins,
   withLive,
   withRelease,
 } from "../../releases/core/release.ts";
 import type { WayBack } from "../../releases/core/rollback.ts";
 import type { Application } from "../../spec/application.ts";
+import { hasProject } from "../../spec/grant.ts";
 import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
 import { projectRecord } from "../core/earlier-releases.ts";
 import { statesIn } from "../core/project-commands.ts";
@@ -29,8 +32,10 @@ import {
   countOf,
   type Lifetime,
   type ProjectRecord,
+  projectKey,
   putProject,
   type Source,
+  storedProject,
   undoOf,
 } from "../core/project-record.ts";
 import { isInProgress } from "../core/records.ts";
@@ -51,6 +56,8 @@ export interface RolloutIntent {
   readonly lifetime?: Lifetime | undefined;
   /** Of a rollback, or of a deploy that selects no service. */
   readonly project?: string | undefined;
+  /** The digests that the client has just built. */
+  readonly built?: readonly string[];
   /** For a rollback. */
   readonly wayBack?: WayBack;
 }
@@ -168,12 +175,17 @@ export function beginRollout(
     return save(record, begin({ adds, undoes: undoes[0], undoesAll: undoes, release }), release);
   }
   if (application?.keepsCount) return save(record, isIdle ? undefined : begin({}), undefined);
-  const origin = application?.release ?? {};
   const number = nextNumber(record);
-  const release = {
-    ...{ number, time: cluster.wallMs, cause: intent.cause, user, ...origin, plan: outcome.plan ?? [] },
-    services: releasedServices(project, { targets, edits: outcome.edits, pruned: pruning }, cluster.catalog),
-  };
+  const own = { project, number, commit: application?.release?.commit };
+  const others = cluster.catalog.namesUnder(projectKey("")).filter((name) => hasProject(grant, name));
+  const services = withBuildOrigins(
+    releasedServices(project, { targets, edits: outcome.edits, pruned: pruning }, cluster.catalog),
+    [project, ...others].flatMap((name) => storedProject(name, cluster.catalog).releases ?? []),
+    { built: intent.built, own },
+  );
+  const origin = originOf({ ...application?.release, build: foreignBuild(services, own) });
+  const { plan = [] } = outcome;
+  const release = { number, time: cluster.wallMs, cause: intent.cause, user, ...origin, plan, services };
   if (!isIdle) {
     const operation = begin({ source, adds, starts, release: number });
     return save(withRelease(record, { ...release, operation, result: "running" }), operation, number);

@@ -1,7 +1,7 @@
 /** A rollout must reach the ports of its routes. */
 import { type Test, test } from "tap";
 import { blockOf } from "../../../../../src/apps/spec/proxy-labels.ts";
-import { routeCheckFeature } from "../../../../../src/apps/spec/route-check.ts";
+import { proxyCheckFeature, routeCheckFeature } from "../../../../../src/apps/spec/route-check.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
@@ -94,4 +94,31 @@ test("nothing is awaited without a port, a replica or a host that probes", async
     await world.deploy(wanted);
     t.match(await rollout(), { phase: "deployed" }, title);
   }
+});
+
+test("a new or changed route must work in a proxy", async (t) => {
+  const { world, report, rollout } = await worldOf(t, [
+    ...earlierFeatures,
+    routeCheckFeature,
+    proxyCheckFeature,
+  ]);
+  const proxy = async (check: object, ms: number) => {
+    world.confirm(
+      "h1",
+      {},
+      { revision: 0, requests: [], connections: [], routeChecks: [{ service: "web", ...check }] },
+    );
+    await world.pass(ms, 250);
+  };
+  await world.deploy(web("good", [route(3000)]));
+  await report({ openPorts: "3000" });
+  await proxy({ version: 1, isReached: false }, 60_000);
+  t.match(await rollout(), { phase: "rolling" }, "a proxy may take long to start");
+  await proxy({ version: 1, isReached: true }, 1000);
+  t.match(await rollout(), { phase: "deployed" });
+  await world.deploy(web("good", [route(3000), route(3000, "/api")]));
+  await report({ openPorts: "3000" });
+  t.match(await rollout(), { phase: "rolling" }, "the result for another version does not count");
+  await proxy({ version: 2, isReached: false, problem: "cannot connect" }, 32_000);
+  t.match(await rollout(), { phase: "rolled-back", failure: { reason: "the proxy on h1 cannot connect" } });
 });
