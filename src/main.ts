@@ -20,11 +20,13 @@ const stdout = 1;
 const stderr = 2;
 const name = basename(process.argv0);
 
+let outlastsReader = false;
+
 const output = new OutputQueue((descriptor, error) => {
   // There is nowhere to report a failure of standard error.
   if (descriptor === stderr) return;
   // A reader that has seen enough (`agent status | head -1`) is not a failure.
-  if (errnoOf(error) === "EPIPE") exitNow(0);
+  if (errnoOf(error) === "EPIPE") return outlastsReader ? undefined : exitNow(0);
   try {
     writeSync(stderr, `${name}: cannot write to standard output: ${messageOf(error)}\n`);
   } finally {
@@ -40,6 +42,9 @@ const terminal: Terminal = {
     output.push(stdout, Buffer.from(shown));
   },
   complain: (...lines) => output.push(stderr, Buffer.from(`${lines.map(errorLine).join("\n")}\n`)),
+  outlastReader() {
+    outlastsReader = true;
+  },
   flushed: () => output.flushed(),
   async sync() {
     await output.flushed();

@@ -13,6 +13,8 @@ export interface Terminal {
   complain(...lines: string[]): void;
   /** Resolves when all output has been written. Streaming commands wait for it, so that a slow reader slows them down. */
   flushed(): Promise<void>;
+  /** For a command whose exit code says whether a change has succeeded: it goes on when the reader of its output leaves. */
+  outlastReader?(): void;
   /** Makes standard output durable if it is a file. */
   sync?(): Promise<void>;
   /** All of standard input. */

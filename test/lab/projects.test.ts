@@ -127,6 +127,15 @@ test("projects", { skip }, async (t) => {
     }
     t.match([await served("shop.internal"), await served("staging.internal")], [/^tested /, /^untested /]);
 
+    await must("sed -i s/:8000/:800/ compose.yaml");
+    let typo: { code: number } | undefined;
+    void inRepository("bash -o pipefail -c 'agent deploy -p staging | true'").then((result) => {
+      typo = result;
+    });
+    while (!typo) await served("staging.internal");
+    t.equal(typo.code, 1, "a wrong port fails no request, and a closed pipe does not hide the failure");
+    await must("git checkout compose.yaml");
+
     await agent("machine metadata h1 role=edge");
     await agent("ingress set --hosts role=edge");
     await agent("machine metadata h1 role=other");

@@ -22,8 +22,9 @@ test("a second rollback", {
     ["old", toggling, 3],
     ["new", stepping, 1],
   ] as const) {
+    // A scheduled job needs no host that can run it.
     for (const step of [1, 2, 3]) {
-      const unit = `[Service]\nExecStart=/bin/sleep 100${step}\n[X-Deploy]\nNetwork=host\nHealthyFor=100ms\nDrainFor=0\n`;
+      const unit = `[Service]\nExecStart=/bin/sleep 100${step}\n[X-Deploy]\nNetwork=host\nMode=job\nSchedule=yearly\n`;
       writeFileSync(join(directory, "web.service"), unit);
       await must(`deploy -p ${project} web.service`);
     }

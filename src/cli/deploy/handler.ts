@@ -28,6 +28,7 @@ import { withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
 
 export const handleDeploy: Handler = async (given, terminal) => {
+  terminal.outlastReader?.();
   const imagesFrom = given.maybe("images-from");
   if (imagesFrom !== undefined) checkProjectName(imagesFrom);
   if (imagesFrom !== undefined && (given.flag("build") || given.flag("pull")))

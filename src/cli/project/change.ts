@@ -57,6 +57,7 @@ export const handleStop: Handler = switching("stop");
 export const handleStart: Handler = switching("start");
 
 export const handleRollback: Handler = async (given, terminal) => {
+  terminal.outlastReader?.();
   const params = paramsOf(given);
   const text = given.maybe("to");
   const to = text === undefined ? undefined : releaseNumber(text);

@@ -39,12 +39,13 @@ export async function closeRelease(
   const { client, given, terminal } = context;
   if (given.flag("detach")) return code;
   let releases: readonly ReleaseView[];
+  let stopped: boolean;
   try {
     // It may also wait for services that an earlier deploy has left to it.
     if (code === 0 && operation)
       await watchOperation(operation, { ...context, terminal: { ...terminal, out() {}, complain() {} } });
     const read = () => client.call("GET /argosy/v1/projects/:name", { params: { name: project } });
-    ({ releases = [] } = await throughOutage(read));
+    ({ releases = [], stopped } = await throughOutage(read));
   } catch (error) {
     if (error instanceof CliError) return code;
     throw error;
@@ -58,6 +59,11 @@ export async function closeRelease(
     );
     return 1;
   }
-  if (own === live && own && code === 0 && !wantsJson(given)) terminal.out(`Release ${number} is live\n`);
+  if (own === live && own && code === 0 && !wantsJson(given))
+    terminal.out(
+      stopped
+        ? escaping`Release ${number} is deployed, but ${project} is stopped; run agent project start ${project}\n`
+        : `Release ${number} is live\n`,
+    );
   return code;
 }

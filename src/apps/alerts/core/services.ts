@@ -1,10 +1,11 @@
 /** The problems of one service or job. A string in place of a finding is the ID of an undecided problem. */
+
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { type Cluster, problemOf, type Replica, replicasOf } from "../../services/core/observe.ts";
 import { primaryFault } from "../../services/core/primary.ts";
-import { goalOf, isInProgress, type ServiceState } from "../../services/core/records.ts";
+import { goalOf, isInProgress, relevantRuns, type ServiceState } from "../../services/core/records.ts";
 import { redactedState } from "../../services/core/redact.ts";
 import { replicaSetOf } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -91,9 +92,9 @@ function primaryFinding({ name, stable }: ServiceState, { cluster, lost }: Conte
 }
 
 function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | string | null {
-  const { name, runs } = state;
+  const { name } = state;
   const id = `job:${name}`;
-  const run = runs.find((each) => each.state !== "cancelled");
+  const run = relevantRuns(state).find((each) => each.state !== "cancelled");
   if (!run || run.state === "succeeded") return null;
   if (run.state === "running" && run.tick !== null && run.tick < state.lastTick)
     return {

@@ -25,7 +25,7 @@ import {
   stoppingProblem,
 } from "./observe.ts";
 import { primariesOf, primaryFault } from "./primary.ts";
-import { goalOf, isInProgress, type ServiceState, type Version } from "./records.ts";
+import { goalOf, isInProgress, relevantRuns, type ServiceState, type Version } from "./records.ts";
 import { redactedState } from "./redact.ts";
 import { replicaSetOf, siblingsOf } from "./replica-set.ts";
 import { imageVolumeWarnings } from "./slots/image-data.ts";
@@ -107,9 +107,10 @@ function healthStatus(healthy: number, wanted: number): string {
   return healthy >= wanted ? "healthy" : healthy > 0 ? "degraded" : "down";
 }
 
-function jobStatus({ runs: [run], stable }: ServiceState, version: Version): string {
+function jobStatus(state: ServiceState, version: Version): string {
+  const [run] = relevantRuns(state);
   if (isBusy(run, version)) return "running";
-  if (stable?.replicas === 0) return "stopped";
+  if (state.stable?.replicas === 0) return "stopped";
   if (run && run.state !== "succeeded") return `last run ${run.state}`;
   return version.spec.schedule === null ? "succeeded" : "scheduled";
 }

@@ -2,6 +2,8 @@
 import { isGone } from "../../../units/core/host-state.ts";
 import { violationOf } from "../../spec/baseline.ts";
 import { hasMembership, type Member, type Membership, slotAliasesOf } from "../../spec/membership.ts";
+import type { Route } from "../../spec/route.ts";
+import { sharesUnits } from "../../spec/route-check.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -58,6 +60,9 @@ function memberOf(
   const spec = plan.version(version)?.spec;
   const addresses = [report.address, report.address6].filter(isRoutable);
   if (!spec || machine === null || addresses.length === 0) return undefined;
+  const stable = plan.version(plan.state.stable?.version);
+  // After a change of routes alone, the old ports get the requests until the new ones are reached.
+  const earlier = stable && sharesUnits(plan.version(version)!, stable) ? (stable.spec.routes ?? []) : [];
   const isInternal = plan.cluster.catalog.isInternal(spec);
   return {
     unit: name,
@@ -67,12 +72,14 @@ function memberOf(
     isInternal,
     ...(isInternal && spec.storeAccess && { storeAccess: true }),
     ...(newestVersion(plan)?.restrictions?.blocksLinkLocal && { blocksLinkLocal: true }),
-    ports: spec.networks ? openPortsOf(isInternal ? { ...spec, publish: [] } : spec) : [],
+    ports: spec.networks
+      ? openPortsOf(isInternal ? [] : spec.publish, [...(spec.routes ?? []), ...earlier])
+      : [],
   };
 }
 
 /** The ports that hosts may connect to through the isolation. */
-function openPortsOf({ publish, routes = [] }: ServiceSpec): string[] {
+function openPortsOf(publish: ServiceSpec["publish"], routes: readonly Route[]): string[] {
   const routed = new Set(routes.flatMap(({ port }) => (port ? `${port}/tcp` : [])));
   return [...publish.map(({ port, protocol }) => `${port}/${protocol}`), ...routed];
 }

@@ -208,6 +208,8 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   }
   if (condition === "live" && !report?.problem && isEvicted(machine, cluster))
     return `host ${hostName(machine, cluster)} is faulty and evicted`;
+  if (condition === "live" && report?.problem && report.listensOn)
+    return `${report.problem.slice(0, 500)}; it listens on ${report.listensOn}`;
   if (condition === "live") return report?.problem?.slice(0, 500) ?? null;
   return `host ${hostName(machine, cluster)} is ${condition === "gone" ? "down" : "not responding"}`;
 }

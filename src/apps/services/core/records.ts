@@ -265,3 +265,8 @@ export function isVersion(value: unknown): boolean {
   if (!spec?.rollout || !secretVersions) return false;
   return [spec.unit, spec.volumes, spec.publish, spec.secrets, spec.dependsOn].every(Array.isArray);
 }
+
+/** Without those of a failed version that a later deploy has withdrawn. */
+export function relevantRuns({ runs, rollout, failed }: ServiceState): ServiceState["runs"] {
+  return rollout.phase === "deployed" ? runs.filter(({ version }) => !failed.includes(version)) : runs;
+}

@@ -13,6 +13,7 @@ import {
   withRelease,
 } from "../../releases/core/release.ts";
 import type { WayBack } from "../../releases/core/rollback.ts";
+import { releaseTitle } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import { hasProject } from "../../spec/grant.ts";
 import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
@@ -192,6 +193,7 @@ export function beginRollout(
   }
   const unchanged = { ...record, source: source ?? record.source };
   if (repeatsLive(record, origin)) return save(unchanged, undefined, liveNumber(record));
+  write.projectEvent(project, `${releaseTitle(release)} is live; it changed nothing`);
   return save(
     withLive(
       withRelease(unchanged, { ...release, result: "succeeded", deploy: record.deploys[0]?.id }),
