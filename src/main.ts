@@ -20,13 +20,13 @@ const stdout = 1;
 const stderr = 2;
 const name = basename(process.argv0);
 
-let outlastsReader = false;
+const reader = { mayLeave: false };
 
 const output = new OutputQueue((descriptor, error) => {
   // There is nowhere to report a failure of standard error.
   if (descriptor === stderr) return;
   // A reader that has seen enough (`agent status | head -1`) is not a failure.
-  if (errnoOf(error) === "EPIPE") return outlastsReader ? undefined : exitNow(0);
+  if (errnoOf(error) === "EPIPE") return reader.mayLeave ? undefined : exitNow(0);
   try {
     writeSync(stderr, `${name}: cannot write to standard output: ${messageOf(error)}\n`);
   } finally {
@@ -43,7 +43,7 @@ const terminal: Terminal = {
   },
   complain: (...lines) => output.push(stderr, Buffer.from(`${lines.map(errorLine).join("\n")}\n`)),
   outlastReader() {
-    outlastsReader = true;
+    reader.mayLeave = true;
   },
   flushed: () => output.flushed(),
   async sync() {

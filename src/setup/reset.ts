@@ -4,6 +4,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { virtualRange } from "../apps/spec/endpoints.ts";
+import { handoverMs } from "../apps/spec/standby.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
@@ -141,7 +142,7 @@ async function assertRemovable(server: string, files: HostFiles): Promise<void> 
     method: "GET",
     path: "/self?removable",
     tls: files.dialing(silent),
-    timeoutMs: 20_000,
+    timeoutMs: handoverMs + 20_000,
   });
 }
 

@@ -242,6 +242,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/projects/shop/releases/rollback`);
   await call(`GET ${v1}/projects/shop`);
   for (const verb of ["stop", "start"]) await call(`POST ${v1}/projects/shop/${verb}`);
+  await call(`POST ${v1}/projects/shop/drills`, { everyMs: 0 });
   await call(`PUT ${v1}/projects/shop/state`, { stopped: true });
   await call(`DELETE ${v1}/projects/shop`);
   await call(`POST ${v1}/machines/${machine}/stop-members`, undefined, 409);

@@ -149,10 +149,11 @@ test("a standby", { skip: released.skip }, async (t) => {
   /** The periods whose writes may be missing. */
   const gaps: [from: number, to: number][] = [];
 
-  async function check(t: Test): Promise<void> {
+  /** Returns the posts that are lost. */
+  async function check(t: Test) {
     const acknowledged = posts();
     const { lastFailover } = (await volume()).standby ?? {};
-    if (lastFailover) gaps.push([lastFailover.lostSince, lastFailover.time]);
+    if (lastFailover) gaps.push([lastFailover.lostSince, lastFailover.lostUntil ?? lastFailover.time]);
     const result = await sql(
       "check table wp_posts, wp_postmeta",
       "select post_title from wp_posts where post_type = 'post'",
@@ -174,6 +175,7 @@ test("a standby", { skip: released.skip }, async (t) => {
       [],
       `${lost.length} of ${acknowledged.length} posts are lost, all in a period that the status has named`,
     );
+    return lost;
   }
 
   steps.setup("0.5.0 forms the cluster", async () => {
@@ -254,9 +256,13 @@ test("a standby", { skip: released.skip }, async (t) => {
     t.equal((await volume()).standby.host, standby.name);
     t.equal(await databaseStart(primary), startedAt, "the database has not stopped");
     t.same(lastOfEachMinute(snapshotsOn(standby)).slice(0, old.snapshots.length), old.snapshots);
-    t.match(
-      await agent("project status blog"),
-      new RegExp(`${primary.name} +survives; restarts db.blog, wordpress.blog elsewhere +the last seconds`),
+    const survives = new RegExp(
+      `${primary.name} +survives; restarts db.blog, wordpress.blog elsewhere +the last seconds`,
+    );
+    await until(
+      "the project survives",
+      async () => survives.test(await agent("project status blog")),
+      slowly,
     );
     await check(t);
   });
@@ -321,11 +327,32 @@ test("a standby", { skip: released.skip }, async (t) => {
     await checkPromoteRoute(t, desk, "db.blog/data");
   });
 
+  steps.add("a drill proves the standby, and the site notices nothing", async (t) => {
+    const primary = await settled();
+    const startedAt = await databaseStart(primary);
+    t.match(
+      await agent("project drill blog"),
+      /db.blog is healthy on h\d\n(.*\n)*The drill of blog has passed/,
+    );
+    t.match(await agent("project status blog"), "Last drill: passed in ");
+    t.same(
+      [(await json("project list")).projects.map(({ name }) => name), await databaseStart(primary)],
+      [["blog"], startedAt],
+    );
+    t.same(await check(t), []);
+  });
+
   steps.add("a power cut", async (t) => {
     const primary = await settled();
     await primary.cutPower();
+    const cutAt = Date.now();
     t.not(await settled(), primary);
-    await check(t);
+    const lost = await check(t);
+    t.same(
+      lost.filter(({ endedAt }) => endedAt < cutAt - 10_000),
+      [],
+      "only the last 10 s may be lost",
+    );
     t.match(await agent("volume status db.blog/data"), `failed over from ${primary.name} to `);
     const { snapshots } = (await volume()).standby;
     t.same(
@@ -387,17 +414,21 @@ test("a standby", { skip: released.skip }, async (t) => {
   steps.add("a full volume recovers, and grows without a restart", async (t) => {
     const primary = await settled();
     const isLow = async () => (await volume()).problems.some((text) => text.includes("over 90% full"));
-    await inReplica("wordpress.blog", "cat /dev/zero >wp-content/uploads/filler; sync; true");
-    await until("the space is a problem", isLow, slowly);
+    const isFull = async () => {
+      await inReplica("wordpress.blog", "cat /dev/zero >>wp-content/uploads/filler; sync; true");
+      return (await volume()).standby.sizeBytes > 2 ** 30 && isLow();
+    };
+    await until("the pool has grown, and the space is a problem", isFull, slowly);
     await inReplica("wordpress.blog", "rm wp-content/uploads/filler");
     await until("the space has returned", async () => !(await isLow()), slowly);
     t.equal(await settled(), primary, "a full pool is no fault of its host");
     const units = async () => (await json("service status db.blog")).replicas.map(({ unit }) => unit);
     const before = await units();
-    t.match(await deploy("x-argosy: { Standby: 1200M }"), { code: 0 });
+    const larger = Math.ceil((await volume()).standby.sizeBytes / 2 ** 20) + 100;
+    t.match(await deploy(`x-argosy: { Standby: ${larger}M }`), { code: 0 });
     await until(
       "the pool has grown",
-      async () => (await volume()).standby.sizeBytes === 1200 * 2 ** 20,
+      async () => (await volume()).standby.sizeBytes === larger * 2 ** 20,
       slowly,
     );
     t.same(await units(), before);
@@ -417,7 +448,9 @@ test("a standby", { skip: released.skip }, async (t) => {
   steps.add("a snapshot undoes a DELETE", async (t) => {
     await settled();
     // A deploy takes a snapshot, so the test need not wait for the next minute.
-    t.match(await deploy("x-argosy: { Standby: 1210M }"), { code: 0 });
+    t.match(await deploy(`x-argosy: { Standby: ${(await volume()).standby.sizeBytes / 2 ** 20 + 10}M }`), {
+      code: 0,
+    });
     const at = new Date().toISOString();
     const before = Date.now() - 60_000;
     await until("that second has ended", () => Date.now() > Date.parse(at) + 1000);
@@ -426,6 +459,11 @@ test("a standby", { skip: released.skip }, async (t) => {
     const time = Date.parse(/using the snapshot of (\S+)/.exec(output)![1]);
     t.ok(time > before, output);
     gaps.push([time, Date.now()]);
+    const { points } = await json("volume restore-points db.blog/data");
+    t.match(
+      points.findLast(({ kind }) => kind === "kept copy"),
+      { sizeBytes: Number, ownBytes: Number, flags: /^--copy/ },
+    );
     await settled();
     await check(t);
   });
@@ -460,7 +498,7 @@ test("a standby", { skip: released.skip }, async (t) => {
       await agent("project status blog"),
       /down until the host returns.*\n(.*\n)*.*add x-argosy: \{ Standby/,
     );
-    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1210M }");
+    const { code, stdout, stderr } = await deploy("x-argosy: { Standby: 1G }");
     t.equal(code, 0, stderr);
     t.match(stdout + stderr, "a failover can lose the last seconds of writes");
     await until("the volumes are in the pool", arePooled(true), slowly);

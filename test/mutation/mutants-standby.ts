@@ -33,6 +33,15 @@ export const standbyMutants: readonly Mutant[] = [
     failure: /^(stale copy|step back)/,
   },
   {
+    name: "standby-never-admitted",
+    what: "a project is said to survive although its standby lacks the images",
+    file: `${standby}/shell/admission.ts`,
+    find: "await leader.pullImages(machine, volumes, signal);",
+    replace: "",
+    ...simulated,
+    failure: /^does not survive/,
+  },
+  {
     name: "standby-deletes-last-copy",
     what: "a former standby's pool is deleted before the new one has a copy",
     file: `${standby}/core/plan.ts`,

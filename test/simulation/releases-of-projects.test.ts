@@ -7,6 +7,8 @@ test("what serves is the last successful release, and its plan foretold every ch
   const root = t.testdir();
   const failures = [];
   for (let seed = 1; seed <= repetitions(600); seed++) failures.push(await simulateReleases(seed, root));
+  // A promotion after a rollback, which leaves the job with an earlier build.
+  failures.push(await simulateReleases(12_192, root));
   t.same(failures.filter(Boolean).slice(0, 1), []);
 });
 

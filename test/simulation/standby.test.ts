@@ -162,7 +162,12 @@ test("a deploy is refused without two suitable hosts, and low space is a problem
   t.match(await project.deploy({ line: "Standby: 9G" }), "needs 8 GiB");
   project.world.pools.free.set(project.primary.id, 0.05);
   await project.pass(10_000);
-  t.match(problemsOf(project), [{ kind: "standby-space" }]);
+  t.match(problemsOf(project), [{ kind: "standby-history" }, { kind: "standby-space" }]);
+  t.equal(
+    project.world.pools.pools.get(`${project.primary.id} shop`).sizeBytes,
+    2 ** 31,
+    "it has grown first",
+  );
   t.match(
     await project.command("scale", () => project.world.services.scale("db.shop", 2)),
     "only one can use the volume db",
@@ -266,8 +271,144 @@ test("what would stop", async (t) => {
   );
 });
 
+const operationsOf = ({ world }: Project) =>
+  world.controller.operations
+    .all()
+    .map(({ kind, state }) => `${kind} ${state}`)
+    .slice(1);
+
+test("a standby that cannot run the services is reported and replaced", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  world.serverNames.push("h2", "h3");
+  const others = world.hosts.filter((host) => host !== primary);
+  for (const { id } of others) world.lacksImages.add(id);
+  await project.deploy({ line, release: 2 });
+  await project.pass(15_000);
+  t.match(problemsOf(project), [{ kind: "standby-unfit", message: "the image is missing" }]);
+  t.match(await lossOf(project), [
+    { host: primary.name, outcome: "stops", advice: [/cannot run the services/] },
+  ]);
+  const fit = others.find((host) => host !== standby)!;
+  world.lacksImages.delete(fit.id);
+  await project.pass(60_000);
+  t.same([project.standby.name, problemsOf(project)], [fit.name, []]);
+  t.match(await lossOf(project), [{ outcome: "restarts" }]);
+});
+
+test("memory is reserved on the standby, and a failover uses it", async (t) => {
+  const large = (name, rest = "") => `  ${name}: { image: box:1, mem_reservation: 600m${rest} }\n`;
+  const project = await started(t, { line, more: large("app", ', volumes: ["db:/data:ro"]') });
+  const { primary, standby } = project;
+  await project.deploy({
+    line: "",
+    project: "other",
+    services: ["x"],
+    more: large("big", `, scale: ${project.world.hosts.length}`),
+  });
+  await project.pass(5000);
+  t.notOk(project.catalog.replicasOf("big.other").some(({ target }) => target === standby.id));
+  await fault(project, "power loss", primary);
+  await project.pass(40_000);
+  t.match(project.catalog.replicasOf("app.shop"), [{ target: standby.id }]);
+});
+
+test("a failover that cannot start returns to the old host's newer data", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  world.lacksImages.add(standby.id);
+  await fault(project, "power loss", primary, 60_000);
+  await project.pass(50_000);
+  t.same([project.primary, project.writingHosts], [standby, []]);
+  await project.pass(60_000);
+  t.same(
+    [project.writingHosts, operationsOf(project)],
+    [[primary.name], ["failover succeeded", "return succeeded"]],
+  );
+  const { rows } = world.disks.disk(primary.id, { owner: "db.shop", name: "db" }).active;
+  t.same(
+    project.rowsOf("db.shop/db").filter(({ text }) => !rows.includes(text)),
+    [],
+  );
+  t.notMatch(JSON.stringify(problemsOf(project)), "standby-failover");
+});
+
+test("the reported period lasts until the old host is back", async (t) => {
+  const project = await started(t);
+  await fault(project, "partition", project.primary, 60_000);
+  await project.pass(70_000);
+  const { time, lostUntil, started: pending } = project.record.failover;
+  t.ok(lostUntil > time + 20_000 && !pending);
+});
+
+test("a host hands over before its removal", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  const ask = () => project.command("hand over", () => world.volumes.handOver(primary.name));
+  t.match(await ask(), "still moving");
+  primary.wake();
+  await project.pass(15_000);
+  t.same([await ask(), project.writingHosts, project.record.failover], [null, [standby.name], null]);
+  t.same(operationsOf(project), ["handover succeeded"]);
+});
+
+test("snapshots go on during a long copy", async (t) => {
+  const project = await started(t);
+  const { pools } = project.world;
+  pools.transfers = new Promise(() => {});
+  const count = () => pools.pools.get(`${project.primary.id} shop`).snapshots.size;
+  const before = count();
+  await project.pass(300_000);
+  t.ok(count() >= before + 4 && count() < before + 10, `${count()} snapshots`);
+});
+
+test("a pool that has turned read-only is mounted again", async (t) => {
+  const project = await started(t);
+  const { world, primary } = project;
+  world.pools.readOnly.add(primary.id);
+  await project.pass(20_000);
+  t.same(
+    [world.pools.readOnly.size, operationsOf(project), project.writingHosts],
+    [0, ["remount succeeded"], [primary.name]],
+  );
+});
+
+test("a drill runs on the standby, also after a change of leader, and leaves nothing", async (t) => {
+  const project = await started(t);
+  const { world } = project;
+  const units = () => project.catalog.unitsOf("db.shop").map(({ name }) => name);
+  const before = units();
+  const drill = async (everyMs = null) => {
+    const { operation } = await project.command("drill", () => world.projects.drillProject("shop", everyMs));
+    const copies = () => project.catalog.unitsOf(`db.argosy-drill-${operation}`);
+    for (let ms = 0; ms < 5000 && !copies()[0]?.target; ms++) await project.pass(1);
+    t.match(copies(), [{ target: project.standby.id }]);
+    t.match(
+      await project.command("list", () => world.projects.confined({ projects: ["a*"] }, "projects", [])),
+      { projects: { length: 0 } },
+    );
+    world.electLeader();
+    await project.pass(90_000);
+    t.same([[...project.catalog.names].sort(), units()], [["db.shop", "web.shop"], before]);
+    return world.controller.operations.find(operation);
+  };
+  t.match(await drill(), { state: "succeeded" });
+  t.match(
+    await project.command("drill", () => world.projects.confined(grant, "drillProject", ["shop", null])),
+    "operator role",
+  );
+  const broken = { isBroken: (_image, { service }) => service.includes("drill") };
+  world.images = broken;
+  t.match(await drill(3_600_000), { state: "failed", problem: /^(db|web).shop: / });
+  t.match(problemsOf(project), [{ kind: "standby-drill" }]);
+  world.images = undefined;
+  project.isWriting = false;
+  for (let step = 0; step < 10; step++) await project.pass(370_000);
+  t.same(problemsOf(project), [], "the scheduled drill has passed");
+});
+
 test("random edits and faults", async (t) => {
   const root = t.testdir();
-  for (let seed = 1; seed <= repetitions(12); seed++)
+  for (let seed = 1; seed <= repetitions(60); seed++)
     await t.resolves(runSequence(seed, root), `seed ${seed}`);
 });

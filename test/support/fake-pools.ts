@@ -21,11 +21,18 @@ export class FakePools {
   readonly failing = new Set<string>();
   /** By machine, the share of each pool that is free. */
   readonly free = new Map<string, number>();
+  /** Until the pool is mounted again. */
+  readonly readOnly = new Set<string>();
+  /** No transfer ends before this. */
+  transfers: Promise<unknown> | undefined;
   spareBytes = 2 ** 36;
   readonly #disks: FakeDisks;
   readonly #ports;
 
-  constructor(disks: FakeDisks, ports: { now(): number; registryOf(machine: string): unknown }) {
+  constructor(
+    disks: FakeDisks,
+    ports: { now(): number; registryOf(machine: string): unknown; isInUse?(machine: string): boolean },
+  ) {
     this.#disks = disks;
     this.#ports = ports;
   }
@@ -49,7 +56,7 @@ export class FakePools {
     const newest = newestOf({ snapshots: [...snapshots.keys()] })?.name;
     const uptimeMs = Math.floor(this.#ports.now());
     return {
-      problem: null,
+      problem: this.readOnly.has(machine) ? "its pool is read-only" : null,
       spareBytes: this.spareBytes,
       sizeBytes,
       freeBytes: sizeBytes * (this.free.get(machine) ?? 0.5),
@@ -62,9 +69,12 @@ export class FakePools {
   }
 
   #stage(machine, from, to): void {
-    const found = this.#open(machine, projectOf(from.owner))
-      .snapshots.get(from.snapshot)
-      ?.find((each) => isSameName(each, from));
+    const { kept, active } = this.#disks.disk(machine, from);
+    const found = !from.snapshot
+      ? (kept.get(from.generation) ?? active)
+      : this.#open(machine, projectOf(from.owner))
+          .snapshots.get(from.snapshot)
+          ?.find((each) => isSameName(each, from));
     if (!found) throw failure(`that snapshot does not have ${volumeId(from)}`);
     this.#disks.disk(to.machine ?? machine, to).staged.set(to.generation, { rows: [...found.rows] });
   }
@@ -72,6 +82,7 @@ export class FakePools {
   readonly #operations = {
     "pool-inspect": (machine, { project }) => this.#report(machine, project),
     "pool-prepare": (machine, { project, sizeBytes }) => {
+      if (!this.#ports.isInUse?.(machine)) this.readOnly.delete(machine);
       const pool = this.pools.get(`${machine} ${project}`) ?? {
         sizeBytes,
         snapshots: new Map(),
@@ -116,6 +127,8 @@ export class FakePools {
       return found;
     },
     "pool-clone": (machine, { from, to }) => this.#stage(machine, from, to),
+    "pool-drill": (machine, { project, isWanted }) =>
+      isWanted ? this.#report(machine, project).directories : [],
     "pool-delete": (machine, { project }) => {
       if (standbyIn(this.#ports.registryOf(machine), project)?.standby === machine) return false;
       this.pools.delete(`${machine} ${project}`);
@@ -138,6 +151,7 @@ export class FakePools {
           if (!has(from, snapshot) || (parent && !has(from, parent))) throw failure("a snapshot is missing");
           return this.#open(from, project).snapshots.get(snapshot)!;
         });
+        await this.transfers;
         await on(to, () => {
           if (this.failing.has(to) || (parent && !has(to, parent))) throw failure("the transfer failed");
           if (standbyIn(this.#ports.registryOf(to), project)?.primary === to)

@@ -36,7 +36,14 @@ export interface DeployExtensions {
     Required<
       Pick<
         OperationPorts,
-        "findVolumes" | "hasFiles" | "removeVolume" | "saveImageData" | "prepareStandby" | "measureVolumes"
+        | "findVolumes"
+        | "hasFiles"
+        | "removeVolume"
+        | "saveImageData"
+        | "prepareStandby"
+        | "measureVolumes"
+        | "failoverObstacle"
+        | "drillCopy"
       >
     >
   >;
@@ -89,6 +96,8 @@ export function openServices(context: Context): DeployExtensions & { services: L
     removeVolume: (...request) => points.volumeSearch.get().removeVolume(...request),
     saveImageData: (...request) => points.volumeSearch.get().saveImageData(...request),
     prepareStandby: (...request) => points.volumeSearch.get().prepareStandby(...request),
+    failoverObstacle: (project) => points.volumeSearch.get().failoverObstacle(project),
+    drillCopy: (...request) => points.volumeSearch.get().drillCopy(...request),
     measureVolumes: (volumes) => points.volumeSearch.get().measureVolumes(volumes),
     toolImages: () => points.toolImages.get()(),
     hasOverlay: async () =>

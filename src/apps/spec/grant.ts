@@ -3,7 +3,7 @@ import type { Budget, Grant } from "../../api/core/access.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { ServiceError, type SpecLocation } from "./errors.ts";
 import { parseImage, pushedName, pushedRepository } from "./image.ts";
-import { defaultProject, isProjectName, projectOf, resolveName } from "./names.ts";
+import { defaultProject, isDrillProject, isProjectName, projectOf, resolveName } from "./names.ts";
 
 /** A project's name, or the start of one followed by `*`. */
 export function isProjectPattern(pattern: string): boolean {
@@ -12,6 +12,8 @@ export function isProjectPattern(pattern: string): boolean {
 
 export function hasProject(grant: Grant | undefined, project: string): boolean {
   if (!grant) return true;
+  // It has the data and the secrets of another project.
+  if (isDrillProject(project)) return false;
   const matches = (pattern: string): boolean =>
     pattern.endsWith("*") ? project.startsWith(pattern.slice(0, -1)) : project === pattern;
   return project !== defaultProject && isProjectName(project) && grant.projects.some(matches);

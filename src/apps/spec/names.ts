@@ -20,6 +20,15 @@ export function isProjectName(name: string): boolean {
   return new RegExp(`^${labelPattern}$`).test(name) && !reserved.test(name);
 }
 
+/** The project that a drill starts, and removes again. */
+export function drillProjectOf(operation: number): string {
+  return `argosy-drill-${operation}`;
+}
+
+export function isDrillProject(project: string): boolean {
+  return /^argosy-drill-\d+$/.test(project);
+}
+
 export function projectOf(service: string): string {
   return service.split(".")[1] ?? defaultProject;
 }

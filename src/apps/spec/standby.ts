@@ -5,8 +5,17 @@ import { nameOfMount, volumeId } from "./volumes.ts";
 
 export type StandbySetting = NonNullable<ServiceSpec["standby"]>;
 
+/** Why a project would not fail over by itself. With `needsCommand`, a promotion would bring it back. */
+export interface FailoverObstacle {
+  readonly problem: string;
+  readonly needsCommand: boolean;
+}
+
 /** A host offers this feature if it has the programs for a pool. */
 export const poolFeature = "btrfs";
+
+/** How long the removal of a host waits until its projects have moved to their standbys. */
+export const handoverMs = 120_000;
 
 const ownerPrefix = "argosy-standby.";
 

@@ -41,7 +41,7 @@ export interface KeptCopy extends Place {
   readonly sizeBytes: number | null;
 }
 
-export type TaskKind = "move" | "import" | "export" | "restore" | "reset" | "remove" | "failover";
+export type TaskKind = "move" | "import" | "export" | "restore" | "reset" | "remove" | "failover" | "remount";
 
 /** No replica may use the volume while its task is `stopping` or `finishing`. */
 export type TaskPhase = "copying" | "stopping" | "finishing" | "done" | "failed";
@@ -94,11 +94,17 @@ export interface Failover {
   readonly to: string;
   /** Writes between this time and the failover are only in the kept copies. */
   readonly lostSince: number;
+  /** When the old host was back without its replicas. One that was only paused may have accepted writes until then. Null before that. */
+  readonly lostUntil?: number | null | undefined;
+  /** Until all services have been healthy on the new host: whether any has. */
+  readonly started?: "none" | "some" | undefined;
 }
 
-export function lossText({ time, from, to, lostSince }: Failover): string {
-  const [since, until] = [lostSince, time].map((ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`);
-  return `failed over from ${from} to ${to}; any writes from ${since} to ${until} are only in the kept copy on ${from}`;
+export function lossText({ time, from, to, lostSince, lostUntil }: Failover): string {
+  const [since, until] = [lostSince, lostUntil ?? time].map(
+    (ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`,
+  );
+  return `failed over from ${from} to ${to}; any writes from ${since} to ${until} that ${from} accepted are only in the kept copy there`;
 }
 
 export interface StandbyRecord {
@@ -109,7 +115,7 @@ export interface StandbyRecord {
   readonly standby: string | null;
   /** Other machines that may still have a pool. */
   readonly former: readonly string[];
-  /** Of each pool. It never shrinks. */
+  /** The setting, which never shrinks. A pool may have grown beyond it. */
   readonly sizeBytes: number;
   /** The last setting of `Failover`, which outlasts the services. */
   readonly mode: "automatic" | "manual";
@@ -119,6 +125,14 @@ export interface StandbyRecord {
   readonly lowSpace: readonly string[];
   /** The latest one that may have lost writes. */
   readonly failover: Failover | null;
+  /** Why the standby's host could not run the services. */
+  readonly obstacle?: string | undefined;
+  /** Why a pool is smaller than it should be. */
+  readonly growthProblem?: string | undefined;
+  /** The times, as in their names, of the snapshots from before large changes. */
+  readonly marks?: readonly number[] | undefined;
+  /** Snapshots were deleted for lack of space, and the last of them would have been kept until then. */
+  readonly shortUntil?: number | undefined;
 }
 
 /** It stays when its last volume is removed, so that no generation repeats. */

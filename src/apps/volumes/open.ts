@@ -41,6 +41,10 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
     measureVolumes: async (wanted) => (await volumes.leader.local())?.measure(wanted),
     removeVolume: async (...request) => (await volumes.leader.local())?.removeFor(...request),
     prepareStandby: async (...request) => (await volumes.leader.local())?.standbys.beforeDeploy(...request),
+    failoverObstacle: async (project) =>
+      (await volumes.leader.local())?.standbys.failoverObstacle(project) ?? null,
+    drillCopy: async (...request) =>
+      (await volumes.leader.local())?.standbys.drillCopy(...request) ?? new Map(),
     saveImageData: async (...request) => (await hosts()).saveImageData(...request),
     async hasFiles(machine, paths) {
       const [remote, signal] = [await hosts(), AbortSignal.timeout(pathCheckMs)];
@@ -49,6 +53,7 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
       return results;
     },
   });
+  context.security?.onRemoval?.((host) => volumes.handOver(host, context.units.view.registry));
   context.serve(
     serveRoutes(volumeRoutes, { volumes }),
     serveRoutes(uploadRoutes, { volumes }),

@@ -192,7 +192,7 @@ export const handleDump: Handler = async (given, terminal) => {
   return 0;
 };
 
-async function listBackups(context: CommandContext): Promise<JobView["backups"]> {
+export async function listBackups(context: CommandContext): Promise<JobView["backups"]> {
   const body = { volume: context.given.maybe("volume") };
   const { problems, backups } = await followJob(
     await context.client.call("POST /argosy/v1/backup/list", { body }),

@@ -42,6 +42,7 @@ export const restoreOptions: Readonly<Record<string, Option>> = {
     describe: "Use a snapshot of this volume, whose project has a standby",
     noVariable: true,
   },
+  backup: flag("Use a backup, although a snapshot may be closer to the time of --at"),
   only: flag("Do not restore the other volumes of the replica"),
   all: flag("Restore every volume whose host is down or whose directory is missing"),
 };

@@ -40,7 +40,10 @@ export const handleRestore: Handler = async (given, terminal) => {
   const context = { client, given, terminal };
   const job = await (id === undefined
     ? client.call("POST /argosy/v1/backup/restore", { body: { at } })
-    : client.call("POST /argosy/v1/volumes/:id/restore", { ...ofVolume(id), body: { at, to, only, from } }));
+    : client.call("POST /argosy/v1/volumes/:id/restore", {
+        ...ofVolume(id),
+        body: { at, to, only, from, ...(given.flag("backup") && { backupOnly: true }) },
+      }));
   const {
     backups,
     tasks,

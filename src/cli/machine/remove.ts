@@ -2,6 +2,8 @@
 
 import { isatty } from "node:tty";
 import type { ImageDataView } from "../../apps/projects/core/status.ts";
+import { projectOfVolume } from "../../apps/spec/grant.ts";
+import { handoverMs } from "../../apps/spec/standby.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { checkedName } from "../../trust/core/records.ts";
@@ -20,7 +22,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   const name = checkedName(given.text("name"));
   if (given.maybe("host") && !given.flag("reset")) throw usageError("--host requires --reset");
   const client = await connect(given, terminal);
-  const known = await readData(name, client, terminal);
+  const known = withoutHandovers(name, await readData(name, client, terminal), given, terminal);
   const volumes = known.volumes.filter(({ host }) => host === name);
   await announceData(name, known, given, terminal);
   const result = { name, volumes: volumes.map(({ id }) => id) };
@@ -35,6 +37,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   await client.call("DELETE /argosy/v1/hosts/:name", {
     params: { name },
     query: given.flag("force") ? { force: true } : {},
+    timeoutMs: handoverMs + 20_000,
   });
   return show(
     given,
@@ -48,6 +51,24 @@ export const handleRemove: Handler = async (given, terminal) => {
 interface KnownData {
   readonly volumes: readonly VolumeView[];
   readonly imageData: readonly ImageDataView[];
+}
+
+/** Says what happens to the projects with a standby. Their volumes leave a live host, unless the removal is forced. */
+function withoutHandovers(name: string, known: KnownData, given: Arguments, terminal: Terminal): KnownData {
+  const pooled = known.volumes.filter(
+    ({ host, standby, state }) => host === name && standby && state !== "unavailable",
+  );
+  for (const [project, [volume]] of Map.groupBy(pooled, ({ id }) => projectOfVolume(id))) {
+    const { ageMs } = volume!.standby!;
+    terminal.complain(
+      given.flag("force")
+        ? `agent: warning: ${project} loses the writes of the last ${ageMs === null ? "unknown number of" : Math.ceil(ageMs / 1000)} seconds, and any in the next 20, until its replicas on ${name} have stopped`
+        : `agent: note: ${project} first moves to its standby, with all its writes`,
+    );
+  }
+  return given.flag("force")
+    ? known
+    : { ...known, volumes: known.volumes.filter((each) => !pooled.includes(each)) };
 }
 
 /** A cluster without a leader cannot list its data, and its hosts must still be removable. */

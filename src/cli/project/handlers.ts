@@ -2,6 +2,7 @@
 
 import {
   type DeployView,
+  drillText,
   type HostLoss,
   lossOutcomeText,
   type ProjectStatus,
@@ -136,6 +137,7 @@ function recordTexts(record: ProjectStatus): string[] {
     Standby:
       standby &&
       `${standby.state}; the volumes are on ${standby.primary}${standby.host ? `, and their copy on ${standby.host}` : ""}`,
+    "Last drill": standby && drillText(standby),
     "Deleted with its data at":
       record.expiresAt && `${timeText(record.expiresAt)}, unless it is deployed again`,
     "Deployed from": source?.path,

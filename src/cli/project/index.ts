@@ -17,7 +17,7 @@ export function projectOption(describe: string): Action["options"] {
 
 export const project: Group = {
   name: "project",
-  summary: "List, stop, start, roll back and remove projects",
+  summary: "List, stop, start, roll back, drill and remove projects",
   examples: [
     ["project list", "List the projects and their health"],
     ["project remove staging", "Remove the services of staging, and keep its volumes"],
@@ -100,6 +100,25 @@ export const project: Group = {
         ["project rollback shop --detach", "Return without waiting"],
       ],
       load: async () => (await import("./change.ts")).handleRollback,
+    },
+    {
+      name: "drill",
+      positionals: "<project>",
+      summary: "Prove that a project starts on its standby, without touching the running services",
+      options: {
+        every: {
+          type: "string",
+          noVariable: true,
+          describe: "Repeat the drill at this interval, such as 7d; 0 ends that",
+        },
+        detach: { type: "boolean", describe: "Do not wait for the result" },
+        ...options,
+      },
+      examples: [
+        ["project drill shop", "Start the services on a snapshot, and wait for their health checks"],
+        ["project drill shop --every 7d", "Do that now, and then every week"],
+      ],
+      load: async () => (await import("./drill.ts")).handleDrill,
     },
     {
       name: "remove",

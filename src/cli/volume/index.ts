@@ -107,6 +107,17 @@ export const volume: Group = {
     },
     volumeBackup,
     {
+      name: "restore-points",
+      summary: "List the snapshots, backups and kept copies that a volume can return to",
+      positionals: "<volume>",
+      options: common,
+      examples: [
+        ["volume restore-points db.shop/data", "Show each with its size, and the flags that restore it"],
+        ["volume restore-points db.shop/data -o json", "Print them as JSON"],
+      ],
+      load: async () => (await import("./restore-points.ts")).handleRestorePoints,
+    },
+    {
       name: "restore",
       summary:
         "Replace a volume with a backup, snapshot, kept copy or empty directory; the previous data is kept",

@@ -61,7 +61,14 @@ export const hostRoutes = {
       bodyLimit,
       response: empty,
       errors: { 404: "Not found", 409: "The cluster cannot do without this host" },
-      query: { force: optional(flag(false, "Remove it even if it has the only copy of a pushed image")) },
+      query: {
+        force: optional(
+          flag(
+            false,
+            "Remove it even if it has the only copy of a pushed image, or writes that a standby lacks",
+          ),
+        ),
+      },
       event: ({ params }) => `host ${params.name} removed`,
       async handle({ params, query }, { assertRemovable, removeHost }) {
         const name = checkedName(params.name);

@@ -1,12 +1,13 @@
-/** The record in which a service keeps the reservations of replicas that are being replaced. The service controller writes it. */
+/** The record in which a service keeps the reservations of replicas that are being replaced, and those on its standby. The service controller writes it. */
 import { jsonOrNull } from "../../base/json.ts";
 import type { Registry } from "./registry.ts";
 import type { ReplicaNeeds } from "./replica.ts";
 
-/** It counts on its machine until a replica of that slot has been placed. */
+/** It counts on its machine until a replica of that slot has been placed. One for a standby has a negative slot, and counts until the version runs there. */
 export interface HeldReservation extends Pick<ReplicaNeeds, "cpuMillis" | "memoryBytes" | "lowPriority"> {
   readonly slot: number;
   readonly machine: string;
+  readonly version?: number;
 }
 
 export const heldPrefix = "reservations/";

@@ -116,14 +116,14 @@ export class Reservations {
   }
 
   /** A unit without a slot, as in a trial, stands for any replica of its service. */
-  #heldAgainst({ service: own, slot: ownSlot }: ReplicaNeeds, { id }: Host): HeldReservation[] {
+  #heldAgainst(needs: ReplicaNeeds, host: Host): HeldReservation[] {
+    const counts = (service: string, { slot, version = 0 }: HeldReservation): boolean =>
+      slot < 0
+        ? service !== needs.service && !this.hostsOf({ ...needs, service, version }).has(host)
+        : !(service === needs.service && (needs.slot ?? slot) === slot) &&
+          !this.#placed.has(slotKey(service, slot));
     return [...this.#held].flatMap(([service, held]) =>
-      held.filter(
-        ({ machine, slot }) =>
-          machine === id &&
-          !(service === own && (ownSlot ?? slot) === slot) &&
-          !this.#placed.has(slotKey(service, slot)),
-      ),
+      held.filter((each) => each.machine === host.id && counts(service, each)),
     );
   }
 

@@ -181,6 +181,7 @@ export class Host {
     };
     if (
       settings.container!.image.endsWith("broken") ||
+      this.#world.lacksImages.has(this.id) ||
       this.#world.images?.isBroken(this.#digestOf(unit), settings)
     ) {
       set("ended", { health: "starting" });

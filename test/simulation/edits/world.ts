@@ -52,6 +52,7 @@ export class World {
     isInUse: (machine, files) => this.host(machine).uses(files),
   });
   readonly pools = new FakePools(this.disks, {
+    isInUse: (machine) => this.host(machine).writers.length > 0,
     now: () => this.clock.now(),
     registryOf: (machine) => this.host(machine).registry,
   });
@@ -66,6 +67,8 @@ export class World {
   };
   engine: EngineLoop;
   controller: Controller;
+  /** The machines on which no image can be pulled, and no replica starts. */
+  readonly lacksImages = new Set<string>();
   services: Operations;
   projects: ProjectCommands;
   volumes: VolumeOperations;
@@ -200,7 +203,12 @@ export class World {
         throw new ServiceError("services.unavailable", `${name} is not responding`);
       return work();
     };
-    const hosts = this.pools.extend(this.disks.hosts(on), on);
+    const pullImage = (machine) =>
+      on(machine, () => {
+        if (this.lacksImages.has(machine))
+          throw new ServiceError("services.unavailable", "the image is missing");
+      });
+    const hosts = { ...this.pools.extend(this.disks.hosts(on), on), pullImage };
     const volumes = openOperations(controller, { clock, logger: silent, serverNames, hosts });
     this.volumes = volumes;
     this.backups = new BackupOperations(volumes.leader, {
@@ -220,6 +228,8 @@ export class World {
       removeVolume: volumes.removeFor,
       saveImageData: (machine) => on(machine, () => this.host(machine).collectImageVolumes()),
       prepareStandby: (specs, isDryRun) => volumes.standbys.beforeDeploy(specs, isDryRun),
+      failoverObstacle: (project) => volumes.standbys.failoverObstacle(project),
+      drillCopy: (...request) => volumes.standbys.drillCopy(...request),
       findVolumes: () => volumes.find(),
       hasOverlay: async () => true,
       lookUpImage: this.images?.lookUp,

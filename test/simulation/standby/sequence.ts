@@ -1,4 +1,5 @@
 /** Random edits, commands and faults on a project with a standby. */
+import { isHealthy, replicasOf } from "../../../src/apps/services/core/observe.ts";
 import { seededRandom } from "../../support/random.ts";
 import { Violation } from "../edits/events.ts";
 import { type File, Project } from "./project.ts";
@@ -104,6 +105,18 @@ async function takeSteps(project: Project, random): Promise<void> {
       for (const { id } of others) world.pools.failing.delete(id);
     },
     () => (project.record?.state === "waiting" ? promote() : undefined),
+    () => assertSurvives(project),
+    () => assertSurvives(project),
+    async () => {
+      const { standby } = project.record ?? {};
+      if (!standby) return;
+      project.note(`${project.standby.name} cannot get the next images`);
+      world.lacksImages.add(standby);
+      await deploy({ release: 4 + random.below(3) });
+      await project.pass(pick([3000, 30_000]));
+      await assertSurvives(project);
+      world.lacksImages.delete(standby);
+    },
     () => fault("power loss"),
     () => fault("power loss"),
     () => fault("partition"),
@@ -135,6 +148,29 @@ async function takeSteps(project: Project, random): Promise<void> {
     }
   }
   await recover(project, file);
+}
+
+/** If the status says that the project survives the loss of its primary, it has to. */
+async function assertSurvives(project: Project): Promise<void> {
+  const { world } = project;
+  // The status knows nothing of a fault that is yet to come, or that has just begun.
+  if (world.recoveredAt > world.clock.now() || world.writesUntilElection > 0 || !project.record) return;
+  if (world.hosts.some(({ stopsSlowly }) => stopsSlowly)) return;
+  world.serverNames.push("h2", "h3");
+  const status = await project.command("status", () => world.projects.project("shop"));
+  world.serverNames.splice(-2);
+  const { primary } = project;
+  const loss = status.hostLoss?.find(({ host }) => host === primary.name);
+  if (loss?.outcome !== "restarts") return;
+  project.note(`power loss on ${primary.name}, which the project is said to survive`);
+  await world.run(world.inject({ type: "power loss", host: primary.name, afterMs: 0, forMs: 120_000 }));
+  await project.pass(110_000);
+  const down = loss.services.filter(
+    (name) =>
+      project.catalog.state(name)?.stable?.replicas &&
+      !replicasOf(name, world.controller.cluster).some(isHealthy),
+  );
+  if (down.length > 0) throw new Violation("does not survive", `${down} has not returned`);
 }
 
 /** Once every fault has ended, the project must get a current standby without a command. */

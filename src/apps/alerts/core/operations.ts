@@ -4,8 +4,16 @@ import type { Cluster } from "../../services/core/observe.ts";
 import type { Finding } from "./findings.ts";
 
 const listedMs = 86_400_000;
-/** Rollouts and backups have problems of their own, and an import cannot outlast its client. */
-const unreported: readonly OperationKind[] = ["deploy", "rollback", "backup", "import"];
+/** Rollouts, backups and standbys have problems of their own, and an import cannot outlast its client. */
+const unreported: readonly OperationKind[] = [
+  "deploy",
+  "rollback",
+  "backup",
+  "import",
+  "failover",
+  "pool-move",
+  "drill",
+];
 
 export function operationFindings({ catalog, wallMs }: Cluster): Finding[] {
   const all = operationsIn(catalog.registry.records).filter(({ kind }) => kind !== "backup");

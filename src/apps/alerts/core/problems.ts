@@ -8,7 +8,7 @@ import { nameOf, statusOf } from "../../backup/core/status.ts";
 import { certificateViews } from "../../certificates/core/views.ts";
 import { RouteTable } from "../../ingress/core/table.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { projectOf } from "../../spec/names.ts";
+import { isDrillProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { clipped } from "../../timeline/core/entries.ts";
 import { lacksEvidence } from "./evidence.ts";
@@ -67,7 +67,9 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   for (const name of [...cluster.catalog.names]) {
     const state = cluster.catalog.state(name);
     const own =
-      state && !state.removing ? serviceFindings(state, { cluster, lost, restarts, outages, announced }) : [];
+      state && !state.removing && !isDrillProject(projectOf(name))
+        ? serviceFindings(state, { cluster, lost, restarts, outages, announced })
+        : [];
     if (own.some((each) => typeof each !== "string" && each.severity === "critical")) down.add(name);
     all.push(...own);
     table.set(name, cluster.catalog.endpoints(name));

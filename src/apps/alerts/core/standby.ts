@@ -7,7 +7,10 @@ import type { Finding } from "./findings.ts";
 const holdMs = {
   "standby-waiting": 10_000,
   "standby-stale": 60_000,
+  "standby-unfit": 30_000,
   "standby-space": 60_000,
+  "standby-history": 0,
+  "standby-drill": 0,
   "standby-failover": 0,
 } as const;
 

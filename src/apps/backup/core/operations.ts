@@ -52,8 +52,16 @@ export interface RestoreResult extends Report {
   readonly isPlanned: boolean;
 }
 
-export function backupView({ volume, time, kind, snapshot, host, snapshotOf }: BackupView): BackupView {
-  return { volume, time, kind, snapshot, host, ...(snapshotOf && { snapshotOf }) };
+export function backupView({
+  volume,
+  time,
+  kind,
+  snapshot,
+  host,
+  snapshotOf,
+  bytes,
+}: BackupView): BackupView {
+  return { volume, time, kind, snapshot, host, ...(snapshotOf && { snapshotOf }), ...(bytes && { bytes }) };
 }
 
 /** Never empty for an operation that has failed or was cancelled. */

@@ -155,7 +155,18 @@ export function planLines({ backups, others, volumes }: RestorePlan, host: strin
     if (!volumes.includes(other)) return "not restored, and left as it is";
     return isHostPath(other) ? `is a host path; copy it to ${host} yourself` : "starts empty";
   };
-  return [...backups.map(usingText), ...others.map((other) => `${volumeId(other)}: ${fateOf(other)}`)];
+  const pooled = volumes.find(({ subvolume }) => subvolume);
+  const warnings =
+    pooled && backups.some((each) => !("snapshotOf" in each))
+      ? [
+          `warning: this restores a backup, not a snapshot; agent volume restore-points ${volumeId(pooled)} lists both`,
+        ]
+      : [];
+  return [
+    ...warnings,
+    ...backups.map(usingText),
+    ...others.map((other) => `${volumeId(other)}: ${fateOf(other)}`),
+  ];
 }
 
 export function restoredLines({ volumes, host }: TaskStart, outcome: string, cluster: Cluster): string[] {

@@ -1,4 +1,6 @@
 /** Decides whether a restore reads a snapshot in a project's pool instead of a backup, and what it then replaces. */
+
+import type { Snapshot } from "../../replicas/core/pool-layout.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -12,7 +14,6 @@ import {
   matchingVolume,
   writtenWith,
 } from "../../volumes/core/groups.ts";
-import { snapshotAt } from "../../volumes/standby/core/pool.ts";
 import { pooledVolumes } from "../../volumes/standby/core/project.ts";
 import type { RestorePlan } from "./restore.ts";
 import { isoTime } from "./snapshots.ts";
@@ -21,7 +22,7 @@ import type { RestoreRequest } from "./views.ts";
 /** The volume whose snapshots the request may use. Throws ServiceError. */
 export function snapshotSourceOf(
   text: string,
-  { at, to, from }: RestoreRequest,
+  { at, to, from, backupOnly }: RestoreRequest,
   cluster: Cluster,
 ): Volume | undefined {
   if (from !== undefined) {
@@ -32,7 +33,7 @@ export function snapshotSourceOf(
       throw conflict(`${volumeId(source)} has no snapshots, because its project has no Standby`);
     return source;
   }
-  const volume = at === undefined ? undefined : matchingVolume(text, cluster.catalog);
+  const volume = at === undefined || backupOnly ? undefined : matchingVolume(text, cluster.catalog);
   if (!volume?.subvolume) return undefined;
   if (!isLive(volume.machine, cluster)) {
     if (to !== undefined || !hasLiveStandby(volume, cluster)) return undefined;
@@ -44,19 +45,15 @@ export function snapshotSourceOf(
 }
 
 /** As for backups, `at` includes the whole of its second. */
-export function chooseSnapshot(
-  snapshots: readonly string[],
-  at: number | undefined,
-): ReturnType<typeof snapshotAt> {
-  return snapshotAt(snapshots, at === undefined ? Number.POSITIVE_INFINITY : at - (at % 1000) + 999);
+export function chooseSnapshot(snapshots: readonly Snapshot[], at: number | undefined): Snapshot | undefined {
+  return snapshots.findLast(({ time }) => at === undefined || time <= at - (at % 1000) + 999);
 }
 
-export function noSnapshotError(source: Volume, snapshots: readonly string[]): Error {
-  const oldest = Math.min(...snapshots.map((name) => Number(name.split("-")[1])));
+export function noSnapshotError(source: Volume, [oldest]: readonly Snapshot[]): Error {
   const id = volumeId(source);
   return conflict(
-    snapshots.length > 0
-      ? `${id} has no snapshot that old; its oldest is from ${isoTime(oldest)}`
+    oldest
+      ? `${id} has no snapshot that old; its oldest is from ${isoTime(oldest.time)}; see agent volume restore-points ${id}`
       : `${id} has no snapshot yet; see agent volume status ${id}`,
   );
 }

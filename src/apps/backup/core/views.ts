@@ -49,6 +49,7 @@ export interface RestoreRequest {
   readonly only?: boolean | undefined;
   /** Reads the snapshots of this volume. */
   readonly from?: string | undefined;
+  readonly backupOnly?: boolean | undefined;
 }
 
 export interface ServiceRestoreRequest {
@@ -65,6 +66,8 @@ export interface ServiceRestoreRequest {
 export interface BackupView extends Pick<Backup, "volume" | "time" | "kind" | "snapshot" | "host"> {
   /** Set if `snapshot` is one of a pool: the volume to read there. */
   readonly snapshotOf?: string;
+  /** Of the files, if it is known. */
+  readonly bytes?: number;
 }
 
 /** Work that the leader does for a request. Without an operation, it is lost when the leader changes. */

@@ -101,6 +101,7 @@ export class Reconciler {
   #retryAt: number | null = null;
   #sweepAt = 0;
   #isPulling = false;
+  #isFetching = false;
   #version: string | null = null;
   #problems: Record<"routes" | "targets", string | null> = { routes: null, targets: null };
   #routeProblems: ReadonlyMap<string, string> = new Map();
@@ -366,9 +367,12 @@ export class Reconciler {
     const program = await findProgram({ ...this.#options, image }, this.#commands, async () => {
       this.#isPulling = true;
       const fetching = this.#modules.fetchImage(image, this.#ended.signal);
-      if (!(await this.#endsWithin(slowPullMs, fetching))) this.#problems.routes ??= `still pulling ${image}`;
+      this.#isFetching = !(await this.#endsWithin(slowPullMs, fetching));
+      if (this.#isFetching) this.#problems.routes ??= `still pulling ${image}`;
       this.#report();
-      return fetching;
+      return fetching.finally(() => {
+        this.#isFetching = false;
+      });
     });
     this.#isPulling = false;
     return program;
@@ -440,6 +444,7 @@ export class Reconciler {
       problem: this.#problems.routes ?? this.#problems.targets,
       routeProblems: this.#routeProblems,
       pendingRoutes: this.#pendingRoutes,
+      ...(this.#isFetching && { isFetching: true }),
     });
   }
 }

@@ -231,7 +231,7 @@ export class HostIngress {
       rollouts.map(async ([service, { version, routes }]) => {
         const last = this.#routeChecks.find((each) => each.service === service && each.version === version);
         if (last?.isReached || (last && !isApplied)) return last;
-        return { service, version, ...(await checkRoutes(routes, proxyNow, connects)) };
+        return { service, version, ...(await checkRoutes({ service, routes }, proxyNow, connects)) };
       }),
     );
     if (this.#report) this.#send(this.#report);

@@ -18,6 +18,12 @@ export const operationKinds = [
   "remove-volume",
   "backup",
   "restore",
+  "failover",
+  "handover",
+  "return",
+  "pool-move",
+  "remount",
+  "drill",
 ] as const;
 export type OperationKind = (typeof operationKinds)[number];
 
@@ -111,6 +117,7 @@ const nouns: Partial<Record<OperationKind, string>> = {
   "remove-volume": "removal",
   revert: "restore",
   promote: "promotion",
+  "pool-move": "move",
 };
 
 /** Such as `the removal of shop`. */

@@ -1,7 +1,7 @@
 /** The routes of whole projects. */
 
 import type { FastifyRequest } from "fastify";
-import { deployers, projectViewers, readsUnits } from "../../../api/core/access.ts";
+import { deployers, operators, projectViewers, readsUnits } from "../../../api/core/access.ts";
 import { pageOf } from "../../../api/openapi/pages.ts";
 import {
   checkedByHandler,
@@ -131,6 +131,14 @@ export const projectRoutes = {
             primary: text("h1"),
             host: nullable(text("h2")),
             state: choice(...standbyStates),
+            lastDrill: optional(
+              object({
+                time,
+                durationMs: integer(14_000),
+                problem: nullable(text("db.shop: exited with status 1")),
+              }),
+            ),
+            drillEveryMs: optional(integer(604_800_000)),
             problems: list(text("the standby of shop is over a minute behind; run agent volume list")),
           }),
         ),
@@ -217,6 +225,19 @@ export const projectRoutes = {
           request.body.release,
           userOf(request),
         ),
+    }),
+    route("POST /argosy/v1/projects/:name/drills", {
+      summary: "Start a project's services on a snapshot on its standby, cut off from everything else",
+      ...changing,
+      roles: operators,
+      response: object({ operation: nullable(operationId) }),
+      body: closed(
+        { everyMs: optional(integer(604_800_000, "Also repeats it at this interval. 0 only ends that.")) },
+        {},
+      ),
+      event: () => [],
+      handle: (request, { leader, userOf }) =>
+        leader.call("drillProject", request.params.name, request.body.everyMs ?? null, userOf(request)),
     }),
     route("DELETE /argosy/v1/projects/:name", {
       summary: "Start removing a project",

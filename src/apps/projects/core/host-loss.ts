@@ -7,6 +7,7 @@ import { constraintsOf, trialUnit } from "../../services/core/template.ts";
 import { dataMountsOf, isReplicated } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import type { FailoverObstacle } from "../../spec/standby.ts";
 import { isHostPath, isSameName, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { HostLoss } from "./status.ts";
 
@@ -14,6 +15,13 @@ interface Effect {
   readonly outcome: HostLoss["outcome"];
   readonly loses?: readonly string[];
   readonly advice?: string;
+}
+
+/** The cluster, with what its hosts have just said about one project. */
+export interface Surveyed extends Cluster {
+  readonly failoverObstacle: FailoverObstacle | null;
+  /** By service without data: the machines that lack one of its host paths. */
+  readonly unfit: ReadonlyMap<string, readonly string[]>;
 }
 
 /** From best to worst. */
@@ -24,7 +32,7 @@ const addServers = "run three or more servers, because nothing fails over withou
 export function hostLossOf(
   states: readonly ServiceState[],
   serverNames: readonly string[],
-  cluster: Cluster,
+  cluster: Surveyed,
 ): HostLoss[] {
   const { catalog, table } = cluster;
   const running = states.flatMap((state) => {
@@ -81,7 +89,7 @@ function effectOn(
   version: Version,
   replicas: readonly Replica[],
   { machine, keepsMajority }: { readonly machine: string; readonly keepsMajority: boolean },
-  cluster: Cluster,
+  cluster: Surveyed,
 ): Effect | null {
   const { spec } = version;
   const volumes = volumesOf(spec, cluster).filter((each) => each.machine === machine);
@@ -135,10 +143,17 @@ function effectOnData(
   spec: ServiceSpec,
   volumes: readonly Volume[],
   hasOthers: boolean,
-  cluster: Cluster,
+  cluster: Surveyed,
 ): Effect {
   const project = projectOf(spec.name);
   const record = spec.standby && cluster.catalog.standby(project);
+  const obstacle = record?.state === "current" && cluster.failoverObstacle;
+  if (obstacle && (!obstacle.needsCommand || spec.standby!.failover === "automatic"))
+    return {
+      outcome: obstacle.needsCommand ? "waits" : "stops",
+      loses: ["the writes that the standby lacks"],
+      advice: `wait for the standby, or repair it: ${obstacle.problem}`,
+    };
   if (record?.state === "current")
     return spec.standby!.failover === "automatic"
       ? { outcome: "restarts", loses: ["the last seconds of writes"] }
@@ -160,13 +175,20 @@ function effectOnData(
   };
 }
 
-function effectWithoutData(version: Version, machine: string, hasOthers: boolean, cluster: Cluster): Effect {
+function effectWithoutData(version: Version, machine: string, hasOthers: boolean, cluster: Surveyed): Effect {
   const { spec } = version;
   if (hasOthers) return { outcome: "continues" };
   if ((constraintsOf(spec).lost ?? cluster.catalog.registry.defaultLost) === "wait")
     return { outcome: "stops", advice: `remove Lost=wait from ${spec.name}` };
-  const [trial] = cluster.engine.tryPlacing({ units: [trialUnit(version, 0, { avoid: [machine] })] });
-  return spec.replicas !== "all" && trial!.machine !== null && trial!.machine !== machine
+  const [trial] = cluster.engine.tryPlacing({ units: [trialUnit(version, 0)], withVerdicts: true });
+  const hasImage = (id: string): boolean => version.builds?.some(({ ids }) => Object.hasOwn(ids, id)) ?? true;
+  const hosts = trial!.verdicts.filter(
+    ({ id, obstacle }) => id !== machine && obstacle === null && hasImage(id),
+  );
+  const isFit = hosts.some(({ id }) => !cluster.unfit.get(spec.name)?.includes(id));
+  if (hosts.length > 0 && !isFit)
+    return { outcome: "stops", advice: `copy the host paths of ${spec.name} to another host` };
+  return spec.replicas !== "all" && isFit
     ? { outcome: "restarts" }
     : {
         outcome: "stops",

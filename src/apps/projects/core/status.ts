@@ -1,6 +1,7 @@
 /** The bodies of the project routes, and the one rule for a project's health. */
+import { shortDurationText } from "../../../base/duration.ts";
 import type { LiveRelease, ReleaseList } from "../../releases/core/views.ts";
-import type { Source } from "../../services/core/project-record.ts";
+import type { Drill, Source } from "../../services/core/project-record.ts";
 import type { ServiceSummary } from "../../services/core/views.ts";
 import type { StandbyRecord } from "../../spec/volumes.ts";
 
@@ -37,6 +38,8 @@ export interface ProjectStandbyView {
   readonly primary: string;
   readonly host: string | null;
   readonly state: StandbyRecord["state"];
+  readonly lastDrill?: Drill | undefined;
+  readonly drillEveryMs?: number | undefined;
   /** Each says what is wrong and what to do. */
   readonly problems: readonly string[];
 }
@@ -62,6 +65,14 @@ export interface HostLoss {
   /** The data that is gone if the host does not return. */
   readonly loses: readonly string[];
   readonly advice: readonly string[];
+}
+
+export function drillText({ lastDrill, drillEveryMs }: ProjectStandbyView): string {
+  const schedule = drillEveryMs ? `; runs every ${shortDurationText(drillEveryMs)}` : "";
+  if (!lastDrill) return `none yet${schedule}`;
+  const { time, durationMs, problem } = lastDrill;
+  const when = `${new Date(time).toISOString().slice(0, 19)}Z`;
+  return `${problem === null ? `passed in ${Math.ceil(durationMs / 1000)} s` : "failed"} at ${when}${schedule}`;
 }
 
 /** Such as `stops db.shop, web.shop`. */

@@ -10,11 +10,11 @@ import { awaitRecords } from "../../services/shell/project-intents.ts";
 import { readReleaseOrigin } from "../../spec/application.ts";
 import { forbidden } from "../../spec/grant.ts";
 import type { ProjectStatus, ProjectSummary } from "../core/status.ts";
+import { Drills } from "./drills.ts";
 import { Expiry } from "./expiry.ts";
 import { ProjectProcedures } from "./procedures.ts";
 import { Projects, type RemovalOptions, type RollbackOptions } from "./projects.ts";
 
-/** A deployer may run each of them within its grant. */
 const projectCommandNames = [
   "projects",
   "project",
@@ -27,6 +27,7 @@ const projectCommandNames = [
   "rollbackRelease",
   "previewProjectRollback",
   "recordFailedRelease",
+  "drillProject",
 ] as const;
 
 export function projectTask(ports: OperationPorts): LeaderTask<ProjectCommands> {
@@ -41,6 +42,7 @@ export function projectTask(ports: OperationPorts): LeaderTask<ProjectCommands> 
 /** Also starts the leader's own work on projects, which ends with the controller. */
 export function leadProjects(controller: Controller, ports: OperationPorts): ProjectCommands {
   new ProjectProcedures(controller, ports).register();
+  new Drills(controller, ports).start();
   new Expiry(controller, ports).start();
   return new ProjectCommands(controller, ports);
 }
@@ -116,6 +118,17 @@ export class ProjectCommands {
     user?: unknown,
   ): Promise<{ number: number }> {
     return this.#projects.recordFailure(project, failure, readReleaseOrigin(origin ?? {}), userName(user));
+  }
+
+  async drillProject(
+    project: string,
+    everyMs: number | null,
+    user?: unknown,
+  ): Promise<{ operation: number | null }> {
+    if (this.#grant) throw forbidden("this command needs the operator role");
+    return {
+      operation: await new Drills(this.#controller, this.#ports).begin(project, everyMs, userName(user)),
+    };
   }
 
   previewProjectRollback(project: string): Promise<{ oldSecrets: string[] }> {

@@ -75,6 +75,7 @@ import { defaultProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { hostLossOf } from "../core/host-loss.ts";
 import { type DeployView, healthOf, type ProjectStatus, type ProjectSummary } from "../core/status.ts";
+import { survey } from "./survey.ts";
 
 export interface RemovalOptions {
   readonly volumes?: boolean;
@@ -113,7 +114,7 @@ export class Projects {
       .map((name) => this.#summaryOf(name, services.get(name) ?? [], volumes.get(name) ?? []));
   }
 
-  status(project: string): ProjectStatus {
+  #summaryNamed(project: string): ProjectSummary {
     const { cluster } = this.#controller;
     const services = statesIn(project, cluster.catalog).map((state) => summaryOf(state, cluster));
     const volumes = this.#volumes().get(project) ?? [];
@@ -122,16 +123,25 @@ export class Projects {
         "services.not-found",
         `project ${JSON.stringify(project)} not found; run agent project list`,
       );
+    return this.#summaryOf(project, services, volumes);
+  }
+
+  async status(project: string): Promise<ProjectStatus> {
+    const summary = this.#summaryNamed(project);
+    const cluster = await survey(project, this.#controller, this.#ports);
+    const { lastDrill, drillEveryMs } = storedProject(project, cluster.catalog);
     const record = cluster.catalog.standby(project);
     const hasRole = record && (record.standby !== null || settingOf(latestSpecsOf(project, cluster.catalog)));
     return {
-      ...this.#summaryOf(project, services, volumes),
+      ...summary,
       hostLoss: hostLossOf(statesIn(project, cluster.catalog), this.#ports.serverNames(), cluster),
       standby: hasRole
         ? {
             primary: hostName(record.primary, cluster),
             host: record.standby && hostName(record.standby, cluster),
             state: record.state,
+            lastDrill,
+            drillEveryMs,
             problems: standbyProblems(project, cluster).map(
               ({ message, command }) => `${message}; run ${command}`,
             ),
@@ -328,7 +338,7 @@ export class Projects {
     const secrets = stored.map(({ name }) => name).filter((name) => projectOfSecret(name) === project);
     return controller.change((cluster, write) => {
       before?.(cluster, write);
-      const { services, volumes, imageData } = this.status(project);
+      const { services, volumes, imageData } = this.#summaryNamed(project);
       if (deletesData && volumes.length + secrets.length + imageData.length > 0) assertDeletesData(grant);
       for (const { name } of grant ? services : []) assertUnprotected(name, cluster.catalog);
       if (grant) assertNetworksUnchanged([], cluster.catalog.inProject(project), cluster.catalog);

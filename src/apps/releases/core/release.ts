@@ -95,7 +95,9 @@ export function foreignBuild(
   const isForeign = ({ project, number, commit }: BuildOrigin): boolean =>
     project !== own.project ||
     (number !== own.number && (commit?.id !== own.commit?.id || commit?.isDirty === true));
-  return services.flatMap(({ builtBy }) => builtBy ?? []).find(isForeign);
+  // A job that did not have to run again may be from an earlier build.
+  const running = services.filter(({ builtBy, runsOnce }) => builtBy && !runsOnce);
+  return (running.length > 0 ? running : services).flatMap(({ builtBy }) => builtBy ?? []).find(isForeign);
 }
 
 export function findRelease({ releases }: ReleaseHistory, number: number | undefined): Release | undefined {

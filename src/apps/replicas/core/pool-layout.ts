@@ -3,9 +3,11 @@
  * subvolume, G that of a directory, and T a time:
  *
  *     PROJECT.img                     the file system
+ *     PROJECT.last/                   a second mount, for a hypervisor's freeze (host/pools.ts)
  *     PROJECT/                        its mount point
  *       data-S/G/OWNER/NAME           a directory of a volume; its entry in ROOT/OWNER (volume-layout.ts) is a link to it
  *       data-S/manifest.json          the directories that the volumes use
+ *       drill                         a writable copy of a snapshot, during a drill
  *       snapshots/S-T                 a read-only snapshot of data-S
  *       snapshots/S-T.partial         an empty file that exists until that snapshot has been received and is on disk
  */
@@ -25,6 +27,10 @@ export function poolsPath(root: string): string {
 
 export function subvolumePath(root: string, project: string, subvolume: number): string {
   return `${poolsPath(root)}/${project}/data-${subvolume}`;
+}
+
+export function drillPath(root: string, project: string): string {
+  return `${poolsPath(root)}/${project}/drill`;
 }
 
 /** `base` is a subvolume or a snapshot. */

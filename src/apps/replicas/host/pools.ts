@@ -16,7 +16,7 @@ import {
   symlink,
   writeFile,
 } from "node:fs/promises";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { Commands } from "../../../host/command/commands.ts";
@@ -37,6 +37,7 @@ import { isMountPoint, mustRun, runToEnd } from "./programs.ts";
 const mountOptions = "loop,noatime,nodiscard,nodatasum,flushoncommit";
 /** With separate block groups, metadata can run out of space while statfs still reports plenty. */
 const formatOptions = ["--quiet", "--nodiscard", "--mixed", "--data", "single", "--metadata", "single"];
+const holeStepBytes = 2 ** 28;
 const btrfsMagic = 0x9123683e;
 
 export class Pools {
@@ -72,18 +73,38 @@ export class Pools {
     return path;
   }
 
-  /** Creates or grows the pool. It also allocates the blocks again that fstrim has released. */
+  /**
+   * qemu-guest-agent before 10.0 freezes all mounts from the newest to the oldest, and a pool cannot be frozen after the disk that it is on.
+   * A bind mount of that disk, such as podman's, must therefore be followed by another mount of the pool.
+   */
+  async mountLast(project: string): Promise<void> {
+    const path = this.pathOf(project);
+    const mounts = readOrEmpty("/proc/self/mountinfo").split("\n");
+    const own = mounts.findLastIndex((line) => [path, `${path}.last`].includes(line.split(" ")[4]!));
+    const isDisk = (line: string): boolean =>
+      / - \S+ \/dev\//.test(line) && !line.includes(poolsPath(this.root));
+    if (own < 0 || mounts.findLastIndex(isDisk) < own) return;
+    await this.exclusively(project, async () => {
+      await this.#unmount(`${path}.last`);
+      await mkdir(`${path}.last`, { recursive: true });
+      await this.run("mount", "--bind", "--make-private", path, `${path}.last`);
+      // The pool works without it, and the next call tries again.
+    }).catch(() => {});
+  }
+
+  /** Creates or grows the pool. It also allocates the blocks that its image lacks. */
   prepare(project: string, sizeBytes: number): Promise<void> {
     return this.exclusively(project, async () => {
       const [image, before] = [this.imageOf(project), await this.sizeOf(project)];
       if (sizeBytes > before) await assertSpace(image, sizeBytes - before);
       if (before === 0) await this.#format(image, sizeBytes);
       // btrfs turns read-only after an error, until it is mounted again.
-      if (await this.isReadOnly(project)) await this.run("umount", this.pathOf(project));
+      if (await this.isReadOnly(project))
+        await this.#unmount(`${this.pathOf(project)}.last`, this.pathOf(project));
       await this.#mount(project);
-      await this.run("fallocate", "--length", `${Math.max(sizeBytes, before)}`, image);
-      await syncPath(image);
+      await this.#allocate(image, Math.max(sizeBytes, before));
       await this.run("losetup", "--set-capacity", await this.#deviceOf(project));
+      await this.#disableDiscard(project);
       await this.run("btrfs", "filesystem", "resize", "max", this.pathOf(project));
     });
   }
@@ -170,9 +191,9 @@ export class Pools {
       if (!existsSync(poolsPath(this.root))) return true;
       if (await this.#hasLinks(project)) return false;
       const path = this.pathOf(project);
-      if (await isMountPoint(path)) await this.run("umount", path);
+      await this.#unmount(`${path}.last`, path);
       for (const suffix of ["", ".new"]) await rm(this.imageOf(project) + suffix, { force: true });
-      await unlessMissing(rmdir(path));
+      for (const suffix of ["", ".last"]) await unlessMissing(rmdir(path + suffix));
       return true;
     });
   }
@@ -227,6 +248,28 @@ export class Pools {
     await this.run("mount", "-t", "btrfs", "-o", mountOptions, image, path);
     // Without direct I/O, each page is cached twice. Not every file system supports it.
     await this.run("losetup", "--direct-io=on", await this.#deviceOf(project)).catch(() => {});
+    await this.#disableDiscard(project);
+  }
+
+  async #unmount(...paths: readonly string[]): Promise<void> {
+    for (const path of paths) if (await isMountPoint(path)) await this.run("umount", path);
+  }
+
+  /** Otherwise fstrim would give the pool's free space back to the host. /sys may be read-only, and `prepare` then takes it again. */
+  async #disableDiscard(project: string): Promise<void> {
+    const device = basename(await this.#deviceOf(project));
+    await writeFile(`/sys/block/${device}/queue/discard_max_bytes`, "0").catch(() => {});
+  }
+
+  /** XFS needs as much free space as a request covers, even where the file has its blocks. Holes are therefore filled in small steps. */
+  async #allocate(image: string, sizeBytes: number): Promise<void> {
+    const { size, blocks } = await stat(image);
+    const allocate = (offset: number, length: number): Promise<void> =>
+      this.run("fallocate", "--offset", `${offset}`, "--length", `${length}`, image);
+    for (let offset = 0; blocks * 512 < size && offset < size; offset += holeStepBytes)
+      await allocate(offset, Math.min(holeStepBytes, size - offset));
+    if (sizeBytes > size) await allocate(size, sizeBytes - size);
+    await syncPath(image);
   }
 
   async #deviceOf(project: string): Promise<string> {

@@ -30,6 +30,9 @@ const emptyCluster: ClusterView = {
   isSoleWriter: () => false,
 };
 
+/** After this time, the replicas have had their grace period. */
+const lateFenceMs = 8000;
+
 export class ReplicaDriver implements UnitDriver {
   readonly #inner: UnitDriver;
   readonly #host: ReplicaHost;
@@ -40,6 +43,7 @@ export class ReplicaDriver implements UnitDriver {
   #listener: ((event: DriverEvent) => void) | null = null;
   /** Events that arrive during the inventory, which may be newer than its result. */
   #deferred: DriverEvent[] | null = null;
+  #armedUntil = Number.POSITIVE_INFINITY;
   #pruneAt = 0;
   readonly #closed = new AbortController();
   #linkWatch: Promise<void> | null = null;
@@ -134,6 +138,7 @@ export class ReplicaDriver implements UnitDriver {
   }
 
   arm(until: Instant): Promise<void> {
+    this.#armedUntil = until;
     return this.#inner.arm(until);
   }
 
@@ -196,7 +201,8 @@ export class ReplicaDriver implements UnitDriver {
     if (this.#deferred && (replica || event.type === "fenced")) this.#deferred.push(event);
     else if (replica) replica.observe(event.state);
     else {
-      if (event.type === "fenced") for (const each of this.#replicas.values()) each.fenceFired();
+      const isLate = this.#host.clock.now() > this.#armedUntil + lateFenceMs;
+      if (event.type === "fenced") for (const each of this.#replicas.values()) each.fenceFired(isLate);
       this.#listener?.(event);
     }
   }

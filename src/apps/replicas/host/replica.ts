@@ -5,12 +5,14 @@ import type { Timer } from "../../../base/ports.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
+import { isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
 import type { RunState } from "../core/causes.ts";
 import type { ImageData } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
 import { configuresNetwork, type ImageVolume, type ReplicaUnit, serviceOption } from "../core/unit.ts";
+import { recordsOf } from "../core/volume-gate.ts";
 import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { checkImageMetadata } from "./image-facts.ts";
@@ -109,13 +111,32 @@ export class Replica implements LocalReplica {
   /** Ends the container without a grace period, in which it could go on writing. It counts as a failed run. */
   kill(problem: string): void {
     if (!this.#monitor.abort({ problem }, this.#host.clock.now())) return;
+    this.#killContainer();
+    this.#advance();
+  }
+
+  #killContainer(): void {
     const pid = containerPidOf(this.#unit);
     try {
       if (pid) process.kill(pid, "SIGKILL");
     } catch {
       // It has just ended.
     }
-    this.#advance();
+  }
+
+  /** True if a failover has given its volumes to another host, so that whatever it still acknowledges is lost. */
+  get #isReplaced(): boolean {
+    const { registry, machine } = this.#host.cluster;
+    const { service, volumes } = this.#unit.settings;
+    const isLeftHere = ({ copies, machine: home }: Volume): boolean =>
+      home !== machine && copies.some((copy) => copy.machine === machine && copy.cause === "failover");
+    return volumes.some((mount) => {
+      const name = nameOfMount(service, mount);
+      const records = recordsOf(registry, name.owner);
+      return (
+        typeof records !== "string" && records.some((each) => isSameName(each, name) && isLeftHere(each))
+      );
+    });
   }
 
   async checkImage(): Promise<Failure | null> {
@@ -186,6 +207,7 @@ export class Replica implements LocalReplica {
   }
 
   async stop(): Promise<void> {
+    if (this.#resources.fenced && this.#isReplaced) this.#killContainer();
     this.#monitor.stop();
     this.#advance();
     await this.#resources.step(() => this.#resources.stop());
@@ -219,8 +241,10 @@ export class Replica implements LocalReplica {
     }
   }
 
-  fenceFired(): void {
+  /** `isLate`: the host was paused, and a successor may be running already. */
+  fenceFired(isLate: boolean): void {
     if (!this.#resources.fenced) return;
+    if (isLate) this.#killContainer();
     this.#resources.fenceFired();
     this.#monitor.stop();
     this.#advance();

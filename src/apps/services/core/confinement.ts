@@ -14,7 +14,7 @@ import { diffOf } from "../../spec/diff.ts";
 import { assertProject, forbidden, projectOfRepository } from "../../spec/grant.ts";
 import { parseImage, pushedRepository } from "../../spec/image.ts";
 import { ingressFlagOfSecret } from "../../spec/ingress.ts";
-import { projectOf } from "../../spec/names.ts";
+import { isDrillProject, projectOf } from "../../spec/names.ts";
 import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../spec/volumes.ts";
@@ -54,6 +54,7 @@ function activeVersions(name: string, catalog: Catalog): number[] {
 function isUsedByProtected(project: string, catalog: Catalog, uses: (spec: ServiceSpec) => boolean): boolean {
   return catalog
     .states()
+    .filter(({ name }) => !isDrillProject(projectOf(name)))
     .flatMap(({ name }) => activeVersions(name, catalog).flatMap((each) => catalog.version(name, each) ?? []))
     .some(
       (version) =>
@@ -105,7 +106,13 @@ function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
   const deployed = state.removing ? undefined : catalog.version(spec.name, state.stable?.version);
   // The number may be that of the operator's file, or that of a later scale.
   const replicas = spec.replicas === deployed?.spec.replicas ? spec.replicas : state.stable?.replicas;
-  const diff = deployed && diffOf({ ...deployed.spec, replicas: replicas! }, withoutStartPeriodFlag(spec));
+  // The defaults of these differ between clients.
+  const { intervalMs, timeoutMs } = deployed?.spec.health ?? {};
+  const health =
+    spec.health && intervalMs && timeoutMs ? { ...spec.health, intervalMs, timeoutMs } : spec.health;
+  const diff =
+    deployed &&
+    diffOf({ ...deployed.spec, replicas: replicas! }, withoutStartPeriodFlag({ ...spec, health }));
   if (diff?.length === 0) return;
   // The values may be passwords, and this text ends up in the logs of CI.
   const settings = [...new Set(diff?.map((line) => /^. ([^:=]*)/.exec(line)![1]))].slice(0, 5).join(", ");

@@ -54,6 +54,15 @@ export interface ProjectRecord extends ReleaseHistory {
   /** Those that succeeded and have not been rolled back, newest first. */
   readonly deploys: readonly DeployRecord[];
   readonly lifetime?: Lifetime | undefined;
+  readonly lastDrill?: Drill | undefined;
+  readonly drillEveryMs?: number | undefined;
+}
+
+export interface Drill {
+  readonly time: number;
+  readonly durationMs: number;
+  /** Null if it has passed. */
+  readonly problem: string | null;
 }
 
 /** The versions of a pruned service to which a rollback can return. */

@@ -2,10 +2,18 @@
 import { projectOf } from "../../spec/names.ts";
 import { lossText, volumeId } from "../../spec/volumes.ts";
 import { type Cluster, hostName } from "./observe.ts";
+import { storedProject } from "./project-record.ts";
 import { latestSpecsOf, settingOf } from "./standby.ts";
 
 export interface StandbyProblem {
-  readonly kind: "standby-waiting" | "standby-stale" | "standby-space" | "standby-failover";
+  readonly kind:
+    | "standby-waiting"
+    | "standby-stale"
+    | "standby-unfit"
+    | "standby-space"
+    | "standby-history"
+    | "standby-drill"
+    | "standby-failover";
   readonly message: string;
   readonly command: string;
   /** The host whose loss would explain it. */
@@ -13,6 +21,7 @@ export interface StandbyProblem {
 }
 
 const failoverListedMs = 86_400_000;
+const drillListedMs = 7 * 86_400_000;
 
 export function standbyProblems(project: string, cluster: Cluster): StandbyProblem[] {
   const { catalog, wallMs } = cluster;
@@ -38,18 +47,37 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
       machine: standby,
     });
   }
-  if (lowSpace.length > 0) {
+  const add = (kind: StandbyProblem["kind"], message: string, remedy = command): void =>
+    void problems.push({ kind, message, command: remedy, machine: null });
+  if (record.obstacle && standby)
+    add(
+      "standby-unfit",
+      `${project} would not start on its standby ${hostName(standby, cluster)}: ${record.obstacle}`,
+      `agent project status ${project}`,
+    );
+  if (wallMs < (record.shortUntil ?? 0))
+    add(
+      "standby-history",
+      `snapshots of ${project} were deleted early for lack of space; deploy a larger Standby`,
+      `agent volume restore-points ${id}`,
+    );
+  const { lastDrill } = storedProject(project, catalog);
+  if (lastDrill?.problem && wallMs - lastDrill.time < drillListedMs)
+    add(
+      "standby-drill",
+      `the last drill of ${project} failed: ${lastDrill.problem}`,
+      `agent project drill ${project}`,
+    );
+  if (record.growthProblem) add("standby-space", `the pool of ${project} ${record.growthProblem}`);
+  else if (lowSpace.length > 0) {
     const hosts = lowSpace.map((machine) => hostName(machine, cluster)).join(" and ");
     const message = `the pool of ${project} on ${hosts} is over 90% full; deploy a larger Standby, or delete files or kept copies`;
-    problems.push({ kind: "standby-space", message, command, machine: null });
+    add("standby-space", message);
   }
   const isKept = volumes.some(({ copies }) => copies.some(({ keptAt }) => keptAt === failover?.time));
-  if (failover && isKept && wallMs - failover.time < failoverListedMs)
-    problems.push({
-      kind: "standby-failover",
-      message: `${project} ${lossText(failover)}`,
-      command,
-      machine: null,
-    });
+  // A restore on the old host has brought those writes back.
+  const isUndone = first?.host === failover?.from && first?.task?.kind === "restore";
+  if (failover && isKept && !isUndone && wallMs - failover.time < failoverListedMs)
+    add("standby-failover", `${project} ${lossText(failover)}`);
   return problems;
 }

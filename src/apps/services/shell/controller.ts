@@ -20,6 +20,7 @@ import type { EngineCompanion, EngineContext } from "../../../units/shell/engine
 import { OperationRunner } from "../../operations/shell/runner.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
+import { standbyOwner } from "../../spec/standby.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { Catalog } from "../core/catalog.ts";
 import { eventRedactions, nextEventSlot } from "../core/events.ts";
@@ -45,6 +46,7 @@ export type WriteOptions = Pick<CallOptions, "onFullDisk">;
 /** For a command that an operator needs to free disk space. */
 export const freesSpace: WriteOptions = { onFullDisk: "command" };
 
+const standbyPrefix = recordKeys.volumes(standbyOwner(""));
 const latePollMs = 100;
 const sliceMs = 4;
 const writesMax = 16;
@@ -154,6 +156,9 @@ export class Controller implements EngineCompanion {
       this.#touch(service);
       if (delta.records.has(recordKeys.state(service))) this.#touchPeers(service);
     }
+    for (const key of delta.records)
+      if (key.startsWith(standbyPrefix))
+        for (const service of this.#catalog.inProject(key.slice(standbyPrefix.length))) this.#touch(service);
     this.operations.recordsChanged(delta.records);
     if (!this.isClosed) for (const listener of this.#listeners) listener(delta.records);
     if (delta.metadata.size > 0 || delta.everywhere || delta.records.has(hostStatesKey))

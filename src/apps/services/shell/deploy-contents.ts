@@ -22,6 +22,7 @@ export interface SecretStore {
   /** Throws if `set` would reject the name or the value. */
   check(name: string, value: Uint8Array): void;
   set(name: string, value: Uint8Array, grant?: Grant): Promise<{ readonly version: number }>;
+  readInternal(name: `.${string}`, version: number): Promise<Uint8Array>;
   writeInternal(name: `.${string}`, value: Uint8Array): Promise<number>;
   /** Every stored version is below it. */
   nextVersion(): Promise<number>;

@@ -11,6 +11,7 @@ import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
+import type { FailoverObstacle } from "../../spec/standby.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import type { Volume } from "../../spec/volumes.ts";
 import { assertDiskWithinBudget } from "../core/budget.ts";
@@ -69,6 +70,14 @@ export interface OperationPorts extends PathSearchPorts {
   readonly saveImageData: (machine: string, revision: number, signal: AbortSignal) => Promise<void>;
   /** Rejects if the hosts cannot hold the standby that the specs want. Then it takes the snapshot before a deploy, unless that is a dry run. */
   readonly prepareStandby?: (specs: readonly ServiceSpec[], isDryRun: boolean) => Promise<void>;
+  /** Null if the project's standby would take over now. */
+  readonly failoverObstacle?: (project: string) => Promise<FailoverObstacle | null>;
+  /** Makes a writable copy of the standby's newest snapshot, or deletes it. Returns the directories by volume ID. */
+  readonly drillCopy?: (
+    project: string,
+    machine: string,
+    isWanted: boolean,
+  ) => Promise<ReadonlyMap<string, string>>;
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
     | ((
@@ -134,7 +143,11 @@ export class Deploys {
     const pull = pullPolicies(request, images, promoted);
     await this.#measureForBudget();
     await awaitRecords(this.#controller);
-    const built = Object.values(request.digests ?? {});
+    const built = Object.values(request.digests ?? {}).filter((digest) =>
+      [...images.values()].some(
+        (each) => each.type === "found" && each.pin.source === "pushed" && each.pin.digest === digest,
+      ),
+    );
     const intent = {
       cause: "deploy",
       built,

@@ -71,7 +71,7 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
   ],
   operations: ["list", "watch"],
   hosts: ["settings"],
-  volumes: ["list", "status"],
+  volumes: ["list", "status", "restorePoints"],
   backups: ["status", "job", "watch", "list", "loadErrors"],
   routes: ["list", "settings"],
   certificates: ["list", "ca"],
@@ -81,6 +81,7 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
 /** A deploy is not one of these: if the first was rolled back, a second would run its jobs again. */
 const idempotentCommands: typeof readCommands = {
   services: ["scale"],
+  volumes: ["handOver"],
   backups: ["disable"],
   routes: ["configure"],
 };

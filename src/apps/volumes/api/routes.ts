@@ -67,6 +67,14 @@ export const volumeRoutes = {
           ),
         ),
     }),
+    route("GET /argosy/v1/volumes/:id/restore-points", {
+      summary: "List and measure a volume's snapshots and kept copies",
+      ...reading,
+      response: schemas.restorePoints,
+      errors,
+      handle: async (request, { volumes }) =>
+        volumes.leader.call("restorePoints", await grantedId(request, volumes)),
+    }),
     route("POST /argosy/v1/volumes/:id/move", {
       summary: "Start moving a volume and its replica to another host",
       ...starting,

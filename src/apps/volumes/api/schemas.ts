@@ -49,7 +49,7 @@ export const volume = view<views.VolumeView>("Volume", {
   task: nullable(
     view<views.TaskView>("VolumeTask", {
       id: taskId,
-      kind: choice("move", "import", "export", "restore", "reset", "remove", "failover"),
+      kind: choice("move", "import", "export", "restore", "reset", "remove", "failover", "remount"),
       phase: choice("done", "copying", "stopping", "finishing", "failed"),
       host,
       startedAt: time,
@@ -66,7 +66,16 @@ export const volume = view<views.VolumeView>("Volume", {
       sizeBytes: integer(20 * 2 ** 30, "Of the project's pool"),
       freeBytes: nullable(integer(2 ** 30)),
       snapshots: list(time, "Oldest first"),
-      lastFailover: nullable(object({ time, from: host, to: host, lostSince: time })),
+      lastFailover: nullable(
+        object({
+          time,
+          from: host,
+          to: host,
+          lostSince: time,
+          lostUntil: optional(nullable(time)),
+          started: optional(choice("none", "some")),
+        }),
+      ),
     }),
   ),
 });
@@ -78,4 +87,19 @@ export const taskStart = view<views.TaskStart>("VolumeTaskStart", {
   services,
   host,
   warnings: optional(list(text("the data of db in /cache is in no volume, and does not move"))),
+});
+
+export const restorePoints = object({
+  volume: id,
+  points: list(
+    view<views.RestorePoint>("RestorePoint", {
+      kind: choice("snapshot", "kept copy"),
+      time,
+      host,
+      copy: optional(integer(1)),
+      sizeBytes,
+      ownBytes: nullable(integer(2 ** 20, "The part that nothing else shares")),
+    }),
+    "Oldest first",
+  ),
 });

@@ -57,7 +57,7 @@ export function directoryAt(
 }
 
 export function replacesData(kind: TaskKind): boolean {
-  return kind !== "export" && kind !== "remove";
+  return kind !== "export" && kind !== "remove" && kind !== "remount";
 }
 
 /** True if the task has stopped the replicas, and the data that it installs would lack whatever they wrote after another start. */

@@ -67,6 +67,17 @@ export interface VolumeView {
   readonly standby?: StandbyView;
 }
 
+export interface RestorePoint {
+  readonly kind: "snapshot" | "kept copy";
+  readonly time: number;
+  readonly host: string;
+  /** The number of a kept copy. */
+  readonly copy?: number;
+  /** Of its files, and the part of that which nothing else shares. Null if it was not measured in time. */
+  readonly sizeBytes: number | null;
+  readonly ownBytes: number | null;
+}
+
 /** The response to a request that starts a task. */
 export interface TaskStart {
   /** Absent for a dry run, and in earlier releases. */

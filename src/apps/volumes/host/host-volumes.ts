@@ -1,5 +1,6 @@
 /** Performs the operations of requests.ts on this host. */
 
+import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { messageOf, unlessMissing } from "../../../base/errors.ts";
 import { parsePooledPath } from "../../replicas/core/pool-layout.ts";
@@ -72,7 +73,7 @@ export class HostVolumes {
     "await-unused": (volume, { signal }) =>
       this.#modules.replicas.awaitUnused(volume, signal).then(() => undefined),
     "check-target": (volume) => this.#modules.directories.assertRenamable(volume).then(() => undefined),
-    "has-files": ({ path }) => hasFiles(path),
+    "has-files": async ({ path, orEmpty }) => (orEmpty ? existsSync(path) : hasFiles(path)),
     "save-image-data": async ({ revision }, { signal }, { reached, replicas }) => {
       await unlessAborted(reached(revision).then(replicas.saveImageData), signal);
       return undefined;
@@ -104,6 +105,8 @@ export class HostVolumes {
     "pool-promote": (request) => this.#snapshots.promote(request),
     "pool-clone": (request, call) =>
       this.#write(request.to, call, (own) => this.#snapshots.clone(request, own)),
+    "pool-measure": (request, call) => this.#snapshots.measure(request, call),
+    "pool-drill": (request) => this.#snapshots.drill(request),
     "pool-delete": async ({ project, revision }, { signal }, { reached }) => {
       await unlessAborted(reached(revision), signal);
       return this.#snapshots.delete(project);

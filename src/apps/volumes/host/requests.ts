@@ -103,7 +103,10 @@ const operations = {
   ],
   "await-unused": [nameOrPath, nothing],
   "check-target": [fields(named), nothing],
-  "has-files": [fields({ path: matching(/^\/\P{Cc}{0,1023}$/u) }), flag],
+  "has-files": [
+    fields({ path: matching(/^\/\P{Cc}{0,1023}$/u), orEmpty: oneOf(true, false, undefined) }),
+    flag,
+  ],
   /** Responds when the host has seen `revision`, and has saved the data in an image's VOLUME that no replica can inherit. */
   "save-image-data": [fields({ revision: count }), nothing],
   settle: [fields({ volume: nameOrPath, revision: count }), nothing],
@@ -146,9 +149,13 @@ const operations = {
     listOf(fields(named), poolLimits.directories),
   ],
   "pool-clone": [
-    fields({ from: fields({ ...named, snapshot: isSnapshotName }), to: fields(directory) }),
+    // A leader of release 0.5.0 sends no generation.
+    fields({ from: fields({ ...readable, generation: optionalCount }), to: fields(directory) }),
     nothing,
   ],
+  "pool-measure": [fields({ ...pool, ...readable }), fields({ sizeBytes: count, ownBytes: count })],
+  /** Deletes the copy for a drill, and makes a new one if it `isWanted`. */
+  "pool-drill": [fields({ ...pool, isWanted: flag }), isManifest],
   /** False if the pool is still needed. */
   "pool-delete": [fields({ ...pool, revision: count }), flag],
   /** As `copy`, for a snapshot. */

@@ -164,7 +164,7 @@ async function createLists(source: Source, modules: DiskModules): Promise<string
   return path;
 }
 
-async function sourcePath(volume: Omit<Source, "to">, { directories }: DiskModules): Promise<string> {
+export async function sourcePath(volume: Omit<Source, "to">, { directories }: DiskModules): Promise<string> {
   const { snapshot } = volume;
   if (snapshot) return snapshotDirectory(directories.pools, { ...volume, snapshot });
   const path = await directories.find(volume, volume.generation);

@@ -3,15 +3,20 @@
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { messageOf } from "../../../base/errors.ts";
+import { sleep } from "../../../base/sleep.ts";
 import { type AgentRequest, type PassHolder, readText, TokenClient } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
+import type { Registry } from "../../../units/core/registry.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
+import { recordsOf } from "../../replicas/core/volume-gate.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { recordKeys } from "../../services/core/records.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
+import { handoverMs } from "../../spec/standby.ts";
+import { type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";
 import type { VolumeOperations } from "./operations.ts";
 import type { VolumeHosts } from "./ports.ts";
@@ -24,6 +29,7 @@ export interface VolumeAccessModules {
   readonly signal: AbortSignal;
 }
 
+const handoverPollMs = 250;
 const errorBytesMax = 4096;
 const statePrefix = recordKeys.state("");
 
@@ -58,6 +64,29 @@ export class VolumeAccess {
       const { openOperations } = await import("./operations.ts");
       return openOperations(controller, { ...services.modules, hosts: await hosts() });
     });
+  }
+
+  /** Before a host's removal: resolves when no project with a standby runs on it, or with the reason to refuse. */
+  async handOver(host: string, registry: Registry): Promise<string | null> {
+    const { clock } = this.#modules.services.modules;
+    const isPrimary = (key: string): boolean => {
+      const volumes =
+        key.startsWith(volumeKeyPrefix) && recordsOf(registry, key.slice(volumeKeyPrefix.length));
+      return Array.isArray(volumes) && volumes.some((each: Volume) => each.subvolume && each.host === host);
+    };
+    if (![...registry.records.keys()].some(isPrimary)) return null;
+    const refusal = (cause: string): string =>
+      `${host} has writes that its standby lacks, and cannot hand them over: ${cause}; try again, or pass --force to lose them`;
+    try {
+      for (const end = clock.now() + handoverMs; ; await sleep(clock, handoverPollMs)) {
+        const waitsFor = await this.leader.call("handOver", host);
+        if (waitsFor === null) return null;
+        if (clock.now() > end) return refusal(`${waitsFor}. It stays drained`);
+      }
+    } catch (error) {
+      if (error instanceof ServiceError) return refusal(error.message);
+      throw error;
+    }
   }
 
   async upload(task: number, tar: Readable): Promise<void> {

@@ -1,4 +1,5 @@
 /** Restores volumes from the directories that earlier tasks have kept. */
+import { ServiceError } from "../../spec/errors.ts";
 import type { KeptCopy, Volume } from "../../spec/volumes.ts";
 import { directoryAt } from "../core/tasks.ts";
 import type { RunningTask, VolumeLeader } from "./leader.ts";
@@ -12,12 +13,36 @@ export async function fillFromCopies(
   const volumes = task.volumes.filter(copyOf);
   // The host may still be renaming the directory that the previous task replaced.
   for (const volume of volumes) await leader.settle(copyOf(volume)!.machine, [volume], task.signal);
+  const copied: Volume[] = [];
+  for (const volume of volumes)
+    if (!(await clone(leader, task, volume, copyOf(volume)!))) copied.push(volume);
   for (const isFinal of [false, true]) {
     if (isFinal) await task.stopReplicas();
-    for (const volume of volumes) {
+    for (const volume of copied) {
       const source = directoryAt(volume, copyOf(volume)!);
       await leader.modules.hosts.copy(source, task.staged(volume), { ...task, isFinal });
     }
   }
   return volumes;
+}
+
+/** Within one pool, the new directory shares the blocks of the copy. False if that is not possible. */
+async function clone(
+  { modules: { hosts } }: VolumeLeader,
+  task: RunningTask,
+  volume: Volume,
+  copy: KeptCopy,
+): Promise<boolean> {
+  const to = task.staged(volume);
+  if (!copy.subvolume || !volume.task!.subvolume || copy.machine !== to.machine) return false;
+  // A host that has just returned may still be stopping the replica that used the copy.
+  if (copy.machine !== volume.machine) await hosts.awaitUnused(copy.machine, volume, task.signal);
+  try {
+    await hosts.pool(to.machine, "pool-clone", { from: directoryAt(volume, copy), to }, task.signal);
+    return true;
+  } catch (error) {
+    // A host of release 0.5.0 clones only snapshots.
+    if (error instanceof ServiceError && error.detail.code === "services.invalid") return false;
+    throw error;
+  }
 }

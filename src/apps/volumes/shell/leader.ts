@@ -167,7 +167,8 @@ export class VolumeLeader {
       const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
       for (const volume of volumes) if (!isHostPath(volume)) await hosts.checkTarget(to, volume, signal);
       if (to !== from) await this.pullImages(to, volumes, signal);
-      await this.#preparePool(task);
+      const pooled = volumes.find((each) => each.task!.subvolume);
+      if (pooled) await this.preparePool(projectOf(pooled.owner), to, signal);
       const staged = await fill(task).catch((error: unknown) => {
         // No commit was proposed, so this need not wait until the store has recorded the failure.
         this.#deleteStaged(volumes);
@@ -197,17 +198,14 @@ export class VolumeLeader {
   }
 
   /** A host stages a directory in a pool only if it has seen the task. */
-  async #preparePool({ volumes, signal }: RunningTask): Promise<void> {
+  async preparePool(project: string, machine: string, signal: AbortSignal): Promise<void> {
     const { catalog } = this.cluster;
-    const pooled = volumes.find(({ task }) => task!.subvolume);
-    if (!pooled) return;
-    const project = projectOf(pooled.owner);
     const request = {
       project,
       sizeBytes: catalog.standby(project)!.sizeBytes,
       revision: catalog.registry.revision,
     };
-    await this.modules.hosts.pool(pooled.task!.to, "pool-prepare", request, signal);
+    await this.modules.hosts.pool(machine, "pool-prepare", request, signal);
   }
 
   /** Runs a call to a host with a time limit. Rejects with ServiceError. */

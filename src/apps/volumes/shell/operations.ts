@@ -25,6 +25,7 @@ import {
   leaderChangedProblem,
   type MoveRequest,
   noTask,
+  type RestorePoint,
   type TaskProgress,
   type TaskStart,
   type VolumeView,
@@ -42,6 +43,7 @@ import {
   type VolumeModules,
 } from "./leader.ts";
 import { findVolumes, maintain, survey } from "./maintenance.ts";
+import { restorePointsOf } from "./restore-points.ts";
 import { finishTask } from "./task-operation.ts";
 
 const measureMs = 5000;
@@ -65,8 +67,8 @@ export class VolumeOperations {
   constructor(leader: VolumeLeader, archives: Archives) {
     this.leader = leader;
     this.archives = archives;
-    this.standbys = new Standbys(leader, (choose) =>
-      leader.replace({ kind: "move", choose }, (task) => this.#copy(task)),
+    this.standbys = new Standbys(leader, (choose, record) =>
+      leader.replace({ kind: "move", choose, record }, (task) => this.#copy(task)),
     );
     const { operations } = leader.controller;
     for (const kind of ["move", "reset", "revert", "import", "promote", "remove-volume"] as const)
@@ -113,6 +115,16 @@ export class VolumeOperations {
     if (measures && !isHostPath(volume) && isLive(volume.machine, leader.cluster))
       await Promise.race([this.#survey(volume), sleep(leader.modules.clock, measureMs)]);
     return this.#view(findVolume(id, leader.cluster.catalog));
+  }
+
+  /** Snapshots and kept copies, oldest first. */
+  async restorePoints(id: string): Promise<{ volume: string; points: RestorePoint[] }> {
+    const volume = findVolume(id, this.leader.cluster.catalog);
+    return { volume: volumeId(volume), points: await restorePointsOf(volume, this.standbys, this.leader) };
+  }
+
+  handOver(host: string): Promise<string | null> {
+    return this.standbys.handOver(host);
   }
 
   find(): Promise<void> {

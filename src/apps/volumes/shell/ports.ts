@@ -52,8 +52,8 @@ export interface VolumeHosts {
   /** Resolves when the target has the snapshot on disk. */
   sendSnapshot(request: RequestOf<"pool-copy">, transfer: Transfer): Promise<void>;
   pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void>;
-  /** Whether a host path is a file, or a directory that is not empty. */
-  hasFiles(machine: string, path: string, signal: AbortSignal): Promise<boolean>;
+  /** Whether a host path is a file, or a directory that is not empty. With `orEmpty`, whether it exists. */
+  hasFiles(machine: string, path: string, signal: AbortSignal, orEmpty?: boolean): Promise<boolean>;
   /** Resolves when the host has saved the data in an image's VOLUME that no replica can inherit as of `revision`. */
   saveImageData(machine: string, revision: number, signal: AbortSignal): Promise<void>;
   /** Resolves when no process of a replica uses the volume on that host. Also for a host path. */

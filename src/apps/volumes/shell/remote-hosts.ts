@@ -80,8 +80,8 @@ export class RemoteVolumeHosts implements VolumeHosts {
     await this.#call(machine, "pull", image, { signal });
   }
 
-  hasFiles(machine: string, path: string, signal: AbortSignal): Promise<boolean> {
-    return this.#call(machine, "has-files", { path }, { signal });
+  hasFiles(machine: string, path: string, signal: AbortSignal, orEmpty = false): Promise<boolean> {
+    return this.#call(machine, "has-files", { path, orEmpty }, { signal });
   }
 
   async saveImageData(machine: string, revision: number, signal: AbortSignal): Promise<void> {

@@ -11,6 +11,14 @@ test("a route is reached once the proxy has loaded it and connects to a replica"
     ["one replica accepts", { route, targets }, {}, "10.0.0.2", { isReached: true }],
     ["none accepts", { route, targets }, {}, "", { isReached: false, problem: /cannot connect to port 80/ }],
     ["the old port", { route: { ...route, port: 81 }, targets }, {}, "10.0.0.1", { isReached: false }],
+    ["another service still has it", { route, targets: [], service: "app" }, {}, "", { isReached: true }],
+    [
+      "a slow pull",
+      { route, targets },
+      { program: null, problem: "still pulling", isFetching: true },
+      "",
+      { problem: undefined },
+    ],
     ["not loaded", { route, targets }, { pendingRoutes: [id] }, "10.0.0.1", { isReached: false }],
     ["not started", { route, targets }, { program: null }, "10.0.0.1", { isReached: false }],
     [
@@ -22,6 +30,10 @@ test("a route is reached once the proxy has loaded it and connects to a replica"
     ],
   ]) {
     const proxy = { served: [{ service: "web", ...served }], status: { ...status, ...changes } };
-    t.match(await checkRoutes([route], proxy, async ({ address }) => address === open), wanted, name);
+    t.match(
+      await checkRoutes({ service: "web", routes: [route] }, proxy, async ({ address }) => address === open),
+      wanted,
+      name,
+    );
   }
 });

@@ -1,5 +1,5 @@
 /** The pools of two hosts, with real btrfs. */
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { test } from "tap";
 import { newestOf } from "../../../../src/apps/volumes/standby/core/pool.ts";
 import { poolSkipReason } from "../../../support/pools.ts";
@@ -13,7 +13,10 @@ const sizeBytes = 2 ** 28;
 
 test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
   const { a, b, leader, base } = await realHosts(t);
-  t.teardown(() => void sh(base, "for pool in ?/.standby/shop; do umount --lazy $pool || true; done"));
+  t.teardown(
+    () =>
+      void sh(base, "for pool in ?/.standby/shop.last ?/.standby/shop; do umount --lazy $pool || true; done"),
+  );
   const pool = (machine, operation, request = {}) =>
     leader.hosts.pool(machine, `pool-${operation}`, { project, ...request }, signal);
   const record = (machine, generation, subvolume, copies = []) => {
@@ -52,6 +55,32 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
     sh(onA, `python3 -c 'import mmap; f = open("large", "r+b"); mmap.mmap(f.fileno(), 0)[:3] = b"new"'`);
     t.not(await snapshot("a", 0, 5), first);
     await t.rejects(snapshot("a", 3, 5), /directory of db.shop\/data is not in its pool/);
+  });
+
+  await t.test("the space stays reserved, and the pool is the first to be frozen", async (t) => {
+    sh(base, "fstrim a/.standby/shop || true");
+    t.ok(statSync(`${base}/a/.standby/shop.img`).blocks * 512 >= sizeBytes);
+    sh(base, "truncate -s 16M disk.img; mkfs.ext4 -q disk.img; mkdir disk; mount -o loop disk.img disk");
+    t.teardown(() => void sh(base, "umount disk"));
+    await pool("a", "inspect");
+    const own = readFileSync("/proc/self/mountinfo", "utf8")
+      .split("\n")
+      .filter((line) => line.includes(base));
+    t.match(own.at(-1), "/a/.standby/shop.last ");
+  });
+
+  await t.test("a drill writes to its own copy, and a snapshot's shared blocks are measured", async (t) => {
+    t.match(await pool("a", "drill", { isWanted: true }), [name]);
+    sh(base, "echo drill >a/.standby/shop/drill/0/db.shop/data/small");
+    t.equal(readFileSync(`${onA}/small`, "utf8"), "one\n");
+    await pool("a", "drill", { isWanted: false });
+    t.notOk(existsSync(`${base}/a/.standby/shop/drill`));
+    const { sizeBytes: total, ownBytes } = await pool("a", "measure", {
+      ...name,
+      generation: 0,
+      snapshot: first,
+    });
+    t.ok(total >= 2 ** 22 && ownBytes < total, `${ownBytes} of ${total}`);
   });
 
   await t.test("a nested subvolume is not left out silently", async (t) => {

@@ -2,7 +2,12 @@
 import { writeFileSync } from "node:fs";
 import { test } from "tap";
 import { readServiceFiles } from "../../../../src/apps/formats/read.ts";
-import { expiredSnapshots, snapshotAt } from "../../../../src/apps/volumes/standby/core/pool.ts";
+import {
+  calmAfter,
+  pruningOf,
+  snapshotsOfVolume,
+} from "../../../../src/apps/volumes/standby/core/history.ts";
+import { wantedSize } from "../../../../src/apps/volumes/standby/core/pool.ts";
 
 const db = '  db: { image: box, volumes: ["data:/data"] }';
 
@@ -66,11 +71,14 @@ test("the line", async (t) => {
 test("retention", async (t) => {
   const [minute, hour] = [60_000, 3_600_000];
   const wallMs = 100 * hour + 30_000;
-  const keptOf = (times: number[], { freeBytes = 50, deploys = [], needed = [] } = {}) => {
+  const keptOf = (
+    times: number[],
+    { freeBytes = 50, deploys = [], needed = [], marks = [], skewMs = 0 } = {},
+  ) => {
     const snapshots = times.map((time) => `1-${time}`);
-    const expired = expiredSnapshots(
+    const { names: expired } = pruningOf(
       { snapshots, freeBytes, sizeBytes: 100 },
-      { wallMs, since: 0, deploys, needed },
+      { wallMs: wallMs + skewMs, skewMs, since: 0, deploys, marks, needed },
     );
     return times.filter((time) => !expired.includes(`1-${time}`));
   };
@@ -81,18 +89,39 @@ test("retention", async (t) => {
     [10 * minute, minute],
     [23.5 * hour, hour],
   ])
-    t.ok(
-      wallMs -
-        ago -
-        snapshotAt(
-          kept.map((time) => `1-${time}`),
-          wallMs - ago,
-        )!.time <=
-        gap,
-    );
+    t.ok(wallMs - ago - Math.max(...kept.filter((time) => time <= wallMs - ago)) <= gap);
   t.same(keptOf([hour, 2 * hour, wallMs - 1]), [2 * hour, wallMs - 1], "the state of a long idle time stays");
   t.same(keptOf([hour, 2 * hour, 3 * hour], { deploys: [hour + 1] }), [hour, 3 * hour]);
   let left = kept;
   for (let round = 0; round < 20; round++) left = keptOf(left, { freeBytes: 10, needed: [`1-${kept[5]}`] });
   t.same(left, [kept[0], kept[5]], "without space, only the newest and the base of the next transfer stay");
+  left = kept;
+  for (let round = 0; round < 20; round++)
+    left = keptOf(left, { freeBytes: 10, marks: [kept.at(-1)], deploys: [kept[9]] });
+  t.same(left, [kept[0], kept[9], kept.at(-1)], "the states before a deploy and a large change go last");
+  for (const skewMs of [-48 * hour, 2 * hour, 48 * hour])
+    t.same(keptOf(kept, { skewMs }), kept, "a step of the clock deletes nothing");
+  t.match(snapshotsOfVolume({ snapshots: ["1-5000"] }, { createdAt: 0 }, 2000), [
+    { name: "1-5000", time: 7000 },
+  ]);
+});
+
+test("the snapshots before a large change", async (t) => {
+  let calm: ReturnType<typeof calmAfter> | undefined;
+  const results = [100, 100, 101, 130, 160, 200, 200].map((used, index) => {
+    calm = calmAfter(calm, { sizeBytes: 1000, freeBytes: 1000 - used, snapshots: [`1-${index}`] });
+    return calm.precedesLargeChange && `${calm.times}`;
+  });
+  t.same(results, [false, false, false, false, "1,2", "1,2", false]);
+});
+
+test("a pool grows into free disk space, up to twice its setting", async (t) => {
+  for (const [sizeBytes, freeBytes, spareBytes, wanted] of [
+    [100, 30, 1000, 100],
+    [100, 20, 1000, 150],
+    [100, 20, 90, 100],
+    [180, 0, 1000, 200],
+    [200, 0, 1000, 100],
+  ])
+    t.equal(wantedSize({ sizeBytes, freeBytes, spareBytes }, 100), wanted);
 });

@@ -3,18 +3,22 @@
  *
  * 1. A lost primary is replaced only if its replicas are fenced and the standby's copy is recent. Otherwise the project waits.
  * 2. While the primary is lost, nothing else changes.
- * 3. A pool or a copy is deleted only while the standby is current, or when no volume is left in the pools.
+ * 3. A project that cannot start after a failover returns to its old host, once.
+ * 4. A pool or a copy is deleted only while the standby is current, or when no volume is left in the pools.
  */
 
 import { shortDurationText } from "../../../../base/duration.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
 import { isBusy } from "../../../services/core/job.ts";
 import { isDrainedHost } from "../../../services/core/member-stops.ts";
-import { type Cluster, hostName } from "../../../services/core/observe.ts";
+import { isCrashing } from "../../../services/core/moves.ts";
+import { type Cluster, hostName, isHealthy, replicasOf } from "../../../services/core/observe.ts";
 import { isInProgress } from "../../../services/core/records.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
+import { serviceOfName } from "../../../spec/replica-unit.ts";
 import {
+  type Failover,
   isRunning,
   type KeptCopy,
   type StandbyRecord,
@@ -32,17 +36,24 @@ export const standbyTimings = {
   stale: 60_000,
   /** A standby that is down, drained or failing gets this long to return, because a new one needs a full copy. */
   replacement: 600_000,
+  /** The replicas get this long after a failover before they count as unable to start. */
+  start: 20_000,
 } as const;
 
-export type UrgentStep =
-  | { readonly type: "fail-over" | "switch-over" }
-  | { readonly type: "wait"; readonly problem: string };
+/** Each stops the replicas, and is an operation of that kind. */
+export type Change =
+  | { readonly type: "failover" | "handover" | "remount" }
+  | { readonly type: "return"; readonly copy: KeptCopy }
+  | { readonly type: "pool-move"; readonly volumes: readonly Volume[]; readonly to: string };
+
+export type UrgentStep = Change | { readonly type: "wait"; readonly problem: string };
 
 export type RoutineStep =
-  | { readonly type: "choose-primary" | "choose-standby" | "forget" }
+  | { readonly type: "choose-primary" | "forget" }
+  /** With `isNeeded`, a host that can only hold the copy is better than none. */
+  | { readonly type: "choose-standby"; readonly isNeeded: boolean }
   | { readonly type: "drop-standby"; readonly isUnused: boolean }
   | { readonly type: "configure"; readonly setting: Pick<StandbyRecord, "sizeBytes" | "mode"> }
-  | { readonly type: "move"; readonly volumes: readonly Volume[]; readonly to: string }
   | { readonly type: "delete-copy"; readonly volume: Volume; readonly copy: KeptCopy }
   | { readonly type: "delete-pool"; readonly machine: string };
 
@@ -52,15 +63,80 @@ export function urgentStep(project: string, cluster: Cluster): UrgentStep | null
   if (!record || volumes.length === 0 || volumes.some(({ task }) => isRunning(task))) return null;
   if (isLost(record.primary, project, cluster)) {
     const problem = failoverObstacle(project, record, volumes, cluster);
-    return problem === null ? { type: "fail-over" } : { type: "wait", problem };
+    return problem === null ? { type: "failover" } : { type: "wait", problem };
   }
-  if (!isLive(record.primary, cluster) || !isDraining(record.primary, cluster)) return null;
+  if (!isLive(record.primary, cluster)) return null;
+  if (!isDraining(record.primary, cluster)) return returnStep(project, record, volumes, cluster);
   // A host that shuts down stops its jobs and rollouts anyway.
   const mayWait = isDrainedHost(record.primary, catalog) && !isIdle(project, cluster);
-  return mayWait ? null : { type: "switch-over" };
+  return mayWait ? null : { type: "handover" };
 }
 
-function failoverObstacle(
+/** A replica that is only slow to start may be recovering a database, so that is no reason to return. */
+function returnStep(
+  project: string,
+  { failover }: StandbyRecord,
+  volumes: readonly Volume[],
+  cluster: Cluster,
+): Change | null {
+  const copy = volumes.flatMap(({ copies }) => copies).find(({ keptAt }) => keptAt === failover?.time);
+  if (!failover?.started || !copy || !failover.lostUntil || failover.to !== volumes[0]!.host) return null;
+  const isStuck = usersOfAll(volumes, cluster.catalog)
+    .flatMap(({ name }) => replicasOf(name, cluster))
+    .some(
+      (each) => !isHealthy(each) && (isCrashing(each) || each.report?.cannotStart || each.machine === null),
+    );
+  const isDue = isStuck && cluster.wallMs - failover.time > standbyTimings.start && isIdle(project, cluster);
+  return isDue &&
+    isSound(copy.machine, project, cluster) &&
+    obstacleOn(copy.machine, volumes, cluster) === null
+    ? { type: "return", copy }
+    : null;
+}
+
+/** The last failover with what has become known since. */
+export function failoverNow(project: string, { failover }: StandbyRecord, cluster: Cluster): Failover | null {
+  if (!failover) return null;
+  const { catalog, table, wallMs } = cluster;
+  const names = standbyServices(project, catalog).map(({ name }) => name);
+  const old = [...table.machines].find(([, { report }]) => report.machine.name === failover.from);
+  const hasStopped =
+    old &&
+    isLive(old[0], cluster) &&
+    ![...old[1].units.keys()].some((unit) => names.includes(serviceOfName(unit) ?? ""));
+  const wanted = names.filter((name) => {
+    const spec = catalog.goalVersion(catalog.state(name)!)?.spec;
+    return spec?.mode === "service" && spec.replicas !== 0;
+  });
+  const serving = wanted.filter((name) =>
+    replicasOf(name, cluster).some((each) => isHealthy(each) || each.isCompleted),
+  );
+  const isStarting = failover.started && serving.length < wanted.length;
+  return {
+    ...failover,
+    lostUntil: failover.lostUntil === null && hasStopped ? wallMs : failover.lostUntil,
+    started: isStarting ? (serving.length > 0 ? "some" : failover.started) : undefined,
+  };
+}
+
+/** Volumes that belong in the pool and are not, or the reverse. */
+export function poolMove(project: string, cluster: Cluster): Change | null {
+  const { catalog } = cluster;
+  const [record, all] = [catalog.standby(project), volumesOf(project, catalog)];
+  if (!record || all.some(({ task }) => isRunning(task)) || !isSound(record.primary, project, cluster))
+    return null;
+  const misplaced = all.filter((each) => belongsInPool(each, catalog) !== Boolean(each.subvolume));
+  const first = misplaced.find(({ machine }) => isLive(machine, cluster));
+  // An empty pool on a drained host gets another host first.
+  const awaitsPrimary = !all.some(({ subvolume }) => subvolume) && isDraining(record.primary, cluster);
+  if (!first || awaitsPrimary || !isIdle(project, cluster)) return null;
+  const volumes = misplaced.filter(
+    (each) => each.machine === first.machine && each.subvolume === first.subvolume,
+  );
+  return { type: "pool-move", volumes, to: record.primary };
+}
+
+export function failoverObstacle(
   project: string,
   { primary, standby }: StandbyRecord,
   volumes: readonly Volume[],
@@ -126,16 +202,8 @@ export function* routineSteps(project: string, troubledMs: number, cluster: Clus
     (spec) => spec.standby && standby !== null && fits(spec, standby, cluster) === false,
   );
   if (standby !== null && (isUnused || isExcluded)) yield { type: "drop-standby", isUnused };
-  if (!isUnused && (standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement))
-    yield { type: "choose-standby" };
-  const misplaced = all.filter((each) => belongsInPool(each, catalog) !== Boolean(each.subvolume));
-  const [first] = misplaced.filter(({ machine }) => isLive(machine, cluster));
-  if (first && isIdle(project, cluster)) {
-    const volumes = misplaced.filter(
-      (each) => each.machine === first.machine && each.subvolume === first.subvolume,
-    );
-    yield { type: "move", volumes, to: primary };
-  }
+  const isNeeded = standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement;
+  if (!isUnused && (isNeeded || record.obstacle)) yield { type: "choose-standby", isNeeded };
   if (!isUnused && (record.state !== "current" || troubledMs > 2 * standbyTimings.round)) return;
   const copies = all.flatMap((volume) => volume.copies.map((copy) => ({ volume, copy })));
   for (const { volume, copy } of copies)

@@ -1,4 +1,4 @@
-/** What the leader knows of a pool, and which snapshots it keeps there. */
+/** What the leader knows of a pool. */
 import { type Snapshot, sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { isSameName, type Volume, type VolumeName } from "../../../spec/volumes.ts";
 
@@ -25,10 +25,10 @@ export interface PoolReport {
 
 export const poolLimits = { snapshots: 1000, directories: 1000 } as const;
 
-const minuteMs = 60_000;
-const hourMs = 3_600_000;
-/** Below this share of free space, snapshots give way. Below `warning`, they have, and the user must act. */
-const freeShare = { snapshots: 0.15, warning: 0.1 } as const;
+/** Shares of free space. Below `growth` the pool grows if it can, and below `warning` the user must act. */
+const freeShare = { growth: 0.25, warning: 0.1 } as const;
+/** As multiples of the setting. */
+const growth = { step: 0.5, max: 2 } as const;
 
 export function newestOf({ snapshots }: Pick<PoolReport, "snapshots">): Snapshot | undefined {
   return sortedSnapshots(snapshots).at(-1);
@@ -40,16 +40,20 @@ export function covers(snapshots: readonly string[], confirmed: string): boolean
   return newest !== undefined && newestOf({ snapshots: [confirmed, newest] })?.name === newest;
 }
 
-/** The snapshot that shows the data as it was at `time`. */
-export function snapshotAt(snapshots: readonly string[], time: number): Snapshot | undefined {
-  return sortedSnapshots(snapshots)
-    .sort((a, b) => a.time - b.time)
-    .findLast((each) => each.time <= time);
-}
-
-/** Without those of an earlier volume with the same name. */
-export function snapshotsOfVolume({ snapshots }: PoolReport, { createdAt }: Volume): string[] {
-  return sortedSnapshots(snapshots).flatMap(({ name, time }) => (time >= createdAt ? name : []));
+/** The size that a pool should have. `atLeast` lets a standby follow its primary. It takes at most half of the host's spare space. */
+export function wantedSize(
+  { sizeBytes, freeBytes, spareBytes }: PoolReport,
+  setting: number,
+  atLeast = 0,
+): number {
+  const isTight = sizeBytes >= setting && freeBytes < sizeBytes * freeShare.growth;
+  const grown = Math.min(
+    setting * growth.max,
+    Math.max(atLeast, isTight ? sizeBytes + setting * growth.step : 0),
+  );
+  return grown > sizeBytes && grown - sizeBytes <= spareBytes / 2
+    ? Math.max(setting, Math.floor(grown))
+    : setting;
 }
 
 export function isLowOnSpace({ freeBytes, sizeBytes }: PoolReport): boolean {
@@ -63,38 +67,4 @@ export function outdatedIn({ directories }: PoolReport, volumes: readonly Volume
       volume.hasData &&
       !directories.some((each) => isSameName(each, volume) && each.generation === volume.generation),
   );
-}
-
-export interface Retention {
-  readonly wallMs: number;
-  /** The creation of the oldest volume. Earlier snapshots have only volumes that were removed. */
-  readonly since: number;
-  /** The times of deploys. */
-  readonly deploys: readonly number[];
-  /** They are being read, or are the base of the next transfer. */
-  readonly needed: readonly string[];
-}
-
-/**
- * The snapshots to delete. A pool keeps the state at each full minute of the last hour, at each full hour of the last day, and at each
- * deploy. An idle project takes no snapshots, so one may stand for many of these times. The newest always stays.
- */
-export function expiredSnapshots(
-  report: PoolReport,
-  { wallMs, since, deploys, needed }: Retention,
-): string[] {
-  const marks = (count: number, ms: number): number[] =>
-    Array.from({ length: count + 1 }, (_, index) => wallMs - (wallMs % ms) - index * ms);
-  const byTime = sortedSnapshots(report.snapshots).sort((a, b) => a.time - b.time);
-  const wanted = new Set(
-    [...marks(60, minuteMs), ...marks(24, hourMs), ...deploys].map((mark) =>
-      byTime.findLast(({ time }) => time <= mark),
-    ),
-  );
-  const newest = newestOf(report)?.name;
-  const spare = byTime.filter(({ name }) => name !== newest && !needed.includes(name));
-  const kept = spare.filter((each) => wanted.has(each) && each.time >= since);
-  // btrfs frees their space in the background, so the rest may not have to go.
-  const yielding = report.freeBytes < report.sizeBytes * freeShare.snapshots ? Math.ceil(kept.length / 4) : 0;
-  return spare.filter((each) => !kept.slice(yielding).includes(each)).map(({ name }) => name);
 }

@@ -64,6 +64,7 @@ export function withRoles(
     former: [...former].filter((machine) => !hasRole(machine)),
     state: next.standby === null ? "missing" : "copying",
     problem: null,
+    obstacle: next.standby === record.standby ? record.obstacle : undefined,
     lowSpace: record.lowSpace.filter(hasRole),
   };
 }

@@ -6,7 +6,13 @@ import { dirname } from "node:path";
 import { messageOf, unlessMissing } from "../../../../base/errors.ts";
 import { assertSpace, DiskReserveError, spaceOf } from "../../../../host/disk-reserve.ts";
 import { replaceFile } from "../../../../host/replace-file.ts";
-import { isSnapshotName, pathIn, pooledPath, subvolumePath } from "../../../replicas/core/pool-layout.ts";
+import {
+  drillPath,
+  isSnapshotName,
+  pathIn,
+  pooledPath,
+  subvolumePath,
+} from "../../../replicas/core/pool-layout.ts";
 import type { ClusterView } from "../../../replicas/core/volume-gate.ts";
 import { standbyIn } from "../../../replicas/core/volume-gate.ts";
 import type { Pools } from "../../../replicas/host/pools.ts";
@@ -14,12 +20,12 @@ import { mustRun } from "../../../replicas/host/programs.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import { isSameName, type VolumeName, volumeId } from "../../../spec/volumes.ts";
-import type { RequestOf } from "../../host/requests.ts";
+import type { RequestOf, ResultOf } from "../../host/requests.ts";
 import type { Call } from "../../host/respond.ts";
 import { runScript } from "../../host/run-script.ts";
-import type { DiskModules } from "../../host/sender.ts";
+import { type DiskModules, sourcePath } from "../../host/sender.ts";
 import { covers, newestOf, type PooledDirectory, type PoolReport } from "../core/pool.ts";
-import { directoryInSnapshot, manifestName, manifestOf, snapshotDirectory } from "./manifest.ts";
+import { directoryInSnapshot, manifestName, manifestOf } from "./manifest.ts";
 
 interface Modules extends DiskModules {
   readonly cluster: ClusterView;
@@ -63,6 +69,7 @@ export class Snapshots {
         ageMs: null,
       };
     const path = await pools.open(project);
+    await pools.mountLast(project);
     const snapshots = await this.#list(project);
     const newest = newestOf({ snapshots })?.name;
     const [confirmed, at] = (
@@ -214,10 +221,12 @@ export class Snapshots {
     return found;
   }
 
-  /** Stages a directory of a snapshot in the same pool. It shares its blocks, so it takes no space. */
+  /** Stages a kept copy, or a directory of a snapshot, in the same pool. It shares its blocks, so it takes no space. */
   async clone({ from, to }: RequestOf<"pool-clone">, { signal }: Call): Promise<undefined> {
     const { directories } = this.#modules;
-    const source = await snapshotDirectory(this.#pools, from);
+    const source = await directories.resolve(
+      await sourcePath({ ...from, generation: from.generation ?? 0 }, this.#modules),
+    );
     const target = await directories.stage(to, to.generation, { isFresh: true });
     await runScript(
       'exec cp --archive --reflink=auto --no-target-directory -- "$@"',
@@ -226,6 +235,38 @@ export class Snapshots {
       this.#modules,
     );
     await directories.sync(target, signal);
+  }
+
+  async measure(request: RequestOf<"pool-measure">, { signal }: Call): Promise<ResultOf<"pool-measure">> {
+    const path = await this.#modules.directories.resolve(await sourcePath(request, this.#modules));
+    let output = "";
+    const write = async (chunk: Uint8Array): Promise<void> => {
+      output = (output + Buffer.from(chunk).toString("latin1")).slice(0, 1000);
+    };
+    await runScript(
+      'exec btrfs filesystem du --summarize --raw "$@"',
+      [path],
+      { signal, write, isStrict: false },
+      this.#modules,
+    );
+    const [, total, own] = /^\s*(\d+)\s+(\d+)/m.exec(output) ?? [];
+    if (total === undefined) throw conflict("btrfs did not report the size");
+    return { sizeBytes: Number(total), ownBytes: Number(own) };
+  }
+
+  async drill({ project, isWanted }: RequestOf<"pool-drill">): Promise<PooledDirectory[]> {
+    const pools = this.#pools;
+    const [pool, path] = [await pools.open(project), drillPath(pools.root, project)];
+    return pools.exclusively(project, async () => {
+      await pools.deleteSubvolumes([path]);
+      if (!isWanted) return [];
+      const newest = newestOf({ snapshots: await this.#list(project) });
+      if (!newest) throw conflict("the standby has no complete copy");
+      await pools.run("btrfs", "subvolume", "snapshot", `${pool}/snapshots/${newest.name}`, path);
+      const manifest = await manifestOf(path);
+      for (const each of manifest) await directoryInSnapshot(path, each);
+      return manifest;
+    });
   }
 
   async delete(project: string): Promise<boolean> {

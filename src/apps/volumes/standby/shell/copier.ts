@@ -1,9 +1,11 @@
 /** Runs a project's regular rounds, and remembers how they went. */
 import { AgentError, messageOf } from "../../../../base/errors.ts";
+import { repeat } from "../../../../base/repeat.ts";
+import { SharedRun } from "../../../../base/shared-run.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { conflict } from "../../../spec/errors.ts";
-import { isRunning, type Volume } from "../../../spec/volumes.ts";
+import { isHeld, isRunning } from "../../../spec/volumes.ts";
 import { isLive } from "../../core/groups.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import { isSound, standbyTimings } from "../core/plan.ts";
@@ -34,7 +36,6 @@ export class Copier {
   readonly #loop: TaskLoop;
   #pair: Pair | null = null;
   #round = new AbortController();
-  #pulled = "";
 
   constructor(project: string, leader: VolumeLeader, rounds: Rounds, signal: AbortSignal) {
     this.#project = project;
@@ -85,7 +86,7 @@ export class Copier {
     };
     const volumes = pooledVolumes(this.#project, cluster.catalog);
     const isHandingOver = volumes.some(({ task, machine }) => isRunning(task) && task.to !== machine);
-    if (volumes.length === 0 || !isLive(primary, cluster) || isHandingOver) {
+    if (volumes.length === 0 || !isLive(primary, cluster) || (isHandingOver && volumes.some(isHeld))) {
       vouch();
       return idleMs;
     }
@@ -95,35 +96,34 @@ export class Copier {
         () => null,
         (error: unknown) => (error instanceof AgentError || signal.aborted ? error : Promise.reject(error)),
       );
+    const snapshots = new SharedRun(async () => {
+      await failureOf(this.#rounds.prepare(primary, signal));
+      await failureOf(this.#rounds.snapshot(signal));
+      await failureOf(this.#rounds.prune(primary, true, signal));
+    });
+    if (isHandingOver) {
+      vouch();
+      await snapshots.run();
+      return standbyTimings.round;
+    }
     await failureOf(this.#rounds.prepare(primary, signal));
+    const stopSnapshots = repeat(modules.clock, standbyTimings.round, () => void snapshots.run());
     const isUp = standby !== null && isLive(standby, cluster);
     // A first copy may take longer than a failing standby gets to recover, so its progress counts.
     const failure = isUp
       ? await failureOf(this.#rounds.copy(standby, { signal, progress: vouch }))
       : conflict(`${hostName(standby ?? "", cluster)} is down or not responding`);
+    stopSnapshots();
     // The snapshots go on without the standby. If that fails too, another standby would not help.
     const ofPrimary = failure && (await failureOf(this.#rounds.snapshot(signal)));
     pair.hasLaterData = failure instanceof LaterDataError;
     pair.problem = failure ? messageOf(ofPrimary ?? failure) : null;
     if (!failure || ofPrimary || pair.hasLaterData) vouch();
-    if (!failure) {
-      pair.confirmedAt = cluster.now;
-      void this.#pullImages(standby!, volumes);
-    }
+    if (!failure) pair.confirmedAt = cluster.now;
     const source = this.#rounds.reports.get(primary);
     const needsSpace = Boolean(source && isLowOnSpace(source) && failure) && record.state !== "current";
     await failureOf(this.#rounds.prune(primary, !needsSpace, signal));
     if (isUp) await failureOf(this.#rounds.prune(standby, true, signal));
     return Math.max(0, cluster.now + standbyTimings.round - modules.clock.now());
-  }
-
-  /** So that a failover need not wait for them. */
-  async #pullImages(standby: string, volumes: readonly Volume[]): Promise<void> {
-    const { catalog, now } = this.#leader.cluster;
-    const versions = catalog.inProject(this.#project).map((name) => catalog.state(name)?.stable?.version);
-    const key = `${standby} ${versions} ${Math.floor(now / standbyTimings.replacement)}`;
-    if (key === this.#pulled) return;
-    this.#pulled = key;
-    await this.#leader.pullImages(standby, volumes, this.#signal).catch(() => {});
   }
 }

@@ -6,12 +6,19 @@ import { decideCancelAll } from "../../../services/core/project-commands.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { latestSpecsOf } from "../../../services/core/standby.ts";
 import { conflict, ServiceError } from "../../../spec/errors.ts";
-import { isSameName, lossText, switchoverCause, type Volume, volumeId } from "../../../spec/volumes.ts";
+import {
+  type Failover,
+  isSameName,
+  lossText,
+  switchoverCause,
+  type Volume,
+  volumeId,
+} from "../../../spec/volumes.ts";
 import { assertReachable, isLive, machineNamed, usersOfAll } from "../../core/groups.ts";
 import { type Change, commit, idsOf } from "../../core/tasks.ts";
 import type { TaskStart } from "../../core/views.ts";
 import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
-import { copyObstacle, isSound, urgentStep } from "../core/plan.ts";
+import { copyObstacle, failoverObstacle, isSound, urgentStep } from "../core/plan.ts";
 import { newestOf, outdatedIn, type PoolReport } from "../core/pool.ts";
 import { pooledVolumes } from "../core/project.ts";
 import type { Rounds } from "./rounds.ts";
@@ -29,6 +36,8 @@ const liveRoundsMax = 5;
 /** The last round of a faulty host may make no progress for this long. */
 const stallMs = 10_000;
 const inspectMs = 5000;
+/** What a failover may take to begin, beyond the agent TTL: an election, for example. */
+const detectionMs = 15_000;
 
 export class Handover {
   readonly #project: string;
@@ -57,8 +66,18 @@ export class Handover {
     return snapshot === null ? [] : this.#stage(snapshot, task);
   }
 
+  /** Why the primary's loss at this moment would need a command. */
+  async obstacle(): Promise<string | null> {
+    const [record, { cluster }] = [this.#rounds.record, this.#leader];
+    const volumes = pooledVolumes(this.#project, cluster.catalog);
+    return (
+      failoverObstacle(this.#project, record, volumes, cluster) ??
+      copyObstacle(await this.#inspect(record.standby!), volumes, -detectionMs)
+    );
+  }
+
   /** Rejects with ServiceError if the standby's copy needs a command. */
-  async failOver(): Promise<TaskStart> {
+  async failOver(recorder: TaskRecorder): Promise<TaskStart> {
     const { standby, subvolume } = this.#rounds.record;
     const check = (report: PoolReport): void => {
       const { catalog, table } = this.#leader.cluster;
@@ -69,13 +88,13 @@ export class Handover {
     const report = await this.#inspect(standby!);
     const choose = ({ cluster, records }: Change): Volume[] => {
       const record = records.standby(this.#project);
-      const isStillDue = urgentStep(this.#project, cluster)?.type === "fail-over";
+      const isStillDue = urgentStep(this.#project, cluster)?.type === "failover";
       if (!isStillDue || record?.subvolume !== subvolume || record.standby !== standby)
         throw conflict("the hosts have changed meanwhile");
       check(report);
       return pooledVolumes(this.#project, cluster.catalog);
     };
-    return this.#start(standby!, choose, {});
+    return this.#start(standby!, choose, {}, recorder);
   }
 
   /** Takes the newest copy that a live host has, whatever its age. */
@@ -141,7 +160,7 @@ export class Handover {
     to: string,
     volumesOf: (change: Change) => Volume[],
     { dryRun, force }: PromoteRequest,
-    record?: TaskRecorder,
+    record: TaskRecorder,
   ): Promise<TaskStart> {
     const choose = (change: Change): { volumes: Volume[]; to: string } => {
       const volumes = volumesOf(change);
@@ -154,7 +173,7 @@ export class Handover {
         change.write.edit(edit);
       return { volumes, to };
     };
-    return this.#leader.start({ kind: "failover", dryRun, choose, ...(record && { record }) }, (task) =>
+    return this.#leader.start({ kind: "failover", dryRun, choose, record }, (task) =>
       this.#run(task, force === true),
     );
   }
@@ -179,7 +198,14 @@ export class Handover {
         ...(last !== null && { cause: switchoverCause }),
       });
       if (last !== null) return;
-      const failover = { time: cluster.wallMs, from: volumes[0]!.host, to: hostName(to, cluster), lostSince };
+      const failover: Failover = {
+        time: cluster.wallMs,
+        from: volumes[0]!.host,
+        to: hostName(to, cluster),
+        lostSince,
+        lostUntil: null,
+        started: "none",
+      };
       records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
       write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`, "failover");
     });
@@ -238,6 +264,6 @@ export class Handover {
   /** The last time at which the copy is known to have had every write. */
   #timeOf(report: PoolReport): number {
     const confirmed = report.ageMs === null ? 0 : Math.floor(this.#leader.cluster.wallMs - report.ageMs);
-    return Math.max(confirmed, newestOf(report)?.time ?? 0);
+    return Math.max(confirmed, (newestOf(report)?.time ?? 0) + this.#rounds.history.skewMs);
   }
 }

@@ -62,14 +62,13 @@ export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: 
   const isInUse = volumesOf(project, cluster.catalog).some(({ subvolume }) => subvolume);
   if (!own[0] || (isInUse && sizeBytes <= record!.sizeBytes)) return;
   const hosts = isInUse
-    ? [record!.primary, record!.standby ?? []].flat()
+    ? // One that is down grows its pool when it returns.
+      [record!.primary, record!.standby ?? []].flat().filter((machine) => isLive(machine, cluster))
     : [...cluster.table.machines.keys()];
   const candidates = hosts.map((machine) => {
     const excluded = own.find((spec) => fits(spec, machine, cluster) === false);
     const obstacle = isInUse
-      ? isLive(machine, cluster)
-        ? null
-        : "down or not responding"
+      ? null
       : (obstacleOn(machine, [], cluster, []) ??
         poolObstacleOn(machine, cluster) ??
         (excluded ? `does not meet the placement constraints of ${excluded.name}` : null));

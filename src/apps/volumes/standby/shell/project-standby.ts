@@ -4,34 +4,39 @@ import { backoffMs } from "../../../../base/backoff.ts";
 import { AgentError } from "../../../../base/errors.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
-import { projectKinds } from "../../../services/core/project-operations.ts";
+import { goalOf } from "../../../services/core/records.ts";
 import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { conflict } from "../../../spec/errors.ts";
+import type { FailoverObstacle } from "../../../spec/standby.ts";
 import { standbyOwner } from "../../../spec/standby.ts";
 import { isRunning, type StandbyRecord, volumeId } from "../../../spec/volumes.ts";
-import { groupOf, targetFor } from "../../core/groups.ts";
 import { directoryAt, idsOf } from "../../core/tasks.ts";
-import type { DrainRequest } from "../../shell/drain.ts";
-import type { TaskRequest, VolumeLeader } from "../../shell/leader.ts";
-import { candidatesFor, type RoutineStep, routineSteps, standbyTimings, urgentStep } from "../core/plan.ts";
+import type { VolumeLeader } from "../../shell/leader.ts";
+import {
+  type Change,
+  candidatesFor,
+  failoverNow,
+  isSound,
+  type RoutineStep,
+  routineSteps,
+  standbyTimings,
+  urgentStep,
+} from "../core/plan.ts";
 import { isLowOnSpace } from "../core/pool.ts";
-import { belongsInPool, pooledVolumes, volumesOf } from "../core/project.ts";
+import { belongsInPool, pooledVolumes, standbyServices, volumesOf } from "../core/project.ts";
 import { withRoles } from "../core/roles.ts";
+import { obstacleToStart } from "./admission.ts";
+import { Changes, type Move } from "./changes.ts";
 import { Copier } from "./copier.ts";
 import { Handover } from "./handover.ts";
 import { suitableHosts } from "./hosts.ts";
 import { Rounds } from "./rounds.ts";
-
-/** Starts the task that moves volumes. */
-export type Move = (choose: TaskRequest["choose"]) => Promise<unknown>;
 
 type Health = Pick<StandbyRecord, "state" | "problem" | "lowSpace">;
 
 const watchMs = 250;
 const routineMs = 1000;
 const retryMs = {
-  "fail-over": { first: 1000, max: 5000 },
-  "switch-over": { first: 1000, max: 60_000 },
   "choose-primary": { first: 1000, max: 30_000 },
   "choose-standby": { first: 2000, max: 30_000 },
   other: { first: 5000, max: 600_000 },
@@ -40,32 +45,40 @@ const retryMs = {
 const problemUpdateMs = 60_000;
 const problemLengthMax = 500;
 const deleteMs = 600_000;
+/** How often the standby's host is checked while nothing is deployed. */
+const admissionMs = { passed: 60_000, failed: 10_000 } as const;
+/** Each may have to fetch the images. */
+const candidatesMax = 5;
 
 export class ProjectStandby {
   readonly rounds: Rounds;
   readonly handover: Handover;
+  readonly changes: Changes;
   readonly #project: string;
   readonly #leader: VolumeLeader;
-  readonly #move: Move;
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
   readonly #routine: TaskLoop;
   readonly #copier: Copier;
   /** By type, the steps that are still due after an attempt. */
   readonly #attempts = new Map<string, { count: number; notBefore: number; problem: string | null }>();
+  /** The last check of the standby's host, and the hosts and versions that it was for. */
+  #admission: { readonly key: string; readonly obstacle: string | null; readonly dueAt: number } | null =
+    null;
   #recordedAt = Number.NEGATIVE_INFINITY;
 
   constructor(project: string, leader: VolumeLeader, move: Move) {
     this.#project = project;
     this.#leader = leader;
-    this.#move = move;
     this.rounds = new Rounds(project, leader);
     this.handover = new Handover(project, leader, this.rounds);
+    this.changes = new Changes(project, { leader, move, rounds: this.rounds, handover: this.handover });
     this.#signal = AbortSignal.any([leader.signal, this.#closed.signal]);
     const modules = { ...leader.modules, signal: this.#signal };
     const action = `maintain the standby of ${project}`;
     new TaskLoop({ action, retryMs: { first: watchMs, max: 1000 }, step: () => this.#watch() }, modules);
     this.#routine = new TaskLoop({ action, step: () => this.#maintain() }, modules);
+    new TaskLoop({ action, step: () => this.#admit() }, modules);
     this.#copier = new Copier(project, leader, this.rounds, this.#signal);
   }
 
@@ -73,6 +86,21 @@ export class ProjectStandby {
   get ageMs(): number | null {
     const { confirmedAt } = this.#copier.observe();
     return confirmedAt === null ? null : Math.round(this.#leader.cluster.now - confirmedAt);
+  }
+
+  /** Why the project would not come back by itself if its primary were lost now. `needsCommand`: a promotion would bring it back. */
+  async failoverObstacle(): Promise<FailoverObstacle | null> {
+    const host = hostName(this.#record?.standby ?? "", this.#leader.cluster);
+    const problem = await this.handover
+      .obstacle()
+      .catch((error: unknown) => (error instanceof AgentError ? error.message : Promise.reject(error)));
+    if (this.#record?.obstacle)
+      return { problem: `${host} cannot run the services: ${this.#record.obstacle}`, needsCommand: false };
+    if (problem !== null) return { problem, needsCommand: true };
+    const isAdmitted = this.#admission?.key === this.#admissionKey && this.#admission.obstacle === null;
+    return isAdmitted
+      ? null
+      : { problem: `${host} is being prepared for the present release`, needsCommand: false };
   }
 
   wake(): void {
@@ -88,35 +116,43 @@ export class ProjectStandby {
   }
 
   async #watch(): Promise<number> {
-    const { cluster, controller } = this.#leader;
+    const { cluster } = this.#leader;
     this.#copier.observe();
+    await this.changes.begin();
     const step = urgentStep(this.#project, cluster);
     const isBusy = pooledVolumes(this.#project, cluster.catalog).some(({ task }) => isRunning(task));
-    if (!isBusy)
-      for (const type of ["fail-over", "switch-over"]) if (type !== step?.type) this.#attempts.delete(type);
-    // A drain with --move-volumes moves them itself, and shows the progress.
-    const hasDrain = controller.operations
-      .active<DrainRequest, unknown>("drain")
-      .some(({ request }) => request.machine === this.#record?.primary);
-    if (step?.type === "fail-over") await this.#attempt(step.type, () => this.handover.failOver());
-    if (step?.type === "switch-over" && !hasDrain) await this.#attempt(step.type, () => this.#switchOver());
     const waitsFor =
-      step?.type === "wait" ? step.problem : step?.type === "fail-over" ? this.#problemOf(step.type) : null;
+      step?.type === "wait" ? step.problem : step?.type === "failover" ? this.#failureOf("failover") : null;
     if (!isBusy || this.#record?.state !== "waiting") await this.#recordHealth(waitsFor);
     return watchMs;
   }
 
-  #switchOver(): Promise<unknown> {
-    return this.#move(({ cluster }) => {
-      const [first] = pooledVolumes(this.#project, cluster.catalog);
-      if (!first || urgentStep(this.#project, cluster)?.type !== "switch-over")
-        throw conflict("the drain has ended");
-      const volumes = groupOf(first, cluster.catalog);
-      return { volumes, to: targetFor(volumes, undefined, cluster) };
-    });
+  #failureOf(type: Change["type"]): string | null {
+    return this.changes.failure?.type === type ? this.changes.failure.problem : null;
   }
 
-  /** A step that starts a task counts as failed for as long as it stays due. */
+  get #admissionKey(): string {
+    const { catalog } = this.#leader.cluster;
+    const goals = standbyServices(this.#project, catalog).map((state) => [state.name, goalOf(state)]);
+    return JSON.stringify([this.#record?.standby, pooledVolumes(this.#project, catalog).length, goals]);
+  }
+
+  async #admit(): Promise<number> {
+    const leader = this.#leader;
+    const [standby, key] = [this.#record?.standby, this.#admissionKey];
+    const isDue = key !== this.#admission?.key || leader.cluster.now >= this.#admission.dueAt;
+    if (!standby || !isDue || !isSound(standby, this.#project, leader.cluster)) return watchMs;
+    const obstacle = await obstacleToStart(this.#project, standby, leader, this.#signal);
+    // A host that has just been lost has a problem of its own.
+    if (obstacle === null || isSound(standby, this.#project, leader.cluster))
+      this.#admission = {
+        key,
+        obstacle,
+        dueAt: leader.cluster.now + admissionMs[obstacle === null ? "passed" : "failed"],
+      };
+    return watchMs;
+  }
+
   async #attempt(type: string, work: () => Promise<unknown>): Promise<void> {
     const { clock, logger } = this.#leader.modules;
     const { count = 0, notBefore = 0, problem: before = null } = this.#attempts.get(type) ?? {};
@@ -138,14 +174,6 @@ export class ProjectStandby {
     });
   }
 
-  /** Why the step could not start, or why its task has failed. */
-  #problemOf(type: string): string | null {
-    const attempt = this.#attempts.get(type);
-    const volumes = type === "choose-standby" ? [] : volumesOf(this.#project, this.#leader.cluster.catalog);
-    const [task] = volumes.flatMap((each) => each.task ?? []).sort((a, b) => b.id - a.id);
-    return attempt ? (attempt.problem ?? task?.problem ?? null) : null;
-  }
-
   #healthOf(record: StandbyRecord, waitsFor: string | null): Health {
     const { now, catalog } = this.#leader.cluster;
     const { since, confirmedAt, problem, hasLaterData } = this.#copier.observe();
@@ -155,12 +183,12 @@ export class ProjectStandby {
     });
     if (waitsFor !== null) return { state: "waiting", problem: waitsFor, lowSpace };
     if (record.standby === null)
-      return { state: "missing", problem: this.#problemOf("choose-standby"), lowSpace };
+      return { state: "missing", problem: this.#attempts.get("choose-standby")?.problem ?? null, lowSpace };
     const outside = volumesOf(this.#project, catalog).filter(
       (each) => !each.subvolume && belongsInPool(each, catalog),
     );
     if (outside.length > 0) {
-      const failure = this.#problemOf("move");
+      const failure = this.#failureOf("pool-move");
       return {
         state: "copying",
         problem: failure && `cannot move ${idsOf(outside)} into the pool: ${failure}`,
@@ -180,10 +208,27 @@ export class ProjectStandby {
     const [record, { now }] = [this.#record, this.#leader.cluster];
     if (!record) return;
     const health = this.#healthOf(record, waitsFor);
-    const next = { ...record, ...health, problem: health.problem?.slice(0, problemLengthMax) ?? null };
-    const mayKeepText =
-      record.problem !== null && next.problem !== null && now < this.#recordedAt + problemUpdateMs;
-    if (isDeepStrictEqual(record, mayKeepText ? { ...next, problem: record.problem } : next)) return;
+    const shortened = (text: string | null | undefined): string | undefined =>
+      text?.slice(0, problemLengthMax);
+    const admission = this.#admission?.key === this.#admissionKey ? this.#admission : record;
+    const texts = {
+      problem: shortened(health.problem) ?? null,
+      obstacle: shortened(admission.obstacle),
+      growthProblem: shortened(
+        this.rounds.growthProblems.get(record.primary) ??
+          this.rounds.growthProblems.get(record.standby ?? ""),
+      ),
+    };
+    const next = {
+      ...record,
+      ...health,
+      ...texts,
+      failover: failoverNow(this.#project, record, this.#leader.cluster),
+    };
+    const isRecent = now < this.#recordedAt + problemUpdateMs;
+    const essence = (each: StandbyRecord): string =>
+      JSON.stringify(each, (key, value) => (isRecent && Object.hasOwn(texts, key) ? value && true : value));
+    if (essence(record) === essence(next)) return;
     this.#recordedAt = now;
     await this.#replace(record, next);
   }
@@ -196,18 +241,12 @@ export class ProjectStandby {
   }
 
   async #maintain(): Promise<number> {
-    const { cluster, controller } = this.#leader;
+    const { cluster } = this.#leader;
     if (volumesOf(this.#project, cluster.catalog).some(({ task }) => isRunning(task))) return routineMs;
-    const isChanging = controller.operations
-      .active(...projectKinds)
-      .some(({ project }) => project === this.#project);
     const steps = [...routineSteps(this.#project, cluster.now - this.#copier.observe().usableAt, cluster)];
     for (const type of this.#attempts.keys())
-      if (!type.endsWith("-over") && !steps.some((step) => step.type === type)) this.#attempts.delete(type);
-    const step = steps.find(
-      ({ type }) =>
-        !(type === "move" && isChanging) && cluster.now >= (this.#attempts.get(type)?.notBefore ?? 0),
-    );
+      if (!steps.some((step) => step.type === type)) this.#attempts.delete(type);
+    const step = steps.find(({ type }) => cluster.now >= (this.#attempts.get(type)?.notBefore ?? 0));
     if (!step) return routineMs;
     await this.#attempt(step.type, () => this.#perform(step));
     if (step.type.startsWith("delete") && this.#attempts.get(step.type)?.problem === null)
@@ -221,10 +260,7 @@ export class ProjectStandby {
       case "choose-primary":
         return this.#choosePrimary(record);
       case "choose-standby":
-        return this.#replace(
-          record,
-          withRoles(record!, { standby: await this.#choose(record!.sizeBytes, record) }),
-        );
+        return this.#chooseStandby(record!, step.isNeeded);
       case "drop-standby":
         // The snapshots of removed volumes must not wait for a standby that is down. After a failure, "forget" tries again.
         if (step.isUnused)
@@ -234,14 +270,6 @@ export class ProjectStandby {
         return this.#replace(record, withRoles(record!, { standby: null }));
       case "configure":
         return this.#replace(record, { ...record!, ...step.setting });
-      case "move":
-        return this.#move(({ records }) => {
-          const volumes = step.volumes.flatMap((each) => records.current(each) ?? []);
-          const isSame =
-            isDeepStrictEqual(volumes, step.volumes) && records.standby(this.#project)?.primary === step.to;
-          if (!isSame) throw conflict("the volumes have changed meanwhile");
-          return { volumes, to: step.to };
-        });
       case "delete-copy": {
         const { volume, copy } = step;
         await leader.settle(copy.machine, [volume]);
@@ -274,7 +302,7 @@ export class ProjectStandby {
       latestSpecsOf(this.#project, leader.cluster.catalog),
     )!;
     const sizeBytes = Math.max(wanted, record?.sizeBytes ?? 0);
-    const primary = await this.#choose(sizeBytes);
+    const [primary] = await this.#hostsFor(sizeBytes, 1);
     await leader.step(({ cluster, records }) => {
       if (
         !isDeepStrictEqual(records.standby(this.#project), record) ||
@@ -295,18 +323,31 @@ export class ProjectStandby {
     });
   }
 
-  /** A host other than those that have a role in `taken`. */
-  async #choose(sizeBytes: number, taken?: StandbyRecord): Promise<string> {
+  async #chooseStandby(record: StandbyRecord, isNeeded: boolean): Promise<void> {
+    const machines = await this.#hostsFor(record.sizeBytes, candidatesMax, record);
+    let standby: string | undefined;
+    for (const machine of machines)
+      standby ??= (await obstacleToStart(this.#project, machine, this.#leader, this.#signal))
+        ? undefined
+        : machine;
+    if (!standby && !isNeeded) throw conflict("no other host can run the services");
+    const present = this.#record;
+    if (present?.primary === record.primary && present.standby === record.standby)
+      await this.#replace(present, withRoles(present, { standby: standby ?? machines[0] }));
+  }
+
+  /** Hosts other than those that have a role in `taken`, best first. */
+  async #hostsFor(sizeBytes: number, count: number, taken?: StandbyRecord): Promise<[string, ...string[]]> {
     const candidates = candidatesFor(this.#project, this.#leader.cluster).filter(
       ({ machine }) => machine !== taken?.primary && machine !== taken?.standby,
     );
     const { machines, obstacles } = await suitableHosts(
       this.#project,
       candidates,
-      { count: 1, sizeBytes },
+      { count, sizeBytes },
       this.#leader,
     );
-    if (machines[0]) return machines[0];
+    if (machines[0]) return [machines[0], ...machines.slice(1)];
     throw conflict(`no host can hold the copy (${obstacles})`);
   }
 

@@ -8,19 +8,23 @@
  *
  * A round writes nothing to the store.
  */
+
+import { messageOf } from "../../../../base/errors.ts";
 import { SerialQueue } from "../../../../base/serial-queue.ts";
+import { binarySizeText } from "../../../../base/size-text.ts";
 import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { conflict, ServiceError } from "../../../spec/errors.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import type { Transfer } from "../../shell/ports.ts";
-import { expiredSnapshots, newestOf, type PoolReport } from "../core/pool.ts";
+import { newestOf, type PoolReport, wantedSize } from "../core/pool.ts";
 import { pooledVolumes } from "../core/project.ts";
+import { History } from "./history.ts";
 
 /** Some incremental streams cannot be applied, however often they are sent. */
 const failuresBeforeFullCopy = 4;
-/** `prepare` also undoes fstrim. */
+/** `prepare` also allocates the blocks that an image has lost. */
 const prepareMs = 3_600_000;
 
 /** The store knows neither the generation that the target has, nor the writes that only it has. */
@@ -29,6 +33,9 @@ export class LaterDataError extends ServiceError {}
 export class Rounds {
   /** The latest report of each host's pool. */
   readonly reports: Map<string, PoolReport> = new Map();
+  /** By machine. */
+  readonly growthProblems: Map<string, string> = new Map();
+  readonly history: History;
   readonly #project: string;
   readonly #leader: VolumeLeader;
   readonly #queue = new SerialQueue();
@@ -41,6 +48,7 @@ export class Rounds {
   constructor(project: string, leader: VolumeLeader) {
     this.#project = project;
     this.#leader = leader;
+    this.history = new History(project, leader);
   }
 
   get record(): StandbyRecord {
@@ -57,21 +65,36 @@ export class Rounds {
       signal,
     );
     this.reports.set(machine, report);
+    this.history.noteReport(report);
     return report;
   }
 
-  /** Returns the report of a host whose pool has the recorded size. */
+  /** Returns the report of a host whose pool has the size that it needs. */
   async prepare(machine: string, signal: AbortSignal): Promise<PoolReport> {
     const { cluster, modules } = this.#leader;
-    const { sizeBytes, primary } = this.record;
+    const { sizeBytes: setting, primary } = this.record;
     const report = await this.inspect(machine, signal);
+    const sizeBytes = wantedSize(report, setting, this.reports.get(primary)?.sizeBytes);
     const isReady = report.sizeBytes >= sizeBytes && (report.problem === null || machine === primary);
     if (isReady && cluster.now < (this.#prepared.get(machine) ?? 0)) return report;
     const request = { project: this.#project, sizeBytes, revision: cluster.catalog.registry.revision };
-    // A pool that cannot grow still works at its present size.
-    await modules.hosts.pool(machine, "pool-prepare", request, signal).catch((error: unknown) => {
+    const host = hostName(machine, cluster);
+    try {
+      await modules.hosts.pool(machine, "pool-prepare", request, signal);
+      this.growthProblems.delete(machine);
+      if (sizeBytes > Math.max(setting, report.sizeBytes))
+        await this.history.noteEvent(
+          `the pool on ${host} has grown to ${binarySizeText(sizeBytes)}, to keep its snapshots`,
+        );
+    } catch (error) {
+      // A pool that cannot grow still works at its present size.
       if (report.sizeBytes === 0) throw error;
-    });
+      if (!signal.aborted && sizeBytes > report.sizeBytes)
+        this.growthProblems.set(
+          machine,
+          `on ${host} cannot grow to ${binarySizeText(sizeBytes)}: ${messageOf(error)}`,
+        );
+    }
     this.#prepared.set(machine, cluster.now + prepareMs);
     return this.inspect(machine, signal);
   }
@@ -88,9 +111,10 @@ export class Rounds {
         hasData,
       }),
     );
-    const request = { project: this.#project, subvolume, time: cluster.wallMs, volumes };
+    const request = { project: this.#project, subvolume, time: this.history.now, volumes };
     const report = await modules.hosts.pool(primary, "pool-snapshot", request, signal);
     this.reports.set(primary, report);
+    this.history.noteSnapshot(report);
     return report;
   }
 
@@ -150,26 +174,16 @@ export class Rounds {
 
   /** `keepsBase`: the next round can be incremental, whatever space that takes. */
   async prune(machine: string, keepsBase: boolean, signal: AbortSignal): Promise<void> {
-    const { cluster, modules } = this.#leader;
-    const { catalog, wallMs } = cluster;
     const report = this.reports.get(machine);
-    const deploys = catalog
-      .inProject(this.#project)
-      .flatMap(
-        (name) =>
-          catalog.state(name)?.versions.flatMap((each) => catalog.version(name, each)?.createdAt ?? []) ?? [],
-      );
+    if (!report) return;
     const base = keepsBase ? this.#bases.get(this.record.standby ?? "") : undefined;
-    const needed = [...[...this.#pins].map(({ name }) => name), base ?? ""];
-    const since = Math.min(
-      wallMs,
-      ...pooledVolumes(this.#project, catalog).map(({ createdAt }) => createdAt),
-    );
-    const snapshots = report ? expiredSnapshots(report, { wallMs, since, deploys, needed }) : [];
-    if (snapshots.length === 0) return;
-    this.reports.set(
-      machine,
-      await modules.hosts.pool(machine, "pool-prune", { project: this.#project, snapshots }, signal),
-    );
+    const pins = (): string[] => [...this.#pins].map(({ name }) => name);
+    const expired = await this.history.expiredIn(machine, report, [...pins(), base ?? ""]);
+    const request = { project: this.#project, snapshots: expired.filter((name) => !pins().includes(name)) };
+    if (request.snapshots.length > 0)
+      this.reports.set(
+        machine,
+        await this.#leader.modules.hosts.pool(machine, "pool-prune", request, signal),
+      );
   }
 }

@@ -1,22 +1,30 @@
 /** The standbys of all projects, on the leader. */
 
 import { AgentError } from "../../../../base/errors.ts";
-import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
+import { isGone } from "../../../../units/core/host-state.ts";
+import { registryKeys } from "../../../../units/core/registry.ts";
+import { put } from "../../../../units/core/registry-writes.ts";
+import { drainingKey } from "../../../../units/core/report.ts";
+import { drillPath, pathIn, type Snapshot } from "../../../replicas/core/pool-layout.ts";
+import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { recordKeys } from "../../../services/core/records.ts";
 import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { type Volume, volumeId } from "../../../spec/volumes.ts";
-import { assertReachable, isLive } from "../../core/groups.ts";
+import type { FailoverObstacle } from "../../../spec/standby.ts";
+import { isRunning, type Volume, volumeId, volumesDirectory } from "../../../spec/volumes.ts";
+import { assertReachable, groupOf, isLive, targetFor } from "../../core/groups.ts";
 import type { StandbyView } from "../../core/views.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
-import { snapshotsOfVolume } from "../core/pool.ts";
+import { snapshotsOfVolume } from "../core/history.ts";
+import { type ChangeOperation, changeKinds, type Move } from "./changes.ts";
 import { assertHostsSuffice } from "./hosts.ts";
-import { type Move, ProjectStandby } from "./project-standby.ts";
+import { ProjectStandby } from "./project-standby.ts";
 
 const snapshotMs = 5000;
+const drillCopyMs = 60_000;
 
 export class Standbys {
   readonly #leader: VolumeLeader;
@@ -35,6 +43,10 @@ export class Standbys {
     };
     follow(leader.cluster.catalog.registry.records.keys());
     leader.controller.onRecords(follow);
+    for (const kind of changeKinds)
+      leader.controller.operations.handle(kind, async (operation: ChangeOperation) =>
+        this.#projects.get(operation.record.subject)?.changes.run(operation),
+      );
   }
 
   /** Throws ServiceError if the volume is not in a pool. */
@@ -68,10 +80,43 @@ export class Standbys {
     }
   }
 
-  /** The names of the snapshots on the volume's host. */
-  async snapshotsOf(volume: Volume, signal: AbortSignal): Promise<readonly string[]> {
+  /** The snapshots on the volume's host, with their times by the wall clock. */
+  async snapshotsOf(volume: Volume, signal: AbortSignal): Promise<readonly Snapshot[]> {
     assertReachable(volume.machine, volume.host, this.#leader.cluster);
-    return snapshotsOfVolume(await this.of(volume).rounds.inspect(volume.machine, signal), volume);
+    const { rounds } = this.of(volume);
+    return snapshotsOfVolume(await rounds.inspect(volume.machine, signal), volume, rounds.history.skewMs);
+  }
+
+  async failoverObstacle(project: string): Promise<FailoverObstacle | null> {
+    return (await this.#projects.get(project)?.failoverObstacle()) ?? null;
+  }
+
+  /** Makes a writable copy of the standby's newest snapshot for a drill, or deletes it. Returns the directories by volume ID. */
+  async drillCopy(project: string, machine: string, isWanted: boolean): Promise<Map<string, string>> {
+    const { hosts } = this.#leader.modules;
+    const found = await this.#leader.briefly(machine, drillCopyMs, (signal) =>
+      hosts.pool(machine, "pool-drill", { project, isWanted }, signal),
+    );
+    const base = drillPath(volumesDirectory, project);
+    return new Map(found.map((each) => [volumeId(each), pathIn(base, each, each.generation)]));
+  }
+
+  /** Drains a live primary, which hands its projects over. Returns what it still waits for, or null. Rejects if no host can take one. */
+  async handOver(host: string): Promise<string | null> {
+    const leader = this.#leader;
+    const { cluster } = leader;
+    const pooled = cluster.catalog.allVolumes().filter((each) => each.subvolume && each.host === host);
+    const [first] = pooled;
+    if (!first || isGone(first.machine, cluster)) return null;
+    if (!pooled.some(({ task }) => isRunning(task)))
+      for (const volume of pooled) targetFor(groupOf(volume, cluster.catalog), undefined, cluster);
+    if (!isDrainedHost(first.machine, cluster.catalog))
+      await leader.step(({ write }) =>
+        write.add([put(registryKeys.metadata(first.machine, drainingKey), "true")]),
+      );
+    return (
+      this.of(first).changes.failure?.problem ?? `${projectOf(first.owner)} is still moving to its standby`
+    );
   }
 
   /** Fills the staged directory of `volume` with what `source` had in a snapshot. */
@@ -84,7 +129,12 @@ export class Standbys {
       project === projectOf(volume.owner) && machine === to.machine && volume.task!.subvolume !== undefined;
     return this.of(source).rounds.pinning([snapshot], async () => {
       if (isSamePool)
-        await hosts.pool(machine, "pool-clone", { from: { owner, name, snapshot }, to }, task.signal);
+        await hosts.pool(
+          machine,
+          "pool-clone",
+          { from: { owner, name, generation: 0, snapshot }, to },
+          task.signal,
+        );
       else
         await hosts.copy({ owner, name, machine, generation: 0, snapshot }, to, { ...task, isFinal: true });
     });
@@ -104,9 +154,9 @@ export class Standbys {
       failover: settingOf(latestSpecsOf(project, cluster.catalog))?.failover ?? "manual",
       sizeBytes: report?.sizeBytes || record.sizeBytes,
       freeBytes: report?.freeBytes ?? null,
-      snapshots: sortedSnapshots(report ? snapshotsOfVolume(report, volume) : [])
-        .map(({ time }) => time)
-        .sort((a, b) => a - b),
+      snapshots: (report ? snapshotsOfVolume(report, volume, standby!.rounds.history.skewMs) : []).map(
+        ({ time }) => time,
+      ),
       lastFailover: record.failover,
     };
   }

@@ -1,0 +1,114 @@
+/**
+ * The services of a drill. They are copies of a project's in a project of their own, so that they find each other under their usual
+ * names. Their networks are internal, and they have no routes, ports or jobs. Those with a standby run there, on a copy of its snapshot.
+ */
+import type { Cluster } from "../../services/core/observe.ts";
+import { runsOnce, statesIn } from "../../services/core/project-commands.ts";
+import type { Version } from "../../services/core/records.ts";
+import { awaitedPortsOf } from "../../services/core/template.ts";
+import { conflict } from "../../spec/errors.ts";
+import { isReplicated, isSystemPath, keepsData, podMountPoint } from "../../spec/mounts.ts";
+import { fullName, localName } from "../../spec/names.ts";
+import { isNamedVolume, readSpec, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
+import { nameOfMount, volumeId } from "../../spec/volumes.ts";
+
+export interface DrillPlace {
+  readonly project: string;
+  /** The standby. */
+  readonly machine: string;
+  /** By volume ID, the directories in the copy of the snapshot. */
+  readonly directories: ReadonlyMap<string, string>;
+}
+
+/** The deployed versions that a drill starts, and a line for each service that it leaves out. Throws ServiceError. */
+export function drilledVersions(project: string, cluster: Cluster): { versions: Version[]; notes: string[] } {
+  const deployed = statesIn(project, cluster.catalog).flatMap((state) => {
+    const version = cluster.catalog.version(state.name, state.stable?.version);
+    const serves =
+      version?.spec.mode === "service" && state.stable!.replicas !== 0 && !runsOnce(state, cluster);
+    return serves && !state.removing ? version : [];
+  });
+  const versions = deployed.filter((version) => !exclusionOf(version));
+  const notes = deployed.flatMap((version) =>
+    versions.includes(version) ? [] : `${version.spec.name} is left out, because ${exclusionOf(version)}`,
+  );
+  if (versions.some(({ spec }) => spec.standby)) return { versions, notes };
+  throw conflict([`${project} runs no service with a standby that a drill can start`, ...notes].join("; "));
+}
+
+function exclusionOf({ spec, network }: Version): string | null {
+  const hasSocket = spec.volumes.some(({ source }) => isSystemPath(source) && !source.startsWith("/etc/"));
+  if (!spec.container || network === "host" || spec.container.privileged || spec.storeAccess || hasSocket)
+    return "it could reach its host or the cluster";
+  const hasData = spec.volumes.some(({ target }) => target !== podMountPoint) && keepsData(spec);
+  return !spec.standby && (hasData || isReplicated(spec)) ? "its data is outside the standby" : null;
+}
+
+/** It keeps the image, the secrets and a deployer's restrictions. `all` are the versions of the drill. */
+export function drillVersion(
+  version: Version,
+  all: readonly Version[],
+  place: DrillPlace,
+  wallMs: number,
+): Version {
+  const {
+    unitsOf: _units,
+    checkedPorts: _ports,
+    replaces: _replaces,
+    expires: _expires,
+    sharesWith: _shares,
+    ...rest
+  } = version;
+  const restrictions = { ...version.restrictions, lowPriority: true } as const;
+  return {
+    ...rest,
+    version: 1,
+    createdAt: wallMs,
+    cause: "drill",
+    restrictions,
+    spec: drillSpec(version.spec, all, place),
+  };
+}
+
+function drillSpec(
+  spec: ServiceSpec,
+  all: readonly Version[],
+  { project, machine, directories }: DrillPlace,
+): ServiceSpec {
+  const renamed = (service: string): string => fullName(localName(service), project);
+  const networks = [...new Set(all.flatMap((each) => each.spec.networks?.map(({ name }) => name) ?? []))];
+  const mountOf = (mount: VolumeSpec): VolumeSpec => {
+    const { owner, sharing: _sharing, ...plain } = mount;
+    // The host's own files, and those on a network file system, are in use by the project.
+    if (!isNamedVolume(mount)) return { ...plain, readOnly: true };
+    const source = mount.target !== podMountPoint && directories.get(volumeId(nameOfMount(spec.name, mount)));
+    return source ? { ...plain, source } : { ...mount, ...(owner && { owner: renamed(owner) }) };
+  };
+  const volumes = spec.volumes.map(mountOf);
+  const [port] = awaitedPortsOf(spec);
+  const { routes: _routes, standby, reservedCpuMillis: _cpu, reservedMemoryBytes: _memory, ...rest } = spec;
+  const copy = {
+    ...rest,
+    name: renamed(spec.name),
+    project,
+    replicas: 1,
+    publish: [],
+    volumes,
+    sharedPaths: volumes.filter((mount) => !isNamedVolume(mount)).map(({ source }) => source),
+    networks: (spec.networks ?? [{ name: "" }]).map((each) => ({
+      ...each,
+      name: `${project}_${networks.indexOf(each.name) + 1}`,
+      internal: true,
+    })),
+    dependsOn: spec.dependsOn.filter((name) => all.some((each) => each.spec.name === name)).map(renamed),
+    ...(spec.pod && { pod: renamed(spec.pod) }),
+    ...(standby && { constraints: [`machine=${machine}`] }),
+    ...(port && {
+      health: { probe: { type: "tcp", port }, startPeriodMs: Math.min(spec.rollout.deadlineMs, 3_600_000) },
+    }),
+    rollout: { ...spec.rollout, onFailure: "rollback", drainForMs: 0 },
+    limitsOnly: true,
+    backup: "off",
+  };
+  return readSpec(copy, copy.name);
+}
