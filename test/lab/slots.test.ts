@@ -312,5 +312,32 @@ test("slots", { skip }, async (t) => {
     );
   });
 
+  steps.add("ImportPaths brings the data of a host path along, also after a failed deploy", async (t) => {
+    const file = (settings: string, more = ""): string => `
+x-argosy: {${settings}}
+services:
+  app: {image: localhost/app, user: "12", volumes: ["/srv/old/files:/app/uploads"], x-argosy: {${quick}}}
+  reader: {image: localhost/app, user: "12", volumes: ["/srv/old/files:/app/uploads"], depends_on: [app], x-argosy: {${quick}}}
+${more}`;
+    const key = "ImportPaths: /srv/old";
+    const failing =
+      "  check: {image: localhost/app, command: 'false', depends_on: [reader], x-argosy: {Mode: job}}";
+    const list = "stat -c '%N %u %a %h' . *";
+    await run(
+      h2,
+      "mkdir -p /srv/old/files; cd /srv/old/files; echo 1 >a; ln a b; ln -s a c; chown 12 . a; chmod 640 a",
+    );
+    await deploy("old", file(""));
+    await t.rejects(deploy("old", file(key, failing)), /rolled back/);
+    await replicasOf("reader.old");
+    await inside("app.old", "echo 2 >>/app/uploads/a");
+    const before = await run(h2, `cd /srv/old/files; busybox ${list}`);
+    t.match(await deploy("old", file(key)), "/srv/old/files on h2 is copied");
+    t.equal(await inside("reader.old", `cd /app/uploads; ${list}`), before);
+    t.equal(await inside("app.old", "cd /app/uploads; echo 3 >>a; cat b"), "1\n2\n3");
+    t.equal(await run(h2, "cat /srv/old/files/a"), "1\n2", "the original is unchanged");
+    await t.rejects(deploy("old", file("")), /outdated files/);
+  });
+
   await steps.run(t);
 });

@@ -23,8 +23,9 @@ type Use = LocalMount & { readonly draft: Draft };
 const mountsMax = 256;
 const limitText = `${fileLimits.storedBytes / 2 ** 20} MiB compressed, ${fileLimits.bytes / 2 ** 20} MiB uncompressed or ${fileLimits.entries} files`;
 const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
-const dataFile = /(^|[\\/])(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
-const configFile =
+export const dataFile: RegExp =
+  /(^|[\\/])(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
+export const configFile: RegExp =
   /\.(conf|config|cfg|cnf|ini|ya?ml|json|toml|xml|env|sh|sql|pem|crt|key|properties|template|js|py|php|html|txt)$|[\\/]Caddyfile$/;
 const configTarget =
   /^\/(etc\/(?!letsencrypt|pihole|gitlab|wireguard)|docker-entrypoint)|\/(conf\.d|provisioning|dashboards)(\/|$)/;

@@ -6,7 +6,7 @@ import { nameOfMount, overlaps, type Sharing, type VolumeName, volumeId } from "
 /** Sockets, devices and settings of the host, which files often mount without `ro`. */
 const systemPaths = ["/dev", "/proc", "/run", "/sys", "/var/run", "/etc/localtime", "/etc/timezone"];
 
-function isBelow(path: string, directory: string): boolean {
+export function isBelow(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.replace(/\/*$/, "/"));
 }
 
@@ -74,6 +74,12 @@ export function contestedVolume(one: Writer, other: Writer): VolumeName | undefi
   const [earlier, { spec, sharesWith }] = one.createdAt <= other.createdAt ? [one, other] : [other, one];
   if (!sharesWith || spec.name === earlier.spec.name) return undefined;
   const theirs = writtenVolumesOf(earlier.spec);
+  // The writers of a host path stop before it is copied.
+  const imports = spec.volumes.flatMap(({ importFrom }) =>
+    importFrom ? { owner: spec.name, name: importFrom } : [],
+  );
+  const imported = imports.find((path) => theirs.some((each) => overlaps(each, path)));
+  if (imported) return imported;
   return writtenVolumesOf(spec).find(
     (name) =>
       theirs.some((each) => overlaps(each, name)) && !sharesWith[volumeId(name)]?.includes(earlier.spec.name),

@@ -147,6 +147,7 @@ const volume = object({
     .optional()
     .describe("Whether all replicas use one directory. Default: what the volume was created with."),
   create: flag.optional().describe("Creates a missing host directory"),
+  importFrom: absolutePath.optional().describe("The host path that the named volume starts as a copy of"),
   relabel: choice("shared", "private")
     .optional()
     .describe("Relabels a host path for SELinux, as `:z` and `:Z` do"),

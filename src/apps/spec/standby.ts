@@ -1,6 +1,6 @@
 /** A project's standby: the name of its record, and which services the setting applies to. See docs/internals/format-volumes.md. */
-import { isData, isReplicated, mayHoldData, sharingOf } from "./mounts.ts";
-import { isNamedVolume, type ServiceSpec } from "./spec.ts";
+import { isBelow, isData, isReplicated, mayHoldData, sharingOf } from "./mounts.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "./spec.ts";
 import { nameOfMount, volumeId } from "./volumes.ts";
 
 export type StandbySetting = NonNullable<ServiceSpec["standby"]>;
@@ -48,18 +48,22 @@ export function withStandby(
 /** The field that rules out the spec's standby, and why. */
 export function standbyProblem(
   spec: ServiceSpec,
+  file: readonly ServiceSpec[],
 ): readonly [field: "standby" | `volumes.${number}`, problem: string] | null {
   if (!spec.standby) return null;
   if (isReplicated(spec) || spec.replicas === "all")
     return ["standby", "Standby cannot be used with Primary=, ReplicaSet= or Replicas=all"];
-  const path = spec.volumes.findIndex(
-    (mount) =>
-      !isNamedVolume(mount) && (isData(spec, mount) || (!mount.readOnly && mayHoldData(spec, mount))),
-  );
+  const isDataPath = (each: ServiceSpec, mount: VolumeSpec): boolean =>
+    !isNamedVolume(mount) && (isData(each, mount) || (!mount.readOnly && mayHoldData(each, mount)));
+  const path = spec.volumes.findIndex((mount) => isDataPath(spec, mount));
+  const paths = file.flatMap((each) => each.volumes.filter((mount) => isDataPath(each, mount)));
+  let directory = paths[0]?.source ?? "/";
+  while (!paths.every(({ source }) => isBelow(source, directory)))
+    directory = directory.slice(0, directory.lastIndexOf("/")) || "/";
   if (path >= 0)
     return [
       `volumes.${path}`,
-      `Standby cannot copy the host path ${spec.volumes[path]!.source}; use a named volume, or mount it read-only`,
+      `Standby cannot copy the host path ${spec.volumes[path]!.source}; add "ImportPaths: ${directory}" beside Standby to turn the directories there into volumes with their data, or mount it read-only if it is a file`,
     ];
   const own = spec.volumes.findIndex((mount) => isNamedVolume(mount) && sharingOf(mount) !== "shared");
   if (own < 0 || spec.replicas <= 1) return null;

@@ -102,7 +102,7 @@ function* jobProblems(spec: ServiceSpec): Generator<Problem> {
     ];
 }
 
-function* settingProblems(spec: ServiceSpec): Generator<Problem> {
+function* settingProblems(spec: ServiceSpec, specs: readonly ServiceSpec[]): Generator<Problem> {
   const { rollout, publish, volumes, secrets } = spec;
   const bytes = Buffer.byteLength(JSON.stringify(spec));
   if (bytes > serviceLimits.specBytes)
@@ -117,7 +117,7 @@ function* settingProblems(spec: ServiceSpec): Generator<Problem> {
   }
   const sharing = sharingProblem(spec, spec.replicas);
   if (sharing) yield ["replicas", sharing];
-  const standby = standbyProblem(spec);
+  const standby = standbyProblem(spec, specs);
   if (standby) yield [...standby];
   if (spec.backupCommand && (spec.backup || spec.mode === "job"))
     yield ["backupCommand", "BackupCommand= cannot be used with Backup=no or in a job"];

@@ -83,6 +83,8 @@ export interface Volume extends VolumeName, Place {
   readonly backupProblem: string | null;
   readonly copies: readonly KeptCopy[];
   readonly task: Task | null;
+  /** The host path that it starts as a copy of. The copy is pending until `hasData`. */
+  readonly imported?: { readonly path: string; readonly machine: string };
 }
 
 /** `copying`: the standby has no complete copy of the present data yet. `waiting`: the primary is lost, and only a command replaces it. */

@@ -7,6 +7,8 @@ import { readAlias } from "../container-options.ts";
 import { Draft, serviceNameOf } from "../draft.ts";
 import { fileError, type Problems, reject, suggestion } from "../problems.ts";
 import { boolean, bytes, choice } from "../values.ts";
+import { projectSettings } from "./extensions.ts";
+import { importPaths } from "./imported-paths.ts";
 import { type ComposeModel, type LoadOptions, loadCompose, serviceNamesOf } from "./load.ts";
 import { joinNetwork } from "./networks.ts";
 import { readService } from "./service.ts";
@@ -116,6 +118,8 @@ function readModel(
         joinNetwork("default", [], draft.at(service.origin), project);
     });
   }
+  const settings = top["x-argosy"]?.kind === "mapping" ? top["x-argosy"].entries() : undefined;
+  settings?.get("ImportPaths")?.attempt((value) => importPaths(value, [...drafts.values()]));
   if (top.volumes?.kind === "mapping") noteSameNames(top.volumes);
   const optional = [...all].flatMap(([key, service]) => (isActive(service, []) ? [] : serviceNameOf(key)));
   return {
@@ -140,8 +144,8 @@ function standbyOf(block: ComposeValue): StandbySetting | undefined {
   if (namesIt(block) && ![...entries.keys()].some((key) => /^standby$/i.test(key)))
     block.attempt(() => reject("expected a mapping such as { Standby: 20G }, with a space after the colon"));
   for (const [key, value] of entries) {
-    const meant = suggestion(key, ["Standby", "Failover"]);
-    if (meant && key !== "Standby" && key !== "Failover") value.attempt(() => reject(`unknown key${meant}`));
+    const meant = suggestion(key, projectSettings);
+    if (meant && !projectSettings.includes(key)) value.attempt(() => reject(`unknown key${meant}`));
   }
   let setting: StandbySetting | undefined;
   entries.get("Standby")?.attempt((value) => {

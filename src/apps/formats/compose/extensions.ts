@@ -5,7 +5,7 @@ import type { Problems } from "../problems.ts";
 import type { YamlNode } from "./yaml.ts";
 
 const extension = "x-argosy";
-const projectSettings: readonly string[] = ["Standby", "Failover"];
+export const projectSettings: readonly string[] = ["Standby", "Failover", "ImportPaths"];
 const settings: readonly string[] = [...projectSettings, "Sharing", ...Object.keys(deployKeys)];
 
 type Path = readonly string[];

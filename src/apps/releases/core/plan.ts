@@ -44,7 +44,7 @@ export interface Transition {
   readonly order: "start-first" | "stop-first" | null;
   readonly data: readonly {
     readonly volume: string;
-    readonly outcome: "kept" | "new" | "seeded" | "unused";
+    readonly outcome: "kept" | "new" | "seeded" | "imported" | "unused";
   }[];
 }
 
@@ -204,6 +204,7 @@ function dataChanges({ before, data }: Transition): Change[] {
     ...(!before && { kept: "takes over the data in" }),
     new: "starts with the new and empty volume",
     seeded: "moves the data of the image's VOLUME into",
+    imported: "copies the files of a host path into",
     unused: "no longer uses, but does not delete,",
   };
   return Object.entries(texts).flatMap(([outcome, text]): Change[] => {

@@ -83,6 +83,9 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
     const here = known.find(({ machine }) => machine === cluster.machine) ?? null;
     const verdict = mountVerdict(known, name, cluster.machine);
     if (verdict.type === "wait" && (isData || (mayHaveMoved && !here))) return verdict;
+    const path = here?.imported && !here.hasData && { ...mount, source: here.imported.path, readOnly: false };
+    const writer = path && running.find((other) => usesToo(other, service, path));
+    if (writer) return { type: "wait", problem: `waiting for ${writer.name} to stop using ${path.source}` };
     volumes.push(here);
   }
   for (const other of running) {

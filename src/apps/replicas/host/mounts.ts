@@ -12,6 +12,7 @@ import type { ImageVolume, ReplicaUnit } from "../core/unit.ts";
 import { type ClusterView, recordsOf } from "../core/volume-gate.ts";
 import type { Disks } from "./disks.ts";
 import {
+  directoryInRoot,
   type Filling,
   fillFromImage,
   giveToUser,
@@ -81,6 +82,11 @@ export async function prepareMounts(
     const complete = directories.beside(directory, name, { kind: "image", generation });
     if (!container || mount.target === podMountPoint) continue;
     const filling = { target: mount.target, directory, partial, complete };
+    if (mount.importFrom && volume?.imported) {
+      const problem = await directories.exclusively(name, () => importPath(volume, filling, host));
+      if (problem !== null) return problem;
+      continue;
+    }
     const seeding = own && { unit, own, image: image ?? container.image, mount, volume, generation, filling };
     if (seeding) await directories.exclusively(name, () => seedVolume(seeding, host));
     if (!mount.options?.includes("nocopy")) await fill(name, filling);
@@ -136,6 +142,18 @@ async function prepareHostPath(
   for (let path = source; path.length >= first.length && path !== "/"; path = dirname(path))
     await chmod(path, 0o755);
   await syncPath(source);
+  return null;
+}
+
+/** Copies the host path that a volume replaces, in the same crash-safe steps as an image's files. */
+async function importPath(volume: Volume, filling: Filling, host: ReplicaHost): Promise<string | null> {
+  if (volume.hasData || volume.task?.kind === "reset" || !(await needsFilling(filling))) return null;
+  const { path, machine } = volume.imported!;
+  const directories = await host.local.directories();
+  await directories.disks.assertMounted(path);
+  if (machine !== volume.machine || (await directoryInRoot("/", path)) === null)
+    return `cannot import ${path}: it is a file, or not on ${volume.host}; mount a file read-only, or fill ${volumeId(volume)} with agent volume import`;
+  await fillFromImage("/", { ...filling, target: path }, { commands: host.commands, directories });
   return null;
 }
 

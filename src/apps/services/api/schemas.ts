@@ -156,7 +156,7 @@ export const changes = list(
           target: text("/data", "The mount point"),
           slots: list(integer(1)),
           host: nullable(text("h1", "Null until a host is chosen")),
-          outcome: choice("kept", "new", "seeded", "unused"),
+          outcome: choice("kept", "new", "seeded", "imported", "unused"),
         }),
         "The directory behind each mount. An unused one is not deleted.",
       ),

@@ -33,6 +33,7 @@ import {
 import { skippedMembers } from "./replica-set.ts";
 import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
+import { recordImports } from "./slots/imported-paths.ts";
 import { Placement } from "./slots/placement.ts";
 import { assertIdleOrFailing, startingPoint } from "./takeover.ts";
 import { VolumeRecords } from "./volume-records.ts";
@@ -155,6 +156,9 @@ export function decideRollback(
   const spec = { ...version.spec, replicas };
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
   assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
+  recordImports(spec, { placement, specs: [spec] });
+  if (placement.records.changed.size > 0)
+    throw conflict(`version ${version.version} of ${name} must copy a host path; deploy its file instead`);
   const data = compareData(
     { ...version, spec },
     { placement, specs: [spec], isRollback: true, stoppedFrom: before.stoppedFrom, skipsDownMembers: force },

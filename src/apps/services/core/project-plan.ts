@@ -47,6 +47,7 @@ import type { Command } from "./slots/comparison.ts";
 import { type PathSearch, recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
 import { expiringWith } from "./slots/image-data.ts";
+import { recordImports } from "./slots/imported-paths.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertStandbyPossible } from "./standby.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
@@ -150,6 +151,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   const specs = drafts.map((draft) => goalOfDraft(draft).spec);
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog), specs);
   if (facts.isRollback) assertNoRivals(drafts, cluster);
+  for (const draft of changed) recordImports(goalOfDraft(draft).spec, { ...facts, placement, specs });
   if (facts.paths)
     recordFirstHosts(
       changed.map((draft) => goalOfDraft(draft).spec),

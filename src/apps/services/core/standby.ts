@@ -73,7 +73,7 @@ export function assertStandbyPossible(
     ...[...projects].flatMap((project) => latestSpecsOf(project, catalog)).filter(stays),
   ];
   for (const spec of all.filter(({ standby }) => standby)) {
-    const [field, problem] = (specs.includes(spec) && standbyProblem(spec)) || [];
+    const [field, problem] = (specs.includes(spec) && standbyProblem(spec, specs)) || [];
     if (field) throw invalid(spec, field, `${spec.name}: ${problem}`);
     if (projectOf(spec.name) === defaultProject)
       throw invalid(spec, "standby", "Standby needs a project; give the file a name, or pass -p NAME");

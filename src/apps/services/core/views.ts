@@ -171,8 +171,8 @@ export interface DataChange {
   readonly slots: readonly number[];
   /** Null until a host is chosen. */
   readonly host: string | null;
-  /** `new` starts empty, or with the image's files, and `seeded` with the data in the image's VOLUME. `unused` is not deleted. */
-  readonly outcome: "kept" | "new" | "seeded" | "unused";
+  /** `new` starts with the image's files, `seeded` with the data in its VOLUME, `imported` with that of a host path. `unused` is not deleted. */
+  readonly outcome: "kept" | "new" | "seeded" | "imported" | "unused";
 }
 
 export interface ServiceChange {

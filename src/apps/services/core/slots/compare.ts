@@ -82,7 +82,7 @@ function entriesOf(
         id,
         slots: [slot],
         machine,
-        outcome: isKept ? "kept" : "new",
+        outcome: directory?.imported && !directory.hasData ? "imported" : isKept ? "kept" : "new",
         isGained: false,
       });
     }

@@ -21,7 +21,7 @@ export function pathOf({ name, slot }: Pick<SlotMount, "name" | "slot">): string
   return name.replaceAll(slotTemplate, `${slot}`);
 }
 
-/** The host paths without known data, and the read-only ones that a host would create. */
+/** The host paths without known data, the read-only ones that a host would create, and the imported ones. */
 export function pathsToSearch(spec: ServiceSpec, catalog: Catalog): string[] {
   const records = new VolumeRecords(catalog);
   const paths = dataMountsOf(spec).filter(
@@ -33,6 +33,7 @@ export function pathsToSearch(spec: ServiceSpec, catalog: Catalog): string[] {
       slotsUpTo(Number(spec.replicas) || 1).map((slot) => pathOf({ name, slot })),
     ),
     ...created.map(({ source }) => source),
+    ...spec.volumes.flatMap(({ importFrom }) => importFrom ?? []),
   ];
 }
 

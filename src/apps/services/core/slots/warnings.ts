@@ -29,6 +29,8 @@ export function* warningsOf(comparison: Comparison, command: Command): Generator
   for (const entry of entries) {
     if (entry.outcome === "unused") yield* aboutUnused(entry, after, command);
     else if (entry.outcome === "new") yield* aboutNew(entry, comparison, command);
+    else if (entry.outcome === "imported")
+      yield `${entry.directory!.imported!.path} on ${entry.directory!.host} is copied to ${entry.id}, so first stop any program outside this project that writes there; if the deploy fails, writes after the copy stay in the volume only`;
     else if (entry.isGained) yield* aboutGained(entry, after, command);
     if (entry.isGained)
       yield* (isHostPath(entry) ? aboutGainedPath : aboutOtherWriters)(entry, after, command);
@@ -41,6 +43,7 @@ function* aboutUnused(entry: Entry, after: ServiceSpec, { specs, placement }: Co
   const keepsIt = (spec: ServiceSpec): boolean =>
     placement.mountsOf(spec, entry.slot).some(({ directory }) => directory === entry.directory);
   const next = after.volumes.find(({ target }) => asPrefix(target) === asPrefix(entry.target));
+  if (next?.importFrom && asPrefix(next.importFrom) === asPrefix(entry.name)) return;
   if (!entry.directory!.hasData || keepsIt(after) || (!next && specs.some(keepsIt))) return;
   const taker = specs.find(keepsIt);
   const wayBack =
@@ -125,6 +128,7 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
   const { cluster, records } = placement;
   const { directory } = entry;
   if (!directory) return;
+  if (directory.imported) yield `it uses ${entry.id}, and ${directory.imported.path} is not copied again`;
   if (isGone(directory.machine, cluster))
     yield `it waits for ${directory.host}, which is down and has ${entry.id}; if that host will not return, turn it off and ${waysOut(directory)}`;
   const others = records

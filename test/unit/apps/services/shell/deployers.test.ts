@@ -18,7 +18,9 @@ const deniedSettings = `network=host health.probe.type=notify sharedPaths storeA
   container.hostNamespaces=pid container.hostNamespaces=ipc container.hostNamespaces=uts container.hostNamespaces=cgroupns
   container.remoteVolumes.type=nfs container.remoteVolumes.type=nfs4 container.remoteVolumes.type=cifs
   container.remoteVolumes.device container.remoteVolumes.options container.remoteVolumes.target container.remoteVolumes.readOnly
-  volumes.options=shared volumes.options=rshared volumes.options=slave volumes.options=rslave`.split(/\s+/);
+  volumes.importFrom volumes.options=shared volumes.options=rshared volumes.options=slave volumes.options=rslave`.split(
+  /\s+/,
+);
 
 const grant = { projects: ["shop", "pr-*"] };
 const forbidden = { code: "services.forbidden" };
