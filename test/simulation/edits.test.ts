@@ -55,6 +55,9 @@ const migrate = service("migrate", ["/srv/db:/a"], { isJob: true });
 const web = service("web", ["uploads:/a"]);
 const twoWebs = { ...web, replicas: 2 };
 const cron = service("cron", ["uploads:/a"]);
+const idle = service("worker", []);
+const members = { ...db, replicas: 2, hasPrimary: true };
+const reader = service("web", ["/srv/db:/a:ro"]);
 const renameWhileStopped = [deploy(web), project("stop"), deployAs({}, cron)];
 
 const regressions: Record<string, (Command | Step)[]> = {
@@ -288,6 +291,32 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy(service("db", [], { replicas: 2 }), twoWebs, service("cron", ["uploads:/a:ro"])),
     { command: project("rollback"), fault: { type: "power loss", host: "h4", afterMs: 1404, forMs: 8000 } },
     { command: restore("web.shop/uploads@2"), fault: newLeader({ afterWrites: 1 }) },
+  ],
+  "members keep their hosts through a cancelled deploy that gives their host path away": [
+    deployAs({ project: null }, idle, members, reader),
+    { command: { type: "scale", service: "db", replicas: 2 }, fault: newLeader({ afterWrites: 2 }) },
+    {
+      command: deployAs({ project: null }, { ...db, name: "worker" }, reader),
+      interruption: { afterMs: 95, next: "cancel" },
+    },
+    deployAs({ project: null }, idle, members, reader),
+  ],
+  "members return to their host paths after a stop": [
+    deploy(idle, members),
+    project("stop"),
+    project("start"),
+  ],
+  "members return to their host paths after a removal": [
+    deploy(idle, members),
+    deploy(idle),
+    deploy(members),
+  ],
+  "members wait for a drained host that has their host path": [
+    deploy(members),
+    drain,
+    scale("db", 0),
+    scale("db", 2),
+    { type: "undrain", host: "h1" },
   ],
   "an advised move avoids a drained host": [
     deploy(service("db", ["data:/a"]), web),

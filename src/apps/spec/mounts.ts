@@ -19,10 +19,11 @@ export function mayHoldData({ sharedPaths = [] }: ServiceSpec, { source }: Volum
   return !isSystemPath(source) && !sharedPaths.some((each) => isBelow(source, each));
 }
 
-/** The host paths that only one replica writes to at a time. */
+/** The host paths in which each directory has one writer at a time: those of a single replica, and those of the members of a database. */
 export function writtenPathsOf(spec: ServiceSpec): VolumeSpec[] {
   const { mode, replicas, volumes } = spec;
-  if (mode === "job" || replicas === "all" || replicas > 1) return [];
+  if (mode === "job" || replicas === "all") return [];
+  if (replicas > 1 && (!isReplicated(spec) || sharesVolume(spec))) return [];
   return volumes.filter((mount) => !isNamedVolume(mount) && !mount.readOnly && mayHoldData(spec, mount));
 }
 

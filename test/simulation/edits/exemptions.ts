@@ -3,6 +3,7 @@
  * and edits.test.ts checks the quotations. The conditions use only files, commands, whether those succeeded, and the injected faults.
  * They never use a message of the product: a warning does not excuse the loss of data.
  */
+import type { Start } from "./events.ts";
 import { type Command, type ComposeFile, isPath, type Service, scales, writes } from "./steps.ts";
 
 interface Exemption {
@@ -13,19 +14,24 @@ interface Exemption {
 
 const guide = "guide/volumes.md";
 const reference = "reference/volumes.md";
-const pathIsVolume = "A writable host path of a service with one replica is a volume";
+const pathIsVolume = "A writable host path is a volume, such as `db:/srv/db`, if its service has one replica";
 const othersFollow =
   "The file's other services and jobs that mount it, or a path above or below it, then run on its host.";
-const onlySlot1 = "If you scale the service up, only slot 1 stays with the path.";
+const onlySlot1 = "If you scale any other service up, only slot 1 stays with the path.";
 const lostHost =
   "In place, the replica's other volumes stay as they are. If their host is lost, they start empty.";
+
+/** A single replica, or the members of a database. */
+function keepsPaths({ isJob, replicas, hasPrimary }: Service): boolean {
+  return !isJob && (replicas === 1 || (replicas > 1 && hasPrimary === true));
+}
 
 export const exemptions = {
   /** These services do not make the host path a volume. Until others do, it may have any contents and any writers. */
   plainPath: {
     quotes: { [reference]: [pathIsVolume] },
     applies: (source: string, services: readonly Service[]) =>
-      isPath(source) && !services.some((each) => !each.isJob && each.replicas === 1 && writes(each, source)),
+      isPath(source) && !services.some((each) => keepsPaths(each) && writes(each, source)),
   },
   /** A service that was deployed before its host path became a volume may find other contents, until it is deployed again. */
   earlierFile: {
@@ -67,21 +73,26 @@ export const exemptions = {
           replicas > 1 && mounts.some((each) => !isPath(each.source) && isOwn(each.source)),
       ),
   },
-  /** A later slot with a directory of its own at a host path need not find its data again. */
+  /** A service may find other contents at the host path of several members, unless it reads beside one of them in each slot. */
+  besideMembers: {
+    quotes: { [reference]: ["Only readers follow the path of several members"] },
+    applies: (source: string, service: Service, { services }: ComposeFile) => {
+      const keepers = services.filter((each) => keepsPaths(each) && writes(each, source));
+      const members = keepers.find((each) => each !== service);
+      if (!isPath(source) || !members || keepers.some(({ replicas }) => replicas === 1)) return false;
+      return writes(service, source) || service.replicas > members.replicas;
+    },
+  },
+  /** A later slot with a directory of its own at a host path need not find its data again, unless it is a member of a database. */
   laterSlot: {
     quotes: { [reference]: [onlySlot1] },
-    applies: (source: string, directory: number) => isPath(source) && directory > 1,
+    applies: (source: string, directory: number, { isMember }: Start) =>
+      isPath(source) && directory > 1 && !isMember,
   },
   /** A service that has had several replicas may start one beside another on a host path. */
   replicasOnPath: {
     quotes: { [reference]: [pathIsVolume, onlySlot1] },
     applies: (source: string, replicasMax: number) => isPath(source) && replicasMax > 1,
-  },
-  /** Members may meet on a host path that is not their volume, because a fault has left too few hosts. */
-  membersOnPlainPath: {
-    quotes: { [reference]: [onlySlot1, "they use different hosts only while there are enough"] },
-    applies: (source: string, { isShared, hadFault }: { isShared: boolean; hadFault: boolean }) =>
-      isPath(source) && !isShared && hadFault,
   },
   /** A host path may hold other data in addition to the service's own. */
   foreignData: {

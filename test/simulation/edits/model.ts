@@ -376,7 +376,8 @@ export class Model {
     );
     const isOwn = (source: string): boolean => kindIn(file, source) === "per-replica";
     const isApart = (service: Service, source: string): boolean =>
-      exemptions.newUserBesideSpread.applies(source, service, earlierUsers.get(source)!, isOwn);
+      exemptions.newUserBesideSpread.applies(source, service, earlierUsers.get(source)!, isOwn) ||
+      exemptions.besideMembers.applies(source, service, file);
     this.files.push(file);
     for (const source of sourcesOf(file.services)) {
       const volume = this.volume(names[0]!, source);
@@ -506,12 +507,8 @@ export class Model {
     const { kinds, writers } = this.volume(start.service, source);
     for (const other of kinds.size > 0 ? this.#running.values() : []) {
       if (other.host !== start.host || !found.includes(other.id)) continue;
-      const isCrowded = exemptions.membersOnPlainPath.applies(source, {
-        isShared: kinds.has("shared"),
-        hadFault: this.#hadFault,
-      });
       const isStated = this.files.some(({ sharing }) => sharing[source] === "shared");
-      if (other.service === start.service && start.isMember && other.isMember && !isStated && !isCrowded)
+      if (other.service === start.service && start.isMember && other.isMember && !isStated)
         throw new Violation(
           "members share a directory",
           `${start.id} started on ${source} beside ${other.id}`,
@@ -528,10 +525,11 @@ export class Model {
 
   /** Returns the tokens of the directory that the process should have. */
   #checkData(
-    { id, service, slot, host }: Start,
+    start: Start,
     { source, found }: Start["mounts"][number],
     events: readonly ProcessEvent[],
   ): string[] {
+    const { id, service, slot, host } = start;
     const volume = this.volume(service, source);
     if (volume.kinds.size === 0 || volume.unbound.has(service)) return [];
     const numbers = [...volume.kinds].map((kind) => (kind === "shared" ? 1 : slot)).sort();
@@ -573,7 +571,7 @@ export class Model {
           "silent empty start",
           `${id} in slot ${slot} got an empty ${source} on ${host} without a warning`,
         );
-      return exemptions.laterSlot.applies(source, number) ? [] : tokens;
+      return exemptions.laterSlot.applies(source, number, start) ? [] : tokens;
     }
     const { tokens } = this.#directory(volume, numbers[0]!);
     throw new Violation(

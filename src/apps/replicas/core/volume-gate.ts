@@ -2,7 +2,7 @@
 import { jsonOrNull } from "../../../base/json.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
-import { contestedVolume, type Writer } from "../../spec/mounts.ts";
+import { contestedVolume, failsOver, isReplicated, mayHoldData, type Writer } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { standbyOwner } from "../../spec/standby.ts";
 import {
@@ -86,6 +86,8 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
     const path = here?.imported && !here.hasData && { ...mount, source: here.imported.path, readOnly: false };
     const writer = path && running.find((other) => usesToo(other, service, path));
     if (writer) return { type: "wait", problem: `waiting for ${writer.name} to stop using ${path.source}` };
+    const ofSlot = known.find(({ slot }) => slot === needs?.slot);
+    if (verdict.type === "wait" && ofSlot && isMemberData(versionOf(unit, cluster), mount)) return verdict;
     volumes.push(here);
   }
   for (const other of running) {
@@ -110,6 +112,12 @@ export function gateVerdict(unit: Unit, running: readonly Unit[], cluster: Clust
     return { type: "wait", problem: `waiting for ${other.name} to stop, because it uses volume ${id}` };
   }
   return { type: "launch", volumes };
+}
+
+/** A member's unit does not say that its host path is data, and does not name a host if an earlier release created it. */
+function isMemberData(version: Writer | undefined, mount: VolumeSpec): boolean {
+  if (!version || mount.readOnly) return false;
+  return isReplicated(version.spec) && mayHoldData(version.spec, mount) && !failsOver(version.spec);
 }
 
 function versionOf({ options, settings }: Unit, { registry }: ClusterView): Writer | undefined {

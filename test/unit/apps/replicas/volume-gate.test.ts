@@ -56,6 +56,22 @@ test("the records decide whether a replica may launch", async (t) => {
     t.match(gateVerdict(unit, [], clusterOf(cluster)), problem ? { problem } : { type: "launch" });
 });
 
+test("a member that names no host waits for the host path of its slot", async (t) => {
+  const unit = unitOf("db@1", path);
+  for (const [name, value] of Object.entries({ Version: "1", Slot: "2" }))
+    unit.options.push({ section: "X-Replica", name, value });
+  const verdictOf = (slot: number, more: object) => {
+    const cluster = clusterOf({ record: recordOf(volumeOf({ name: path.source, machine: "other", slot })) });
+    const spec = { name: "db", unit: [], volumes: [path], ...more };
+    cluster.registry.records.set("versions/db/1", { value: JSON.stringify({ spec }) });
+    return gateVerdict(unit, [], cluster).type;
+  };
+  t.equal(verdictOf(2, { replicaSet: "db" }), "wait");
+  t.equal(verdictOf(1, { replicaSet: "db" }), "launch", "its own directory is not recorded yet");
+  t.equal(verdictOf(2, { replicaSet: "db", sharedPaths: ["/srv"] }), "launch");
+  t.equal(verdictOf(2, {}), "launch");
+});
+
 test("other replicas decide whether a replica may launch", async (t) => {
   const isExclusive = true;
   const shared = { ...data, owner: "db" };

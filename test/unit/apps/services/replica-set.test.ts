@@ -325,8 +325,7 @@ test("a member does not start on a host that was drained while it was stopped", 
 
 for (const source of ["data", "/srv/data"])
   for (const [title, steps] of Object.entries({
-    // A host path that several replicas have from the start is no volume.
-    ...(source === "data" && { "from the start": [{ replicas: 2 }] }),
+    "from the start": [{ replicas: 2 }],
     "that comes later": [{ replicas: 1, isAlone: true }, { replicas: 2 }],
     "that leaves": [{ replicas: 1 }, { replicas: 2, isAlone: true }],
     "before scaling up": [{ replicas: 1 }],

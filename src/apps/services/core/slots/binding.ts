@@ -247,7 +247,7 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
   const { catalog } = cluster;
   const bindings: Binding[] = [];
   const precedence = (use: Use): number =>
-    earlierOwner(use, catalog) ? 2 : Number(isData(use.spec, use.mount));
+    earlierOwner(use, catalog) ? 3 : Number(isData(use.spec, use.mount)) + Number(pinsPath(use));
   for (const use of uses.toSorted((a, b) => precedence(b) - precedence(a))) {
     const { spec, mount } = use;
     const path = nameOfMount(spec.name, mount);
@@ -256,7 +256,8 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
     );
     const mayJoin = (binding: Binding): boolean => {
       const specs = [spec, ...binding.uses.map((other) => other.spec)];
-      return recordsSlots(cluster) && specs.every(fitsOnOneHost) && !areKeptApart(specs, cluster);
+      const canFollow = specs.every(fitsOnOneHost) && !displacesMembers(use, binding);
+      return recordsSlots(cluster) && canFollow && !areKeptApart(specs, cluster);
     };
     const isFree = (volume: Volume): boolean =>
       isHostPath(volume) &&
@@ -274,6 +275,18 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
     else if (owner) bindings.push({ uses: [use], owner });
   }
   return bindings;
+}
+
+/** True if the mount would be data even if its service were not a database with several members. */
+function pinsPath({ spec, mount }: Use): boolean {
+  return isData(spec, mount) && (mount.sharing !== undefined || Number(spec.replicas) <= 1);
+}
+
+/** The members of a database have a directory each. Another writer cannot follow all of them, and a reader needs a member in each slot. */
+function displacesMembers(use: Use, { uses }: Binding): boolean {
+  const members = uses.find(({ spec, mount }) => isData(spec, mount));
+  if (!members || [use, ...uses].some(pinsPath)) return false;
+  return !use.mount.readOnly || Number(use.spec.replicas) > Number(members.spec.replicas);
 }
 
 function fitsOnOneHost(spec: ServiceSpec): boolean {

@@ -1,5 +1,5 @@
 /** The controller's steps for replicas with data: creating and launching them in their slots, and keeping the records current. */
-import { isReplicated, keepsData, sharingOf, writtenVolumesOf } from "../../../spec/mounts.ts";
+import { keepsData, sharingOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { avoidedHosts } from "../moves.ts";
@@ -32,14 +32,7 @@ export function positionOf(
   if (spec.standby) return null;
   const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
   const prefer = isInUse ? undefined : data?.machine;
-  if (!keepsData(spec)) {
-    const beside = hostsOfMembers(plan, spec, slot);
-    return {
-      slot,
-      avoid: [...new Set([...beside, ...avoid])],
-      prefer: beside.includes(prefer!) ? undefined : prefer,
-    };
-  }
+  if (!keepsData(spec)) return { slot, avoid, prefer };
   const taken = hostsOfSiblings(plan);
   if (!taken) return null;
   const unsuitable = plan.placement.unsuitableHosts(spec, slot);
@@ -62,13 +55,6 @@ function hostsOfSiblings(plan: Plan): string[] | null {
   }
   plan.dependOn(siblings);
   return siblingHosts(siblings, catalog);
-}
-
-/** The hosts on which a member would write to the plain host path of another. Slot 1 may be about to return to its own. */
-function hostsOfMembers({ replicas, placement }: Plan, spec: ServiceSpec, slot: number): string[] {
-  if (!isReplicated(spec) || writtenVolumesOf(spec).length === 0) return [];
-  const others = replicas.filter((each) => each.slot !== slot).map(({ machine }) => machine);
-  return [placement.hostOf(spec, 1), ...others].flatMap((machine) => machine ?? []);
 }
 
 /** Launches a placed replica, and records its directories in the same transaction. False if its host cannot have them. */
@@ -94,12 +80,7 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
   recordImageData(plan);
   if (!goal || !keepsData(goal)) return;
   recordPrimarySlot(plan, goal);
-  // Scaling down to one replica makes its host paths data, without a launch.
-  const [only] =
-    goal.replicas === 1 && state.rollout.phase === "deployed"
-      ? plan.replicas.filter(({ slot }) => slot === 1)
-      : [];
-  if (only?.machine && only.unit.desired === "launched") plan.placement.place(goal, 1, only.machine);
+  recordRunningPaths(plan, goal);
   for (const slot of slotsUpTo(Number(goal.replicas) || 1))
     for (const { directory } of plan.placement.mountsOf(goal, slot))
       if (directory) markUsed(plan, directory, false);
@@ -109,6 +90,15 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
     const isDeclared = mount.sharing || (isNamedVolume(mount) && name.owner === state.name);
     if (isDeclared && !records.instances(name)[0]?.sharing) setSharing(plan, mount);
   }
+}
+
+/** A host path becomes data without a launch when its service is scaled down to one replica, or if an earlier release started the members. */
+function recordRunningPaths(plan: Plan, goal: ServiceSpec): void {
+  const { phase } = plan.state.rollout;
+  if (writtenPathsOf(goal).length === 0 || (phase !== "deployed" && phase !== "rolled-back")) return;
+  for (const { slot, machine, unit } of plan.replicas)
+    if (machine && unit.desired === "launched" && slot <= Number(goal.replicas))
+      plan.placement.place(goal, slot, machine);
 }
 
 /** Call it when a rollout succeeds, so that one which fails leaves the sharing as it was. */

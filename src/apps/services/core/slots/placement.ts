@@ -51,10 +51,10 @@ export class Placement {
     this.#deployed = deployed;
   }
 
-  /** Slot 1 stays with a host path that it had as the only replica. */
+  /** A slot stays with a host path that it had as the only replica, or as a member of a database. */
   mountsOf(spec: ServiceSpec, slot: number): SlotMount[] {
     const own = dataMountsOf(spec);
-    const all = slot === 1 && Number(spec.replicas) > 1 ? dataMountsOf({ ...spec, replicas: 1 }) : own;
+    const all = Number(spec.replicas) > 1 ? dataMountsOf({ ...spec, replicas: 1 }) : own;
     return all.flatMap((mount) => {
       const number = mount.sharing === "shared" ? 1 : slot;
       const directory = this.records.inSlot(number, mount);
