@@ -48,6 +48,16 @@ export function isData(spec: ServiceSpec, mount: VolumeSpec): boolean {
   return writtenPathsOf(spec).includes(mount) && !failsOver(spec);
 }
 
+/** The host paths that the slots of a service or a job write to. */
+export function slotPathsOf(spec: ServiceSpec): VolumeSpec[] {
+  return spec.replicas === "all" ? [] : writtenPathsOf({ ...spec, mode: "service", replicas: 1 });
+}
+
+/** The host paths that replicas write to without being tied to their hosts. */
+export function plainPathsOf(spec: ServiceSpec): VolumeSpec[] {
+  return slotPathsOf(spec).filter((mount) => !isData(spec, mount));
+}
+
 /** Each volume once, the named ones first. */
 export function dataMountsOf(spec: ServiceSpec): DataMount[] {
   const mounts = spec.volumes

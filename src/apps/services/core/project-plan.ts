@@ -407,8 +407,9 @@ function editOf(draft: Draft, names: readonly string[], cause: string, cluster: 
     ...(before && startingPoint(before, version, cluster)),
     ...(stoppedFrom !== undefined && { stoppedFrom }),
   };
-  const nextSerial = cluster.catalog.remains(name)?.nextSerial ?? 1;
-  const base = { ...(before ?? { ...firstState(name, target, rollout), nextSerial }), ...draft.restores };
+  const { nextSerial = 1, pathHosts } = cluster.catalog.remains(name) ?? {};
+  const start = before ?? { ...firstState(name, target, rollout), nextSerial, pathHosts };
+  const base = { ...start, ...draft.restores };
   if (action === "scale")
     return { state: { ...base, target, rollout }, event: `${cause}: scaling to ${replicas}` };
   const lastTick = lastTickFor(base, version, cluster);

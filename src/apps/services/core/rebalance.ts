@@ -11,7 +11,7 @@
 import { backoffMs } from "../../../base/backoff.ts";
 import { shortDurationText } from "../../../base/duration.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
-import { writtenVolumesOf } from "../../spec/mounts.ts";
+import { slotPathsOf, writtenVolumesOf } from "../../spec/mounts.ts";
 import { type Cluster, hostName, problemOf, type Replica, replicasOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { pullProgress } from "./pull.ts";
@@ -42,7 +42,7 @@ export function decideRebalance(
   const isSettled = isIdle(state) && !replicas.some((replica) => evicted.includes(replica.name));
   const isMovable = replicas.every(({ pin, condition }) => pin === null && condition === "live");
   const crowded =
-    version?.spec.mode === "service" && isSettled && isMovable
+    version?.spec.mode === "service" && isSettled && isMovable && slotPathsOf(version.spec).length === 0
       ? crowdedReplicas(version, replicas, cluster)
       : [];
   const moving = [...underWay, ...crowded].map(({ name: unit, machine, report }) => ({

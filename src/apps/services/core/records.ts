@@ -150,6 +150,8 @@ export interface ServiceState {
   readonly primarySlot?: number | undefined;
   /** The slots with data in a VOLUME of their image (slots/image-data.ts). */
   readonly imageData?: readonly SlotData[] | undefined;
+  /** For each slot that has written to a host path, the machine on which it last ran. */
+  readonly pathHosts?: Readonly<Record<number, string>> | undefined;
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
   /** The automatic move in progress (rebalance.ts). Its original is also in `evicted`. */
@@ -187,7 +189,7 @@ export type Claims = Readonly<Record<"hosts" | "ports", readonly string[]>>;
 export const keptMs = { removed: 7 * 86_400_000, deleted: 10 * 60_000 } as const;
 
 /** What outlives a removed service: a new one of that name reuses no replica's name. Releases before 0.5.0 write only the first three. */
-export interface Remains extends Pick<ServiceState, "nextSerial" | "homes" | "provenance"> {
+export interface Remains extends Pick<ServiceState, "nextSerial" | "homes" | "provenance" | "pathHosts"> {
   readonly removedAt?: number;
   /** When `agent project remove --volumes` deleted its data. */
   readonly deletedAt?: number;

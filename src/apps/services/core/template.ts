@@ -11,7 +11,7 @@ import { type Requirements, requirementsOf } from "../../../units/core/requireme
 import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
-import { keepsData, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { oneOffFeature, replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
 import { confinedFeature, newerSettingsOf, restrictedFeature } from "../../spec/settings.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
@@ -212,6 +212,8 @@ export function stopsFirst(version: Version, defaultLost: LostMode): boolean {
   const { spec } = version;
   if (forbidsOverlap(spec, defaultLost)) return true;
   if (spec.rollout.order === "start-first") return false;
+  // The new replica returns to the directory of the old one.
+  if (plainPathsOf(spec).length > 0) return true;
   const sibling = replicaName(spec.name, 2);
   return (
     hostPortsOf(version).length > 0 ||

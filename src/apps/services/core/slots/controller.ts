@@ -1,5 +1,5 @@
 /** The controller's steps for replicas with data: creating and launching them in their slots, and keeping the records current. */
-import { keepsData, sharingOf, writtenPathsOf } from "../../../spec/mounts.ts";
+import { keepsData, sharingOf, slotPathsOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { avoidedHosts } from "../moves.ts";
@@ -31,7 +31,8 @@ export function positionOf(
   // The choice of the project's primary causes the next plan.
   if (spec.standby) return null;
   const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
-  const prefer = isInUse ? undefined : data?.machine;
+  const pathHost = slotPathsOf(spec).length > 0 ? plan.state.pathHosts?.[slot] : undefined;
+  const prefer = pathHost ?? (isInUse ? undefined : data?.machine);
   if (!keepsData(spec)) return { slot, avoid, prefer };
   const taken = hostsOfSiblings(plan);
   if (!taken) return null;
@@ -42,6 +43,17 @@ export function positionOf(
   if (!unsuitable.includes(trial!.machine ?? "")) return position;
   plan.wakeIn(roomCheckMs);
   return null;
+}
+
+/** While a spare or a successor runs beside a replica, the record stays with the older one. */
+function recordPathHosts(plan: Plan): void {
+  for (const [slot, replicas] of Map.groupBy(plan.replicas, (each) => each.slot)) {
+    const { machine, report, version } = replicas[0]!;
+    const spec = plan.version(version)?.spec;
+    const hasWritten = spec && slotPathsOf(spec).length > 0 && report?.launched && !report.cannotStart;
+    if (hasWritten && machine && machine !== plan.state.pathHosts?.[slot])
+      plan.set({ pathHosts: { ...plan.state.pathHosts, [slot]: machine } });
+  }
 }
 
 /** Siblings choose their hosts one after the other. Null while the engine is placing one. */
@@ -78,6 +90,7 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
       if (volume) markUsed(plan, volume, ["healthy", "stable", "succeeded"].includes(health));
     }
   recordImageData(plan);
+  recordPathHosts(plan);
   if (!goal || !keepsData(goal)) return;
   recordPrimarySlot(plan, goal);
   recordRunningPaths(plan, goal);

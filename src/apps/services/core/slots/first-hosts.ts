@@ -1,6 +1,7 @@
 /** What a deploy records before its replicas are placed: the hosts on which data exists that is no volume yet. */
+import { isGone } from "../../../../units/core/host-state.ts";
 import { slotTemplate } from "../../../spec/container.ts";
-import { dataMountsOf } from "../../../spec/mounts.ts";
+import { dataMountsOf, slotPathsOf } from "../../../spec/mounts.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { asPrefix, isHostPath, type Volume } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
@@ -101,19 +102,13 @@ export function hostOfImageData(service: string, mount: SlotMount, cluster: Clus
   return replica?.machine ?? undefined;
 }
 
-/** A path becomes a volume when its service is reduced to one replica. The other hosts have the files of the slots that leave. */
+/** A slot gets its first volume on the host where it has written to a host path. The other hosts have the files of other slots. */
 function hostInUse(spec: ServiceSpec, slot: number, placement: Placement): string | undefined {
   const { cluster } = placement;
-  const paths = placement.mountsOf(spec, slot).filter(isHostPath);
-  const replica = replicasOf(spec.name, cluster).find(
-    (each) =>
-      each.slot === slot &&
-      cluster.catalog
-        .version(spec.name, each.version)
-        ?.spec.volumes.some(({ source, readOnly }) => !readOnly && paths.some(({ name }) => name === source)),
-  );
-  const machine = replica?.machine;
-  return machine && !placement.unsuitableHosts(spec, slot).includes(machine) ? machine : undefined;
+  const { pathHosts } = cluster.catalog.state(spec.name) ?? cluster.catalog.remains(spec.name) ?? {};
+  const machine = slotPathsOf(spec).length > 0 ? pathHosts?.[slot] : undefined;
+  if (!machine || !fits(spec, machine, cluster) || isGone(machine, cluster)) return undefined;
+  return placement.unsuitableHosts(spec, slot).includes(machine) ? undefined : machine;
 }
 
 /** A service that comes from Docker has its files on one host already. */

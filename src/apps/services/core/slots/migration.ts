@@ -234,9 +234,9 @@ function adopt(
 
 /** The list of a service with slots could be taken for volumes of release 0.2.0. */
 export function remainsOf(
-  { name, nextSerial, stable, homes, slots, provenance }: ServiceState,
+  { name, nextSerial, stable, homes, slots, provenance, pathHosts }: ServiceState,
   catalog: Catalog,
 ): Remains {
   const earlier = catalog.remains(name)?.homes ?? [];
-  return { nextSerial, homes: stable && !slots ? homes : earlier, provenance };
+  return { nextSerial, homes: stable && !slots ? homes : earlier, provenance, pathHosts };
 }

@@ -1,7 +1,16 @@
 /** The results of compare.ts with which a replica may not find the data that the user expects. */
 import { isGone, isReporting } from "../../../../units/core/host-state.ts";
 import { savedPathOf } from "../../../spec/image-data.ts";
-import { dataMountsOf, failsOver, isData, mayHoldData, writtenPathsOf } from "../../../spec/mounts.ts";
+import {
+  dataMountsOf,
+  failsOver,
+  isData,
+  mayHoldData,
+  plainPathsOf,
+  sharesVolume,
+  slotPathsOf,
+  writtenPathsOf,
+} from "../../../spec/mounts.ts";
 import { localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
 import {
@@ -14,12 +23,12 @@ import {
   volumeId,
   waysOut,
 } from "../../../spec/volumes.ts";
-import { type Cluster, hostName, replicasOf } from "../observe.ts";
+import { type Cluster, hostName } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData, type PathSearch } from "./first-hosts.ts";
 import { looksAlike, otherWritersOf, writesTo } from "./handover.ts";
-import { areKeptApart, fits, isEligible, latestSpec } from "./placement.ts";
+import { areKeptApart, fits, isEligible, latestSpec, slotsUpTo } from "./placement.ts";
 
 const bothSettings =
   'give the volume "x-argosy: {Sharing: shared}" for one directory and one host, or "Sharing: per-replica" for one each (as a mount option: sharing=shared or sharing=per-replica)';
@@ -35,7 +44,19 @@ export function* warningsOf(comparison: Comparison, command: Command): Generator
     if (entry.isGained)
       yield* (isHostPath(entry) ? aboutGainedPath : aboutOtherWriters)(entry, after, command);
   }
+  yield* aboutLeftPaths(comparison, command);
+  if (!command.onlyScales) yield* aboutHiddenData(comparison, command);
   if (after.replicas !== 0) yield* aboutPaths(comparison, command);
+}
+
+/** Only a new volume starts with the data in the image's VOLUME that it covers. */
+function* aboutHiddenData({ after, entries }: Comparison, { placement }: Command): Generator<string> {
+  for (const { paths } of placement.cluster.catalog.state(after.name)?.imageData ?? [])
+    for (const { source, target } of after.volumes) {
+      const isNew = entries.some((each) => each.target === target && each.outcome === "new");
+      if (!isNew && paths.some((path) => asPrefix(path).startsWith(asPrefix(target))))
+        yield `its present data in ${target} is in no volume, and ${source} takes its place; agent volume list then shows a saved copy`;
+    }
 }
 
 /** Scaling down needs no warning, and neither does a volume that another service of the deploy has. */
@@ -174,6 +195,25 @@ function* aboutOtherWriters(
   }
 }
 
+/** The slots that a volume takes away from the host on which they have written to a plain host path. */
+function* aboutLeftPaths({ after, before = after }: Comparison, { placement }: Command): Generator<string> {
+  const { cluster } = placement;
+  const { pathHosts = {} } = cluster.catalog.state(after.name) ?? cluster.catalog.remains(after.name) ?? {};
+  const paths = slotPathsOf(after).filter(({ source }) =>
+    before.volumes.some((each) => each.source === source),
+  );
+  for (const slot of paths.length > 0 ? slotsUpTo(Number(after.replicas)) : []) {
+    const from = pathHosts[slot];
+    const to = placement.hostOf(after, slot);
+    if (!from || !to || to === from) continue;
+    const own = placement
+      .mountsOf(before, slot)
+      .filter((each) => each.slot === slot && each.directory?.services.includes(after.name));
+    for (const { source } of paths.filter((path) => !own.some(({ name }) => name === path.source)))
+      yield `slot ${slot} moves to its volume on ${hostName(to, cluster)}; what it wrote to ${source} on ${hostName(from, cluster)} stays there, so copy what you need`;
+  }
+}
+
 function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): Generator<string> {
   const { placement, paths, specs } = command;
   const { cluster } = placement;
@@ -186,19 +226,6 @@ function* aboutGainedPath(entry: Entry, after: ServiceSpec, command: Command): G
       !areKeptApart([spec, after], cluster)
     )
       yield `${spec.name} also writes to ${entry.name}; a database cannot share its directory`;
-  const left = replicasOf(after.name, cluster).flatMap(({ machine, version }) => {
-    const running = cluster.catalog.version(after.name, version)?.spec;
-    return machine &&
-      entry.machine &&
-      machine !== entry.machine &&
-      entry.sharing === "shared" &&
-      running &&
-      writesTo(running, entry)
-      ? hostName(machine, cluster)
-      : [];
-  });
-  if (left.length > 0)
-    yield `its replicas move to ${entry.id}; what they wrote to ${entry.name} on ${listText([...new Set(left)])} stays there, so copy what you need`;
   const filled = paths?.filled.get(entry.name);
   if (!paths || !filled || entry.directory?.hasData) return;
   const more = dataMountsOf(after).filter((each) => isHostPath(each) && each.name !== entry.name);
@@ -226,6 +253,10 @@ function* aboutPaths(
     yield `with Lost=, it may start on a host that lacks its data in ${written.source}; ${optOut(written.source)}`;
   else if (written && after.rollout.order === "start-first")
     yield `it stops first, because it writes to ${written.source}; ${optOut(written.source)}`;
+  const earlier = before ? plainPathsOf(before).map(({ source }) => source) : [];
+  for (const { source } of failsOver(after) ? [] : plainPathsOf(after))
+    if (!earlier.includes(source))
+      yield `a replica that has to change hosts, as in a drain, a volume move or a failure, leaves its files in ${source} behind; to prevent that, add the mount option sharing=${sharesVolume(after) ? "shared" : "per-replica"}; ${optOut(source)}`;
   if (specs.length === 1 && onlyScales && Number(after.replicas) <= Number(before?.replicas)) return;
   for (const mount of after.volumes.filter(
     (each) => !isNamedVolume(each) && each.source !== "/" && mayHoldData(after, each),
