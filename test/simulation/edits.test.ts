@@ -318,6 +318,47 @@ const regressions: Record<string, (Command | Step)[]> = {
     scale("db", 2),
     { type: "undrain", host: "h1" },
   ],
+  "replicas return to their host paths after a stop, an update and a removal": [
+    deploy(idle, { ...db, replicas: 2 }),
+    project("stop"),
+    project("start"),
+    deploy(idle, { ...db, replicas: 2, release: 2 }),
+    deploy(web),
+    deploy({ ...db, replicas: 2 }),
+  ],
+  "a job returns to its host path": [
+    deploy(migrate),
+    deploy({ ...idle, port: 9000 }, { ...migrate, release: 2 }),
+  ],
+  "members keep their directories when their host path becomes read-only": [
+    deploy(members),
+    deploy({ ...members, mounts: reader.mounts }),
+  ],
+  "a later slot is warned before it joins the host path of slot 1": [
+    deploy(db),
+    deploy({ ...db, replicas: 2 }),
+    deploy({ ...db, replicas: 2 }, { ...db, name: "worker" }),
+  ],
+  "a new shared volume goes to the plain host path of slot 1": [
+    deploy({ ...db, replicas: 2 }),
+    deployAs(
+      { sharing: { uploads: "shared" } },
+      service("db", ["/srv/db:/a", "uploads:/b"], { replicas: 2 }),
+    ),
+  ],
+  "a deploy warns before an existing volume hides the data in an image's VOLUME": [
+    deploy(service("db", ["data:/a"]), withImageVolume),
+    deploy(service("db", ["data:/a"]), service("web", ["data:/b"], { hasImageVolume: true })),
+  ],
+  "a deploy warns before a plain host path hides the data in an image's VOLUME": [
+    deploy({ ...withImageVolume, replicas: 2 }),
+    deploy(service("web", ["/srv/db:/b"], { hasImageVolume: true, replicas: 2 })),
+  ],
+  "a removed member is warned before it returns to a shared host path": [
+    deploy(members),
+    { type: "remove", services: ["db.shop"] },
+    deploy({ ...db, replicas: 3 }, reader),
+  ],
   "an advised move avoids a drained host": [
     deploy(service("db", ["data:/a"]), web),
     drain,
@@ -399,6 +440,16 @@ test("the model detects each broken rule", async (t) => {
         { outcome: "done", volumes: ["web.shop/uploads", "db.shop/data"] },
         [],
       ),
+    "host path left": (model) => {
+      const mounts = [{ ...db.mounts[0], found: [] }];
+      model.observe(
+        [
+          { ...start("b", 2, []), mounts },
+          { ...start("c", 2, []), mounts },
+        ],
+        true,
+      );
+    },
     "data deleted": (model) => model.checkNothingDeleted([]),
   };
   for (const [rule, violate] of Object.entries(cases)) {

@@ -1,7 +1,9 @@
 /**
  * Every case in which the model does not apply a rule of docs/guide/volumes.md. Each quotes the user documentation that it follows from,
  * and edits.test.ts checks the quotations. The conditions use only files, commands, whether those succeeded, and the injected faults.
- * They never use a message of the product: a warning does not excuse the loss of data.
+ *
+ * The documentation alone excuses no loss. A replica may miss data only if the user asked for that, or if a command warned of it first,
+ * and the model checks the `warning` of such an exemption. A warning excuses nothing outside these cases.
  */
 import type { Start } from "./events.ts";
 import { type Command, type ComposeFile, isPath, type Service, scales, writes } from "./steps.ts";
@@ -9,6 +11,8 @@ import { type Command, type ComposeFile, isPath, type Service, scales, writes } 
 interface Exemption {
   /** By page, relative to docs/. */
   readonly quotes: Readonly<Record<string, readonly string[]>>;
+  /** What a command must have printed for the service. For a host path, its first group is that path. */
+  readonly warning?: RegExp;
   readonly applies: (...facts: never[]) => boolean;
 }
 
@@ -20,6 +24,10 @@ const othersFollow =
 const onlySlot1 = "If you scale any other service up, only slot 1 stays with the path.";
 const lostHost =
   "In place, the replica's other volumes stay as they are. If their host is lost, they start empty.";
+
+/** The warnings that say that a host path, their first group, may lack the data of another replica. */
+export const pathWarning =
+  /(?:its|its files in|stays with the data in) (\/[\w/]+)(?: may be empty| behind|, and the others)/;
 
 /** A single replica, or the members of a database. */
 function keepsPaths({ isJob, replicas, hasPrimary }: Service): boolean {
@@ -89,15 +97,37 @@ export const exemptions = {
     applies: (source: string, directory: number, { isMember }: Start) =>
       isPath(source) && directory > 1 && !isMember,
   },
-  /** A service that has had several replicas may start one beside another on a host path. */
+  /** A service that has had several replicas may run different slots on one host path. */
   replicasOnPath: {
     quotes: { [reference]: [pathIsVolume, onlySlot1] },
-    applies: (source: string, replicasMax: number) => isPath(source) && replicasMax > 1,
+    applies: (source: string, replicasMax: number, { isSameSlot }: { isSameSlot: boolean }) =>
+      isPath(source) && replicasMax > 1 && !isSameSlot,
   },
   /** A host path may hold other data in addition to the service's own. */
   foreignData: {
     quotes: { [reference]: ["Two applications can write to one host path"] },
     applies: isPath,
+  },
+  /** A slot may leave a host path that is no volume if the user has drained its host or moved a volume, or after a fault. */
+  plainPathHost: {
+    warning: /leaves its files in (\S+) behind/,
+    quotes: { [reference]: ["It leaves those files behind only if that host cannot take it"] },
+    applies: ({ wasDrained, hadMove, hadFault }: Record<"wasDrained" | "hadMove" | "hadFault", boolean>) =>
+      wasDrained || hadMove || hadFault,
+  },
+  /** A slot may leave a host path because a deploy gives it a volume on another host. */
+  joinedPath: {
+    warning: /what it wrote to (\S+) on .* stays there/,
+    quotes: { [reference]: ["or if it gets a volume on another host"] },
+    applies: ({ slot, host }: Start, warnings: readonly string[]) =>
+      warnings.some((text) => text.startsWith(`slot ${slot} `) && text.includes(`on ${host} stays`)),
+  },
+  /** A later slot may leave its directory at a host path because a deploy makes that path shared. */
+  droppedDirectory: {
+    warning: /no longer mounts [^:\s]+:(\S+)@\d+ at/,
+    quotes: { [reference]: ["When a volume becomes shared, it takes the directory of slot 1"] },
+    applies: ({ slot }: Start, warnings: readonly string[]) =>
+      warnings.some((text) => text.includes(`@${slot} at`)),
   },
   /** Different slots may write to a shared volume together. */
   sharedVolume: {
@@ -161,6 +191,7 @@ export const exemptions = {
   },
   /** After the command, a replica may start without the data in the VOLUME of its image. */
   imageVolume: {
+    warning: /is in no volume/,
     quotes: {
       [reference]: ["Any other update, a change of host, or the removal of the service | Is saved."],
     },

@@ -4,8 +4,9 @@
  * when it stops. All exceptions to the promises are in exemptions.ts.
  */
 import { type ProcessEvent, type Result, type SecretStatus, type Start, Violation } from "./events.ts";
-import { exemptions } from "./exemptions.ts";
+import { exemptions, pathWarning } from "./exemptions.ts";
 import { ImageModel } from "./image-model.ts";
+import { type PathLoss, PathModel } from "./path-model.ts";
 import { ProjectModel } from "./project-model.ts";
 import { SecretModel } from "./secret-model.ts";
 import {
@@ -80,7 +81,12 @@ export class Model {
   /** By the mounts of a version. A rollback undoes a change of Sharing, and an orphan does not get it. */
   readonly #kindsWhenDeployed = new Map<Service["mounts"], (readonly [Volume, Sharing])[]>();
   #hadFault = false;
+  #hadMove = false;
   readonly #images = new ImageModel();
+  readonly #paths = new PathModel();
+  /** Each service's warnings so far. A command prints them before it changes any replica. */
+  readonly #warnings = new Map<string, string[]>();
+  readonly #drainedHosts = new Set<string>();
   readonly #versions = new Map<string, number>();
   readonly #volumes = new Map<string, Volume>();
   readonly #running = new Map<string, Start & { readonly outputs: string[][] }>();
@@ -108,6 +114,10 @@ export class Model {
   apply(command: Command, result: Result, events: readonly ProcessEvent[], hasFault = false): void {
     if (command.type === "restore") this.#checkRestore(command, result.volumes ?? [], hasFault);
     this.#hadFault ||= hasFault;
+    this.#hadMove ||= command.type === "move";
+    if (command.type === "drain") this.#drainedHosts.add(command.host);
+    for (const { name, warnings = [] } of result.changes ?? [])
+      this.#warnings.set(name, [...(this.#warnings.get(name) ?? []), ...warnings]);
     const removed = this.#removedBy(command, result);
     const mayLose = this.#imageLosses(command, result);
     const finish = result.outcome === "refused" ? undefined : this.#begin(command, result);
@@ -136,6 +146,7 @@ export class Model {
   #deleteVolumes(project: string, { outcome }: Result): void {
     if (outcome === "refused") return;
     this.needsUser = outcome === "failed";
+    this.#paths.forget(({ last }) => projectOf(last.service) === project);
     for (const key of this.#volumes.keys()) if (key.startsWith(`${project} `)) this.#volumes.delete(key);
     for (const token of this.#written.keys()) if (token.includes(`.${project}-`)) this.#written.delete(token);
   }
@@ -173,7 +184,10 @@ export class Model {
       return (
         outcome !== "refused" &&
         exemptions.imageVolume.applies(command, {
-          isUpdated: outcome === "done" && updated.includes(service),
+          isUpdated:
+            outcome === "done" &&
+            updated.includes(service) &&
+            this.#warnings.get(service)!.some((text) => exemptions.imageVolume.warning.test(text)),
 
           getsNewVolume:
             mount !== undefined &&
@@ -191,12 +205,14 @@ export class Model {
   }
 
   observe(events: readonly ProcessEvent[], hasFault = false, mayLose = (_last: Start) => false): void {
+    this.#hadFault ||= hasFault;
     this.#images.forget(
       (last) =>
         exemptions.imageVolumeHost.applies(last.host, { hasFault, drained: this.drained }) || mayLose(last),
     );
     for (const event of events) {
       if (event.type === "start") {
+        this.#paths.observe(event, (loss) => this.#mayLeavePath(loss));
         const outputs = event.mounts.flatMap((mount) => {
           if (!mount.readOnly) this.#checkOneWriter(event, mount);
           const tokens = this.#checkData(event, mount, events);
@@ -213,6 +229,25 @@ export class Model {
     }
     // The replicas of a failed version have stopped by now.
     for (const start of hasFault ? [] : this.#running.values()) this.#images.observe(start);
+  }
+
+  /** The warnings of the service that match `pattern`, and name `source` in its first group. */
+  #warningsOf(service: string, source: string, pattern: RegExp): string[] {
+    return (this.#warnings.get(service) ?? []).filter((text) => pattern.exec(text)?.[1] === source);
+  }
+
+  #mayLeavePath({ source, last }: PathLoss): boolean {
+    const { plainPathHost, joinedPath, droppedDirectory } = exemptions;
+    for (const { applies, warning } of [joinedPath, droppedDirectory])
+      if (applies(last, this.#warningsOf(last.service, source, warning))) return true;
+    return (
+      this.#warningsOf(last.service, source, plainPathHost.warning).length > 0 &&
+      plainPathHost.applies({
+        wasDrained: this.#drainedHosts.has(last.host),
+        hadMove: this.#hadMove,
+        hadFault: this.#hadFault,
+      })
+    );
   }
 
   /** `tokens` are those in all directories of all hosts. */
@@ -489,6 +524,7 @@ export class Model {
 
   #replace(id: string, command: Command): void {
     const { owner, source, slot } = parseId(id);
+    this.#paths.forget((loss) => loss.source === source && projectOf(loss.last.service) === projectOf(owner));
     const directory = this.#directory(this.volume(owner, source), slot);
     if (command.type === "restore") directory.isExact = command.copy === "backup" && !this.#hadFault;
     directory.copies.push(...(directory.restored ?? [[...directory.tokens], directory.tokens]));
@@ -516,11 +552,21 @@ export class Model {
       const isAllowed =
         other.service === start.service
           ? exemptions.sharedVolume.applies(start.slot, other.slot, { isShared: kinds.has("shared") }) ||
-            exemptions.replicasOnPath.applies(source, this.#replicasMax.get(start.service)!)
+            exemptions.replicasOnPath.applies(source, this.#replicasMax.get(start.service)!, {
+              isSameSlot: start.slot === other.slot,
+            })
           : exemptions.writersOfOneFile.applies(start.service, other.service, writers);
       if (!isAllowed)
         throw new Violation("two writers", `${start.id} started on ${source} beside ${other.id}`);
     }
+  }
+
+  /** A service that does not follow the volume at a host path must have been warned of that before it misses the data. */
+  #checkWarned({ id, service, slot }: Start, source: string, found: readonly string[]): void {
+    const { directories } = this.volume(service, source);
+    const hasData = directories.get(1)?.tokens.every((token) => found.includes(token)) ?? true;
+    if (slot === 1 && !hasData && this.#warningsOf(service, source, pathWarning).length === 0)
+      throw new Violation("silent other contents", `${id} lacks the data in ${source} without a warning`);
   }
 
   /** Returns the tokens of the directory that the process should have. */
@@ -531,7 +577,11 @@ export class Model {
   ): string[] {
     const { id, service, slot, host } = start;
     const volume = this.volume(service, source);
-    if (volume.kinds.size === 0 || volume.unbound.has(service)) return [];
+    if (volume.kinds.size === 0) return [];
+    if (volume.unbound.has(service)) {
+      this.#checkWarned(start, source, found);
+      return [];
+    }
     const numbers = [...volume.kinds].map((kind) => (kind === "shared" ? 1 : slot)).sort();
     if (volume.spread.has(service) && !numbers.includes(slot)) numbers.push(slot);
     // Two empty directories look alike, but only replicas on one host can share one.
