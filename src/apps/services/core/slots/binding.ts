@@ -345,10 +345,10 @@ function sharingFor({ uses, owner }: Binding, catalog: Catalog): Sharing | undef
   const known = uses.find((use) => use.mount.sharing)?.mount.sharing ?? directories[0]?.sharing;
   const hasSeveral = uses.some((use) => use.spec !== spec);
   if (known) return known;
-  // The slots keep their own directories if their host path becomes read-only.
-  const hasOwn =
-    directories.length > 1 && (isReplicated(spec) || Number(spec.replicas) <= directories.length);
-  if (hasOwn && !isNamedVolume(mount) && !hasSeveral && mount.readOnly) return "per-replica";
+  // Slots keep their own directories at a host path that gets a reader, or becomes read-only.
+  const hasOwn = !isNamedVolume(mount) && directories.length > 1 && Number(spec.replicas) > 1;
+  const othersRead = uses.every((use) => use.spec === spec || use.mount.readOnly);
+  if (hasOwn && othersRead && (hasSeveral || mount.readOnly)) return "per-replica";
   if (!isNamedVolume(mount))
     return hasSeveral || spec.mode === "job" || uses.every((use) => use.mount.readOnly)
       ? "shared"
