@@ -354,7 +354,7 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy({ ...withImageVolume, replicas: 2 }),
     deploy(service("web", ["/srv/db:/b"], { hasImageVolume: true, replicas: 2 })),
   ],
-  "a removed member is warned before it returns to a shared host path": [
+  "former members keep their directories when a reader is added": [
     deploy(members),
     { type: "remove", services: ["db.shop"] },
     deploy({ ...db, replicas: 3 }, reader),
