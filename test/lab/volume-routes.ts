@@ -83,6 +83,7 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   await call(`PUT /volume-uploads/${task}`, {});
   await taskEnds();
   await call("GET /volumes");
+  await call(`GET ${volume}/restore-points`);
   await call(`GET ${volume}/archive`);
   for (const action of ["move", "reset"]) await call(`POST ${volume}/${action}`, { dryRun: true });
 
