@@ -333,6 +333,58 @@ test("a failover that cannot start returns to the old host's newer data", async 
   t.notMatch(JSON.stringify(problemsOf(project)), "standby-failover");
 });
 
+/** Without the rows that replicas write when they start. */
+const rowsOn = ({ world }: Project, { id }) =>
+  world.disks.disk(id, { owner: "db.shop", name: "db" }).active?.rows.filter((row) => row.includes(" at "));
+
+test("a return after a failover starts no volume empty whose kept copy was deleted", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  await project.pass(60_000);
+  project.isWriting = false;
+  world.lacksImages.add(standby.id);
+  await fault(project, "power loss", primary, 60_000);
+  await project.pass(40_000);
+  await project.drain(primary);
+  await project.pass(60_000);
+  const rows = rowsOn(project, standby);
+  await project.command("rm", () => world.volumes.remove("db.shop/db", { copy: 1, confirm: "db.shop/db" }));
+  await project.drain(primary, false);
+  await project.pass(90_000);
+  t.same([rows.length > 0, project.primary, rowsOn(project, primary)], [true, primary, rows]);
+});
+
+test("a return after a failover keeps what a restore has brought back", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  await project.pass(120_000);
+  const at = Math.floor(world.clock.wallMs());
+  await project.pass(120_000);
+  project.isWriting = false;
+  world.lacksImages.add(standby.id);
+  await fault(project, "power loss", primary, 300_000);
+  await project.pass(40_000);
+  await project.command("restore", () => world.backups.restore("db.shop/db", { at }));
+  await project.pass(30_000);
+  const rows = rowsOn(project, standby);
+  await project.pass(300_000);
+  t.same([project.primary, rowsOn(project, primary)], [primary, rows]);
+});
+
+test("a new leader keeps the snapshots from before a step of the clock", async (t) => {
+  const project = await started(t);
+  const { world } = project;
+  const wallMs = world.clock.wallMs.bind(world.clock);
+  await project.pass(60_000);
+  world.clock.wallMs = () => wallMs() + 7_200_000;
+  await project.pass(600_000);
+  world.electLeader();
+  await project.pass(30_000);
+  const { snapshots } = (await world.run(world.volumes.status("db.shop/db"))).standby;
+  t.ok(snapshots.length >= 10, `${snapshots.length} snapshots`);
+  t.ok(world.clock.wallMs() - snapshots.at(-1) < 60_000);
+});
+
 test("the reported period lasts until the old host is back", async (t) => {
   const project = await started(t);
   await fault(project, "partition", project.primary, 60_000);

@@ -100,6 +100,8 @@ export interface Failover {
   readonly lostUntil?: number | null | undefined;
   /** Until all services have been healthy on the new host: whether any has. */
   readonly started?: "none" | "some" | undefined;
+  /** That of the volumes after it. A restore, import or reset gives a volume another. */
+  readonly generation?: number | undefined;
 }
 
 export function lossText({ time, from, to, lostSince, lostUntil }: Failover): string {
@@ -135,6 +137,8 @@ export interface StandbyRecord {
   readonly marks?: readonly number[] | undefined;
   /** Snapshots were deleted for lack of space, and the last of them would have been kept until then. */
   readonly shortUntil?: number | undefined;
+  /** How far the wall clock has stepped since the times in the snapshots' names. */
+  readonly skewMs?: number | undefined;
 }
 
 /** It stays when its last volume is removed, so that no generation repeats. */

@@ -22,12 +22,15 @@ export const handleRemove: Handler = async (given, terminal) => {
   const name = checkedName(given.text("name"));
   if (given.maybe("host") && !given.flag("reset")) throw usageError("--host requires --reset");
   const client = await connect(given, terminal);
-  const known = withoutHandovers(name, await readData(name, client, terminal), given, terminal);
+  const { hosts = [] } = (await client.optional("GET /argosy/v1/hosts")) ?? {};
+  const data = await readData(name, client, terminal);
+  // Servers before 0.6.0 remove a host without a handover.
+  const handsOver = !hosts.some(({ role, version }) => role === "server" && /^0\.[0-5]\./.test(version));
+  const known = handsOver ? withoutHandovers(name, data, given, terminal) : data;
   const volumes = known.volumes.filter(({ host }) => host === name);
   await announceData(name, known, given, terminal);
   const result = { name, volumes: volumes.map(({ id }) => id) };
   // A server cannot report its own removal, and the context would go on using it.
-  const { hosts = [] } = (await client.optional("GET /argosy/v1/hosts")) ?? {};
   for (const host of hosts) if (host.name === name) client.avoid(host.address);
   if (given.flag("reset")) {
     await (await import("./reset.ts")).resetOverSsh(name, client, given, terminal);

@@ -3,9 +3,10 @@ import { jsonOrNull } from "../../base/json.ts";
 import type { Registry } from "./registry.ts";
 import type { ReplicaNeeds } from "./replica.ts";
 
-/** It counts on its machine until a replica of that slot has been placed. One for a standby has a negative slot, and counts until the version runs there. */
+/** It counts on its machine until a replica of that slot has been placed. */
 export interface HeldReservation extends Pick<ReplicaNeeds, "cpuMillis" | "memoryBytes" | "lowPriority"> {
-  readonly slot: number;
+  /** Null for a standby, where it counts until `version` runs there. Earlier releases ignore such an entry. */
+  readonly slot: number | null;
   readonly machine: string;
   readonly version?: number;
 }
@@ -15,6 +16,7 @@ export const heldPrefix = "reservations/";
 export function heldBy(service: string, { records }: Pick<Registry, "records">): readonly HeldReservation[] {
   const list: unknown = jsonOrNull(records.get(heldPrefix + service)?.value);
   const isHeld = (each: HeldReservation | null): boolean =>
-    typeof each?.machine === "string" && [each.slot, each.cpuMillis, each.memoryBytes].every(Number.isFinite);
+    typeof each?.machine === "string" &&
+    [each.slot ?? each.version, each.cpuMillis, each.memoryBytes].every(Number.isFinite);
   return Array.isArray(list) ? list.filter(isHeld) : [];
 }

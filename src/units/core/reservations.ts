@@ -118,7 +118,7 @@ export class Reservations {
   /** A unit without a slot, as in a trial, stands for any replica of its service. */
   #heldAgainst(needs: ReplicaNeeds, host: Host): HeldReservation[] {
     const counts = (service: string, { slot, version = 0 }: HeldReservation): boolean =>
-      slot < 0
+      slot === null
         ? service !== needs.service && !this.hostsOf({ ...needs, service, version }).has(host)
         : !(service === needs.service && (needs.slot ?? slot) === slot) &&
           !this.#placed.has(slotKey(service, slot));

@@ -30,7 +30,7 @@ const expected: Record<string, RegExp> = {
   [network]: /^GET \/argosy\/v1\/network(\/leases|\/explain)?$/,
   [`${fleet} or agent`]: /^GET \/argosy\/v1\/engine\//,
   [fleet]:
-    /^GET \/(fleet\/v1\/|argosy\/v1\/(services(?!.*session)|projects|operations|rollouts$|routes$|ingress$|usage(\/history)?$|problems$|eviction$|certificates(\/ca)?$|images$|volumes(\/:id)?$|backup(\/jobs\/:id)?$|units\/|events$|openapi.json$|machines\/:id\/replicas$))/,
+    /^GET \/(fleet\/v1\/|argosy\/v1\/(services(?!.*session)|projects|operations|rollouts$|routes$|ingress$|usage(\/history)?$|problems$|eviction$|certificates(\/ca)?$|images$|volumes(\/:id(\/restore-points)?)?$|backup(\/jobs\/:id)?$|units\/|events$|openapi.json$|machines\/:id\/replicas$))/,
 };
 
 test("every route has the expected permission", async (t) => {

@@ -38,7 +38,12 @@ export function drilledVersions(project: string, cluster: Cluster): { versions: 
 
 function exclusionOf({ spec, network }: Version): string | null {
   const hasSocket = spec.volumes.some(({ source }) => isSystemPath(source) && !source.startsWith("/etc/"));
-  if (!spec.container || network === "host" || spec.container.privileged || spec.storeAccess || hasSocket)
+  const { privileged, devices, deviceRules, hostNamespaces, capAdd = [] } = spec.container ?? {};
+  const hasPrivileges =
+    privileged ||
+    [devices, deviceRules, hostNamespaces].some((list) => list?.length) ||
+    capAdd.some((name) => /^(ALL|BPF|DAC_READ_SEARCH|SYS_(ADMIN|BOOT|MODULE|RAWIO|TIME))$/.test(name));
+  if (!spec.container || network === "host" || hasPrivileges || spec.storeAccess || hasSocket)
     return "it could reach its host or the cluster";
   const hasData = spec.volumes.some(({ target }) => target !== podMountPoint) && keepsData(spec);
   return !spec.standby && (hasData || isReplicated(spec)) ? "its data is outside the standby" : null;
@@ -78,11 +83,13 @@ function drillSpec(
   const renamed = (service: string): string => fullName(localName(service), project);
   const networks = [...new Set(all.flatMap((each) => each.spec.networks?.map(({ name }) => name) ?? []))];
   const mountOf = (mount: VolumeSpec): VolumeSpec => {
-    const { owner, sharing: _sharing, ...plain } = mount;
-    // The host's own files, and those on a network file system, are in use by the project.
+    const { owner, sharing: _sharing, relabel: _relabel, ...plain } = mount;
+    // The host's own files, and those on a network file system, are in use by the project. A private SELinux label would lock it out.
     if (!isNamedVolume(mount)) return { ...plain, readOnly: true };
     const source = mount.target !== podMountPoint && directories.get(volumeId(nameOfMount(spec.name, mount)));
-    return source ? { ...plain, source } : { ...mount, ...(owner && { owner: renamed(owner) }) };
+    return source
+      ? { ...plain, source, relabel: "shared" }
+      : { ...mount, ...(owner && { owner: renamed(owner) }) };
   };
   const volumes = spec.volumes.map(mountOf);
   const [port] = awaitedPortsOf(spec);

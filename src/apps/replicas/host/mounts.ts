@@ -152,7 +152,7 @@ async function importPath(volume: Volume, filling: Filling, host: ReplicaHost): 
   const directories = await host.local.directories();
   await directories.disks.assertMounted(path);
   if (machine !== volume.machine || (await directoryInRoot("/", path)) === null)
-    return `cannot import ${path}: it is a file, or not on ${volume.host}; mount a file read-only, or fill ${volumeId(volume)} with agent volume import`;
+    return `cannot import ${path}: it is a file, or not on ${volume.host}; mount a file read-only, or run agent volume import ${volumeId(volume)}`;
   await fillFromImage("/", { ...filling, target: path }, { commands: host.commands, directories });
   return null;
 }

@@ -28,7 +28,7 @@ export function holdReservations(plan: Plan): void {
     plan.replicas.some((each) => each.slot === slot && each.machine !== null && !removed.includes(each));
   const bySlot = new Map([...before, ...released].map((held) => [held.slot, held]));
   const kept = [...bySlot.values()].filter(
-    ({ slot, machine }) => slot > 0 && isWanted(slot) && !isPlaced(slot) && !isGone(machine, cluster),
+    ({ slot, machine }) => slot !== null && isWanted(slot) && !isPlaced(slot) && !isGone(machine, cluster),
   );
   const after = [...kept, ...onStandby];
   if (JSON.stringify(after) !== JSON.stringify(before)) plan.held = after;
@@ -42,13 +42,13 @@ function standbyReservations({ state, replicas, cluster: { catalog } }: Plan): H
   const { version, cpuMillis, memoryBytes, lowPriority } = needsOf(goal);
   if (cpuMillis + memoryBytes === 0) return [];
   const wasStandby = heldBy(state.name, catalog.registry).some(
-    ({ slot, machine }) => slot < 0 && machine === record.primary,
+    ({ slot, machine }) => slot === null && machine === record.primary,
   );
   const isArriving = wasStandby && !replicas.some(({ machine }) => machine === record.primary);
   const machines = [record.standby ?? [], isArriving ? record.primary : []].flat();
   return machines.flatMap((machine) =>
-    Array.from({ length: Number(goal.spec.replicas) }, (_, index) => ({
-      slot: -1 - index,
+    Array.from({ length: Number(goal.spec.replicas) }, () => ({
+      slot: null,
       machine,
       version,
       cpuMillis,

@@ -74,6 +74,7 @@ export const volume = view<views.VolumeView>("Volume", {
           lostSince: time,
           lostUntil: optional(nullable(time)),
           started: optional(choice("none", "some")),
+          generation: optional(taskId),
         }),
       ),
     }),

@@ -60,7 +60,7 @@ function assertNotOutdated(spec: ServiceSpec, present: readonly ServiceSpec[], c
     };
     if (usesOriginal(spec) && !present.some(usesOriginal))
       throw conflict(
-        `${spec.name} would start on the outdated files in ${imported.path}, which the volume ${volumeId({ owner, name })} has replaced; keep ImportPaths and the mount of that path, or copy the data back with agent volume export and deploy with --replace`,
+        `${spec.name} would start on the outdated files in ${imported.path}, which the volume ${volumeId({ owner, name })} has replaced; keep ImportPaths and the mount of that path, or copy the data back with agent volume export ${volumeId({ owner, name })} and deploy with --replace`,
       );
   }
 }

@@ -25,6 +25,7 @@ import {
   switchoverCause,
   type Volume,
 } from "../../../spec/volumes.ts";
+import { copyLike } from "../../core/commands.ts";
 import { isLive, obstacleOn, usersOfAll } from "../../core/groups.ts";
 import { idsOf } from "../../core/tasks.ts";
 import { newestOf, outdatedIn, type PoolReport } from "./pool.ts";
@@ -43,7 +44,8 @@ export const standbyTimings = {
 /** Each stops the replicas, and is an operation of that kind. */
 export type Change =
   | { readonly type: "failover" | "handover" | "remount" }
-  | { readonly type: "return"; readonly copy: KeptCopy }
+  /** With `mayRevert`, the old host's copies are complete and the newest data. Otherwise the present data moves there. */
+  | { readonly type: "return"; readonly copy: KeptCopy; readonly mayRevert: boolean }
   | { readonly type: "pool-move"; readonly volumes: readonly Volume[]; readonly to: string };
 
 export type UrgentStep = Change | { readonly type: "wait"; readonly problem: string };
@@ -87,10 +89,15 @@ function returnStep(
       (each) => !isHealthy(each) && (isCrashing(each) || each.report?.cannotStart || each.machine === null),
     );
   const isDue = isStuck && cluster.wallMs - failover.time > standbyTimings.start && isIdle(project, cluster);
+  const mayRevert =
+    failover.started === "none" &&
+    volumes.every(
+      (each) => each.generation === failover.generation && (!each.hasData || copyLike(copy, each)),
+    );
   return isDue &&
     isSound(copy.machine, project, cluster) &&
     obstacleOn(copy.machine, volumes, cluster) === null
-    ? { type: "return", copy }
+    ? { type: "return", copy, mayRevert }
     : null;
 }
 

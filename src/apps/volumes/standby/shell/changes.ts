@@ -137,7 +137,7 @@ export class Changes {
     const pooled = () => pooledVolumes(this.#project, leader.cluster.catalog);
     const first = due();
     if (first.type === "failover") return handover.failOver(record);
-    if (first.type === "return" && rounds.record.failover?.started === "none")
+    if (first.type === "return" && first.mayRevert)
       return this.#revert(first.copy, () => due() && { volumes: pooled(), to: first.copy.machine }, record);
     if (first.type === "remount") {
       const choose = () => due() && { volumes: pooled(), to: rounds.record.primary };

@@ -205,6 +205,7 @@ export class Handover {
         lostSince,
         lostUntil: null,
         started: "none",
+        generation: volumes[0]!.task!.id,
       };
       records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
       write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`, "failover");

@@ -22,7 +22,8 @@ export class History {
   constructor(project: string, leader: VolumeLeader) {
     this.#project = project;
     this.#leader = leader;
-    this.#offsetMs = leader.cluster.wallMs - leader.cluster.now;
+    const { wallMs, now, catalog } = leader.cluster;
+    this.#offsetMs = wallMs - now - (catalog.standby(project)?.skewMs ?? 0);
   }
 
   /** The time for a snapshot's name. It starts at the wall clock's, and never falls behind a snapshot. */
@@ -56,7 +57,8 @@ export class History {
   ): Promise<readonly string[]> {
     const { cluster } = this.#leader;
     const { catalog, wallMs } = cluster;
-    const { marks: recorded = [], shortUntil = 0 } = catalog.standby(this.#project) ?? {};
+    const { marks: recorded = [], shortUntil = 0, skewMs = 0 } = catalog.standby(this.#project) ?? {};
+    if (Math.abs(skewMs - this.skewMs) >= stepMsMin) await this.#record({ skewMs: this.skewMs });
     const { times = [], precedesLargeChange } = this.#calm ?? {};
     const marks = [...new Set([...recorded, ...(precedesLargeChange ? times : [])])].slice(-marksMax);
     if (marks.at(-1) !== recorded.at(-1)) await this.#record({ marks });
