@@ -22,11 +22,13 @@ import { StorePass } from "../server/auth/store-pass.ts";
 import { machineIdOf } from "../server/identity.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAddressesOf, StatusGatherer } from "../status/gatherer.ts";
+import { hostProblems } from "../status/host-problems.ts";
 import { probeServer } from "../status/plain-hosts.ts";
 import { statusRoutes } from "../status/routes.ts";
 import type { KvClient } from "../store/kv.ts";
 import { certificateMetrics } from "../trust/certificate-metrics.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
+import type { HostProblem } from "../units/core/host-checks.ts";
 import { openApi } from "./api.ts";
 import { openFleetPorts } from "./fleet-ports.ts";
 import { accessOf } from "./gateway.ts";
@@ -123,6 +125,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const routes: FastifyPluginAsync[] = [];
   const overlayListeners: OverlayListener[] = [];
   const longRequests = new Scope();
+  let problems: () => HostProblem[] = () => [];
   const { units, runtime, dns, balancer, backups, images, hostFault } = await openSubsystems({
     config,
     machineId,
@@ -143,6 +146,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     network: network.operator,
     metrics: metrics.registry,
     alarms: () => alarmsOf(server),
+    hostProblems: () => problems(),
     isRemoved: () => isRemoved,
     serve: (...plugins) => routes.push(...plugins),
     onOverlay: (listener) => overlayListeners.push(listener),
@@ -150,23 +154,11 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     left: () => network.leave().then(given.left),
   });
   certificateMetrics(metrics.registry, certificateFiles(config));
+  const parts = { server, memory, dns, balancer, units: runtime, pass: storePass, network: network.current };
+  problems = () => hostProblems(parts, config.areUnitsRequested);
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config), config },
-    {
-      kv,
-      server,
-      security,
-      memory,
-      dns,
-      balancer,
-      backups,
-      images,
-      hostFault,
-      units: runtime,
-      pass: storePass,
-      probe: (urls) => probeServer(urls, servers),
-      network: network.current,
-    },
+    { ...parts, kv, security, backups, images, hostFault, probe: (urls) => probeServer(urls, servers) },
   );
 
   // The ports.

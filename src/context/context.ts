@@ -14,6 +14,7 @@ import type { NetworkModule } from "../network/shell/module.ts";
 import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { Security } from "../trust/security.ts";
+import type { HostProblem } from "../units/core/host-checks.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 
 export interface AgentContext {
@@ -37,6 +38,8 @@ export interface AgentContext {
   readonly clock: Clock;
   readonly logger: Logger;
   alarms(): AlarmName[];
+  /** The parts of this agent that do not work now. */
+  hostProblems(): readonly HostProblem[];
   /** True once this server has learned that it was removed from the cluster. The agent then closes. */
   isRemoved(): boolean;
   /** Adds routes to the client port. */

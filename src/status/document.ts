@@ -41,7 +41,13 @@ export interface AgentStatus {
   /** Why this host runs no units or has no overlay, where that is not a problem. Absent from older releases. */
   readonly off?: { readonly units?: string; readonly network?: string };
   /** `problems` and `warnings` with their advice in a field of its own. Absent from older releases. */
-  readonly findings?: { readonly problems: readonly Problem[]; readonly warnings: readonly Problem[] };
+  readonly findings?: { readonly problems: readonly StatusProblem[]; readonly warnings: readonly Problem[] };
+}
+
+export interface StatusProblem extends Problem {
+  /** Present if the leader lists it too. Without a `subject`, it stands for all problems of this kind. */
+  readonly kind?: string;
+  readonly subject?: string;
 }
 
 export interface MemberStatus {

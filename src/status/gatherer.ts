@@ -8,17 +8,13 @@ import { storeProblem } from "../client/store-problem.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
 import { verifiesAllClients } from "../config/tls.ts";
 import { placeOf } from "../config/urls.ts";
-import type { MemoryGuard } from "../host/memory-guard.ts";
-import type { NetworkModule } from "../network/shell/module.ts";
-import type { StorePass } from "../server/auth/store-pass.ts";
-import type { Server } from "../server/server-types.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
-import type { BalancerReport } from "../units/core/report.ts";
-import type { AgentStatus, MemberStatus, StatusSource, SubnetStatus } from "./document.ts";
+import type { AgentStatus, MemberStatus, StatusProblem, StatusSource, SubnetStatus } from "./document.ts";
+import { type HostParts, hostProblems } from "./host-problems.ts";
 import { plainHosts } from "./plain-hosts.ts";
-import type { UnitsStatus, UnitsStatusSource } from "./units.ts";
+import type { UnitsStatus } from "./units.ts";
 
 /** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
 export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {
@@ -50,21 +46,13 @@ const unitsUnavailable: UnitsPart = {
   unavailable: ["machines", "units"],
 };
 
-interface StatusModules {
+interface StatusModules extends HostParts {
   readonly kv: KvClient;
-  readonly server: Server | null;
   readonly security?: Security | null;
-  readonly pass?: Pick<StorePass, "problem">;
-  readonly memory?: MemoryGuard;
   readonly probe?: Probe;
-  readonly units: UnitsStatusSource | null;
-  /** Null until it has started, which is after the API. */
-  readonly network: () => NetworkModule | null;
   readonly hostFault?: () => string | null;
-  readonly dns?: { readonly problem: string | null };
   readonly images?: { problems(): Promise<string[]> };
   readonly backups?: { status(): Promise<{ readonly problems: readonly string[] } | null> };
-  readonly balancer?: { readonly report: BalancerReport | undefined };
 }
 
 export class StatusGatherer implements StatusSource {
@@ -81,7 +69,7 @@ export class StatusGatherer implements StatusSource {
   }
 
   async status(signal: AbortSignal): Promise<AgentStatus> {
-    const problems: Problem[] = [];
+    const problems: StatusProblem[] = [];
     const isOwnHostOnly = Boolean(this.#modules.security) && this.#modules.server === null;
     const reading = isOwnHostOnly
       ? this.#clusterIfReachable(signal, problems)
@@ -100,28 +88,19 @@ export class StatusGatherer implements StatusSource {
     if (this.#config?.network.mode === "off") off.network = "disabled by --network off";
     const driverProblem = isOwnHostOnly ? null : this.#modules.units?.problem;
     const areUnitsWanted = this.#config?.areUnitsRequested || units.units.length > 0;
-    if (driverProblem && areUnitsWanted) problems.push(problemIn("units", driverProblem));
-    else if (driverProblem) off.units = driverProblem;
+    if (driverProblem && !areUnitsWanted) off.units = driverProblem;
     problems.push(...(secured?.problems ?? []).map(problemOfText));
-    const passProblem = this.#modules.pass?.problem;
-    if (passProblem) problems.push(problemIn("units", passProblem));
+    const subject = this.#self.name;
     const hostFault = this.#modules.hostFault?.();
-    if (hostFault) problems.push(problemOfText(hostFault));
+    if (hostFault) problems.push({ ...problemOfText(hostFault), kind: "host-faulty", subject });
     else if (this.#modules.server?.disk?.isLow)
       problems.push({ problem: "store: this server's disk is almost full", advice: "free some space" });
-    if (this.#modules.server?.isBehind())
-      problems.push({
-        problem: "store: this server is behind because of its disk, and sends its clients to the others",
-        advice: "stop no other server until it has caught up",
-      });
+    for (const { cause: _, ...each } of hostProblems(this.#modules, areUnitsWanted && !isOwnHostOnly))
+      problems.push({ ...each, subject });
     const network = this.#modules.network();
-    for (const { name, isWanted, problem } of network ? [network.status(), ...network.others()] : [])
-      if (isWanted && problem !== null)
-        problems.push(problemIn(name === "default" ? "network" : `network ${name}`, problem));
-      else if (problem !== null && name === "default") off.network = problem;
-    if (this.#modules.dns?.problem) problems.push(problemIn("DNS server", this.#modules.dns.problem));
+    const { name, isWanted, problem } = network?.status() ?? {};
+    if (problem && !isWanted && name === "default") off.network = problem;
     const balancer = this.#modules.balancer?.report;
-    if (balancer?.problem) problems.push(problemIn("service balancer", balancer.problem));
     for (const port of balancer?.busyPorts ?? [])
       warnings.push({
         problem: `port ${port} is not published on this host because another program listens on it`,
@@ -130,17 +109,15 @@ export class StatusGatherer implements StatusSource {
     const uncopied = (await this.#modules.images?.problems()) ?? [];
     problems.push(...uncopied.slice(0, imageProblemsMax).map(problemOfText));
     const failed = (await this.#modules.backups?.status())?.problems ?? [];
-    problems.push(...failed.slice(0, backupProblemsMax).map(problemOfText));
+    problems.push(
+      ...failed
+        .slice(0, backupProblemsMax)
+        .map((text) => ({ ...problemOfText(text), kind: "backup-failed" })),
+    );
     if (failed.length > backupProblemsMax)
       problems.push({
         problem: `backups have ${failed.length - backupProblemsMax} more problems`,
         advice: "see agent backup status",
-      });
-    const memory = this.#modules.memory?.status();
-    if (memory && memory.indexBytes >= memory.indexBytesMax)
-      problems.push({
-        problem: "memory: the key index is full and writes are rejected",
-        advice: "delete keys and compact, or raise --memory-limit",
       });
     const distinct = new Map(problems.map((problem) => [problemText(problem), problem]));
     const memberId = this.#modules.server ? hex(this.#modules.server.identity.memberId) : "";
@@ -150,7 +127,7 @@ export class StatusGatherer implements StatusSource {
       ...cluster,
       hosts: secured?.hosts ?? plainHosts(self, probed, reported),
       isOwnHostOnly,
-      memory,
+      memory: this.#modules.memory?.status(),
       warnings: warnings.map(problemText),
       ...units,
       subnets: (network?.leases() ?? [])
@@ -206,7 +183,7 @@ export class StatusGatherer implements StatusSource {
 
   async #cluster(
     signal: AbortSignal,
-    problems: Problem[],
+    problems: StatusProblem[],
   ): Promise<Pick<AgentStatus, "cluster" | "members">> {
     const status = await this.#modules.kv.status({}, { signal });
     const list = await this.#modules.kv.memberList({}, { signal });
@@ -222,6 +199,7 @@ export class StatusGatherer implements StatusSource {
       problems.push({
         problem: `store: ${inHex(error.trim())}`,
         advice: `see ${disk}docs/reference/storage.md, "Compaction and the quota"`,
+        kind: "store-alarm",
       });
     }
     return {

@@ -27,6 +27,8 @@ const problems = list(
   object({
     problem: text("store: no leader"),
     advice: text("start the other servers", "Empty if there is none"),
+    kind: optional(text("dns-failed", "Its kind in the leader's list of problems, if it is there too")),
+    subject: optional(text("h1")),
   }),
 );
 

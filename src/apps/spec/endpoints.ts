@@ -49,7 +49,7 @@ export interface Endpoints {
   readonly routes?: readonly ServedRoute[];
   /** The replicas that may receive new connections. Some may be on silent hosts, so this is not a list of healthy ones. */
   readonly replicas: readonly Endpoint[];
-  /** Replicas that were healthy when their host fell silent. Only that host still uses them, for its published ports. */
+  /** Replicas that were healthy when their host fell silent or lost its links. Only that host still uses them, for its routes and published ports. */
   readonly silent?: readonly Endpoint[];
   /** Hosts may take this long to act on this write. Absent in a small cluster. */
   readonly applyWithinMs?: number;

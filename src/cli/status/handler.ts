@@ -4,7 +4,7 @@ import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../errors.ts";
-import { show } from "../output.ts";
+import { show, wantsJson } from "../output.ts";
 import { problemLines, screen } from "./screen.ts";
 
 /** A leader that has just been lost must not delay the rest of the status for long. */
@@ -15,7 +15,10 @@ export const handleStatus: Handler = async (given, terminal) => {
   const status = await client.call("GET /argosy/v1/status");
   const found = await clusterProblems(client, status);
   const listed = typeof found === "string" ? undefined : found;
-  show(given, terminal, { ...status, clusterProblems: listed }, () => screen(status, listed));
+  const isShort =
+    listed && !given.flag("verbose") && !wantsJson(given) && (await terminal.screen?.())?.hasOutput;
+  const text = (isShort && (await shortText(client, status, listed))) || screen(status, listed);
+  show(given, terminal, { ...status, clusterProblems: listed }, () => text);
   const checksAll = given.flag("check-all");
   if (typeof found === "string" && !checksAll && !status.isOwnHostOnly && status.cluster.leader !== null)
     terminal.complain(`agent: warning: cannot list the problems of services: ${found}`);
@@ -31,6 +34,18 @@ export const handleStatus: Handler = async (given, terminal) => {
   for (const failure of failures) terminal.complain(`check failed: ${failure}`);
   return failures.size > 0 ? 1 : 0;
 };
+
+/** Null for a cluster without projects that runs plain units, which only the tables show. */
+async function shortText(
+  client: ApiClient,
+  status: AgentStatus,
+  found: readonly ClusterProblem[],
+): Promise<string | null> {
+  const { readDetails, summary } = await import("./summary.ts");
+  const details = await readDetails(client);
+  const isCovered = details && (details.projects.length > 0 || status.units.length === 0);
+  return isCovered ? summary(status, found, details, Date.now()) : null;
+}
 
 /** A string says why there is no list. */
 async function clusterProblems(

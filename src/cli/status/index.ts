@@ -5,10 +5,15 @@ import { connectionOptions, outputOption } from "../common-options.ts";
 export const status: Action = {
   name: "status",
   positionals: "",
-  summary: "Show problems, hosts, units and subnets",
+  summary: "Show problems, projects and hosts",
   options: {
     ...connectionOptions,
     ...outputOption,
+    verbose: {
+      type: "boolean",
+      noVariable: true,
+      describe: "Also list members, machines, units and subnets, as in a pipe",
+    },
     check: { type: "boolean", describe: "Exit with code 1 if the cluster has no leader or a host is down" },
     "check-all": {
       type: "boolean",

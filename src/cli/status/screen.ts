@@ -3,6 +3,7 @@
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
 import type { AgentStatus, SubnetStatus } from "../../status/document.ts";
+import type { HostView } from "../../trust/core/messages.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "../unit/history.ts";
@@ -35,18 +36,18 @@ export function screen(status: AgentStatus, found: readonly ClusterProblem[] = [
   ].join("\n");
 }
 
-/** The agent's own list has the store's alarms too, and the first few failed backups. */
+/** The agent's own problems, and those of the leader's list that they do not cover. */
 export function problemLines(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  // A server that cannot store the leader's verdict reports its disk in other words.
-  const isRepeated = (line: string): boolean =>
-    found.some(({ kind, subject }) => kind === "host-faulty" && line.startsWith(`host ${subject}: `));
-  const problems = status.problems.filter((line) => !isRepeated(line));
-  const isListed = ({ kind, message }: ClusterProblem): boolean =>
-    problems.some((line) => (kind === "store-alarm" ? line.includes("alarm:") : line.startsWith(message)));
-  const others = found.filter((problem) => !isListed(problem));
+  const own = status.findings?.problems ?? [];
+  const others = found.filter(
+    (problem) =>
+      !own.some(
+        ({ kind, subject = problem.subject }) => kind === problem.kind && subject === problem.subject,
+      ),
+  );
   const advice = ({ command }: ClusterProblem): string =>
     command === "agent status" ? "" : `; run ${command}`;
-  return [...problems, ...others.map((problem) => problem.message + advice(problem))];
+  return [...status.problems, ...others.map((problem) => problem.message + advice(problem))];
 }
 
 function memoryLine({ memory }: AgentStatus): string[] {
@@ -59,15 +60,23 @@ function memoryLine({ memory }: AgentStatus): string[] {
 
 /** An agent of an older release sends no hosts. */
 function hosts({ hosts: list = [] }: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  const faulty = found.filter(({ kind }) => kind === "host-faulty").map(({ subject }) => subject);
   const rows = list.map(({ name, role, address, state, version }) => [
     name,
     role,
     address,
-    state === "up" && faulty.includes(name) ? "faulty" : state,
+    hostState({ name, state }, found),
     version,
   ]);
   return list.length === 0 ? [] : [table(["HOST", "ROLE", "ADDRESS", "STATE", "VERSION"], rows)];
+}
+
+export function hostState(
+  { name, state }: Pick<HostView, "name" | "state">,
+  found: readonly ClusterProblem[],
+): string {
+  return state === "up" && found.some(({ kind, subject }) => kind === "host-faulty" && subject === name)
+    ? "faulty"
+    : state;
 }
 
 /** The line in place of an empty table. */

@@ -137,7 +137,7 @@ const disk: Check = ({ disks, diskFault }, report) => {
       );
   }
   if (diskFault && (diskFault.fault !== "full" || report.findings.length === 0)) {
-    const { problem, advice } = diskProblem(diskFault.fault, diskFault.path);
+    const { problem, advice } = diskProblem(diskFault);
     report.fail(problem, advice);
   }
   return summaries.join(", ");

@@ -1,5 +1,6 @@
 /** What a host reports about its own disks and links (apps/health). */
 import { isObject } from "../../base/json.ts";
+import type { Problem } from "../../base/problem.ts";
 
 /** Offered by the releases that run the checks, and that enforce a cut-off. */
 export const checksFeature = "host-checks";
@@ -22,9 +23,28 @@ export interface DiskReport {
   readonly path: string;
   /** Those with a volume on a faulty disk. Absent if the store or the images are on one, which all services need. */
   readonly services?: readonly string[] | undefined;
+  /** The replica whose container's own files take much of a full disk. */
+  readonly filledBy?: string | undefined;
+}
+
+/** The parts of an agent that can fail while it keeps reporting. */
+export const hostProblemKinds = [
+  "units-failed",
+  "network-failed",
+  "dns-failed",
+  "balancer-failed",
+  "store-degraded",
+] as const;
+
+export interface HostProblem extends Problem {
+  readonly kind: (typeof hostProblemKinds)[number];
+  /** Names the cause among those of its kind, such as the network. */
+  readonly cause: string;
 }
 
 export interface HostChecks {
+  /** Absent if there are none, and in releases before 0.6.0. */
+  readonly problems?: readonly HostProblem[] | undefined;
   readonly disk?: DiskReport | undefined;
   /** Peers are named by their public IP. */
   readonly links: readonly { readonly fault: LinkFault; readonly peer: string }[];
@@ -46,7 +66,15 @@ export function validChecks(given: HostChecks, line: (text: string) => string): 
         fault: disk.fault,
         path: line(disk.path),
         ...(isListed && { services: texts(disk.services!) }),
+        ...(typeof disk.filledBy === "string" && { filledBy: line(disk.filledBy) }),
       },
+    }),
+    ...(given.problems && {
+      problems: first(given.problems).flatMap((each) => {
+        const [cause, problem, advice] = texts([each?.cause, each?.problem, each?.advice]);
+        const isValid = advice !== undefined && hostProblemKinds.includes(each.kind);
+        return isValid ? { kind: each.kind, cause: cause!, problem: problem!, advice } : [];
+      }),
     }),
     links: first(given.links)
       .filter((link) => isObject(link) && linkFaults.includes(link.fault) && typeof link.peer === "string")

@@ -17,6 +17,10 @@ export interface StoredFault {
   readonly message: string;
   /** A directory on the faulty disk. */
   readonly path?: string | undefined;
+  /** Present if only these services use the faulty disk. An eviction then affects no others. */
+  readonly services?: readonly string[] | undefined;
+  /** The replica that has filled the disk. */
+  readonly filledBy?: string | undefined;
   /** The public IPs at the other ends of its failing links. */
   readonly peers: readonly string[];
   readonly since: number;
@@ -26,8 +30,10 @@ export interface StoredFault {
   readonly isRecovering: boolean;
   /** False if the fault is only reported. */
   readonly isEvicted: boolean;
-  /** The projects that only this host can serve. An empty name stands for the services without a project. */
+  /** The projects whose replicas on this host keep their traffic. */
   readonly keeps: readonly string[];
+  /** A project would be served worse if the ingress address left. Release 0.5.0 keeps it for any project in `keeps`. */
+  readonly keepsAddress?: boolean | undefined;
   readonly cutOff: readonly CutOff[];
   /** The services that did not work without their member, which is not cut off again. */
   readonly reconnected: readonly string[];
@@ -76,9 +82,9 @@ export function currentHostStates({ engine, records }: Registry): HostStates {
 function isHost(host: StoredHost): boolean {
   if (!isObject(host) || typeof host.id !== "string") return false;
   if (!host.fault) return true;
-  const { peers, keeps, cutOff, reconnected } = host.fault;
+  const { peers, keeps, cutOff, reconnected, services = [] } = host.fault;
   return (
-    [peers, keeps, cutOff, reconnected].every(Array.isArray) &&
+    [peers, keeps, cutOff, reconnected, services].every(Array.isArray) &&
     cutOff.every((each) => Array.isArray(each?.addresses))
   );
 }

@@ -34,10 +34,24 @@ export function answersProbes(id: string, { table }: Pick<Hosts, "table">): bool
   return table.answering.has(id);
 }
 
-/** A faulty host that the cluster can do without. With `project`, false if only that host can serve the project. */
-export function isEvicted(id: string, { table }: Pick<Hosts, "table">, project?: string | null): boolean {
+/** Services of one project. */
+export interface Workload {
+  readonly project: string;
+  readonly services: readonly string[];
+}
+
+/** A faulty host that the cluster, or else the workload, can do without. */
+export function isEvicted(id: string, { table }: Pick<Hosts, "table">, workload?: Workload): boolean {
   const fault = table.storedHost(id)?.fault;
-  return fault?.isEvicted === true && (project === undefined || !fault.keeps.includes(project ?? ""));
+  if (!fault?.isEvicted) return false;
+  if (!workload) return !fault.services;
+  const isAffected = fault.services?.some((service) => workload.services.includes(service)) ?? true;
+  return isAffected && !fault.keeps.includes(workload.project);
+}
+
+/** Whether its replicas work, but not all hosts can reach them. */
+export function hasBrokenLink(id: string, { table }: Pick<Hosts, "table">): boolean {
+  return Boolean(table.storedHost(id)?.fault?.peers.length);
 }
 
 /** Whether the host's members of a service with Primary= are cut off from the overlay and the store. */
@@ -45,15 +59,15 @@ export function isCutOff(id: string, service: string, { table }: Pick<Hosts, "ta
   return table.storedHost(id)?.fault?.cutOff.some((each) => each.service === service) ?? false;
 }
 
-/** Whether a project's healthy replicas on this host get traffic while others could take it. */
-export function mayGetTraffic(id: string, project: string | null, hosts: Hosts): boolean {
+/** Whether a workload's healthy replicas on this host get traffic while others could take it. */
+export function mayGetTraffic(id: string, workload: Workload, hosts: Hosts): boolean {
   const isUp = hosts.table.conditionOf(id, hosts.now) === "live" || hosts.table.presumedUp.has(id);
-  return isUp && !isEvicted(id, hosts, project);
+  return isUp && !isEvicted(id, hosts, workload);
 }
 
 /** An evicted host still gets the units that fit nowhere else. */
-export function mayTakeReplicas(id: string, hosts: Hosts): boolean {
-  return hosts.table.conditionOf(id, hosts.now) === "live" && !isEvicted(id, hosts);
+export function mayTakeReplicas(id: string, hosts: Hosts, workload?: Workload): boolean {
+  return isReporting(id, hosts) && !isEvicted(id, hosts) && !isEvicted(id, hosts, workload);
 }
 
 /** False for a host of an earlier release, which neither runs the checks nor acts on the stored states. */
@@ -64,12 +78,15 @@ export function runsChecks(id: string, { table }: Pick<Hosts, "table">): boolean
 /** Whether an evicted leader may hand over to this host. */
 export function mayLead(id: string, { table, now }: Hosts): boolean {
   const fault = table.storedHost(id)?.fault ?? table.descriptionOf(id)?.checks?.disk;
-  return table.conditionOf(id, now) === "live" && !fault && runsChecks(id, { table });
+  return (
+    table.conditionOf(id, now) === "live" && (!fault || Boolean(fault.services)) && runsChecks(id, { table })
+  );
 }
 
 /** Whether any sound host is a better holder. A holder keeps the address for the projects that only it can serve. */
 export function yieldsAddress(id: string, isHolder: boolean, hosts: Hosts): boolean {
-  return isEvicted(id, hosts) && !(isHolder && hosts.table.storedHost(id)!.fault!.keeps.length > 0);
+  const fault = hosts.table.storedHost(id)?.fault;
+  return isEvicted(id, hosts) && !(isHolder && (fault!.keepsAddress ?? fault!.keeps.length > 0));
 }
 
 /** Moving the address is cheap, so any failed probe counts. */
@@ -85,10 +102,10 @@ export function mayKeepPrimary(id: string, { table, now }: Hosts): boolean {
 }
 
 /** Whether its replicas that may run twice get spares. Those of a gone host are moved instead. */
-export function mayBeReplaced(id: string, project: string | null, hosts: Hosts): boolean {
+export function mayBeReplaced(id: string, workload: Workload, hosts: Hosts): boolean {
   const condition = hosts.table.conditionOf(id, hosts.now);
   if (condition === "gone") return false;
-  return (condition === "suspect" && hosts.table.isUnreachable(id)) || isEvicted(id, hosts, project);
+  return (condition === "suspect" && hosts.table.isUnreachable(id)) || isEvicted(id, hosts, workload);
 }
 
 /** Whether the host's next report may end a rejection: it is overdue, is starting, or has not yet found a new leader. */

@@ -1,9 +1,12 @@
-/** The problems of hosts that run, but have a faulty disk or link. */
+/** The problems of hosts that run, but have a faulty disk, link or part of their agent. */
 import { problemText } from "../../../base/problem.ts";
+import { hostProblemKinds } from "../../../units/core/host-checks.ts";
 import { hostStatesIn } from "../../../units/core/host-record.ts";
+import { hasRecentReport } from "../../../units/core/host-state.ts";
 import { diskProblem, faultMessage } from "../../health/core/messages.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import type { Finding } from "./findings.ts";
+import type { ClusterProblem } from "./views.ts";
 
 /** By machine ID. */
 export function faultyHosts(cluster: Cluster): Map<string, Finding> {
@@ -20,7 +23,7 @@ export function faultyHosts(cluster: Cluster): Map<string, Finding> {
   // The verdict cannot be stored if the store needs this very disk.
   for (const [id, { report }] of cluster.table.machines) {
     const { name, checks } = report.machine;
-    const problem = checks?.disk && diskProblem(checks.disk.fault, checks.disk.path);
+    const problem = checks?.disk && diskProblem(checks.disk);
     if (problem)
       findings.set(id, { ...about(id), message: `host ${name}: ${problemText(problem)}`, holdMs: 30_000 });
   }
@@ -31,4 +34,44 @@ export function faultyHosts(cluster: Cluster): Map<string, Finding> {
     findings.set(id, { ...about(id), message, since: fault.since, holdMs: 0 });
   }
   return findings;
+}
+
+/** What the hosts report of themselves. A string is the ID of an announced problem whose host has not reported lately. */
+export function* reportedProblems(
+  cluster: Cluster,
+  announced: readonly ClusterProblem[],
+  hosts: readonly string[],
+): Generator<Finding | string> {
+  const heard = new Set<string>();
+  for (const [id, { report }] of cluster.table.machines) {
+    const { name, checks } = report.machine;
+    if (!checks || !hasRecentReport(id, cluster)) continue;
+    heard.add(name);
+    const common = {
+      severity: "critical",
+      subject: name,
+      project: null,
+      causedBy: null,
+      command: "agent status",
+      holdMs: 30_000,
+    } as const;
+    for (const { kind, cause, ...problem } of checks.problems ?? [])
+      yield {
+        ...common,
+        id: `${kind}:${name}:${cause}`,
+        kind,
+        message: `host ${name}: ${problemText(problem)}`,
+      };
+    // The host's stored fault is then that of its links.
+    if (checks.disk && cluster.table.storedHost(id)?.fault?.peers.length)
+      yield {
+        ...common,
+        id: `host-faulty:${name}:disk`,
+        kind: "host-faulty",
+        message: `host ${name}: ${problemText(diskProblem(checks.disk))}`,
+      };
+  }
+  for (const { id, kind, subject } of announced)
+    if (hostProblemKinds.some((each) => each === kind) && hosts.includes(subject) && !heard.has(subject))
+      yield id;
 }

@@ -18,6 +18,11 @@ export interface Observation {
   readonly lacksEvidence: (problem: ClusterProblem) => boolean;
 }
 
+/** The kinds whose start is recorded, so that another start is another problem. */
+export function hasRecordedStart({ kind }: Pick<Finding, "kind">): boolean {
+  return kind === "rollout-failed" || kind === "host-faulty";
+}
+
 export function hostProblemId(host: string): string {
   return `host:${host}`;
 }

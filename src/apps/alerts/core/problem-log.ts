@@ -3,7 +3,7 @@
  * also lists consequences. A new leader learns the open problems from the timeline itself.
  */
 import type { TimelineEntry } from "../../timeline/core/entries.ts";
-import type { Observation } from "./findings.ts";
+import { hasRecordedStart, type Observation } from "./findings.ts";
 import type { ClusterProblem } from "./views.ts";
 
 const holdMsMax = 10_000;
@@ -61,7 +61,7 @@ export class ProblemLog {
     // The failover itself has an entry.
     if (kind === "standby-failover") return false;
     if (!open) return true;
-    return kind === "rollout-failed"
+    return hasRecordedStart({ kind })
       ? since > open.time
       : severity === "critical" && open.problem!.severity !== severity;
   }

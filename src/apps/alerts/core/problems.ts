@@ -11,14 +11,15 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { isDrillProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { clipped } from "../../timeline/core/entries.ts";
+import { withReleaseCauses } from "./consequences.ts";
 import { lacksEvidence } from "./evidence.ts";
-import { faultyHosts } from "./faulty-hosts.ts";
+import { faultyHosts, reportedProblems } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import { operationFindings } from "./operations.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
 import { addressFindings, routeFindings, unprovenRoutes } from "./routes.ts";
-import { serviceFindings } from "./services.ts";
+import { isRestoring, serviceFindings } from "./services.ts";
 import { standbyFindings } from "./standby.ts";
 import { unitFindings } from "./units.ts";
 import type { AlertView, ClusterProblem } from "./views.ts";
@@ -55,6 +56,11 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   const all = [
     ...hostFindings(facts),
     ...faulty.values(),
+    ...reportedProblems(
+      cluster,
+      announced,
+      facts.hosts.map(({ name }) => name),
+    ),
     ...alarmFindings(facts),
     ...upgradeFindings(facts),
     ...credentialFindings(facts),
@@ -70,7 +76,8 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
       state && !state.removing && !isDrillProject(projectOf(name))
         ? serviceFindings(state, { cluster, lost, restarts, outages, announced })
         : [];
-    if (own.some((each) => typeof each !== "string" && each.severity === "critical")) down.add(name);
+    const isDown = own.some((each) => typeof each !== "string" && each.severity === "critical");
+    if (isDown || (state && isRestoring(state, cluster))) down.add(name);
     all.push(...own);
     table.set(name, cluster.catalog.endpoints(name));
     yield;
@@ -80,7 +87,10 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   all.push(...routeFindings(table.routes, down, cluster), ...(yield* unitFindings(cluster)));
   all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, [...table.secureHosts]));
   all.push(...standbyFindings(cluster, lost));
-  const findings = all.filter((each) => typeof each !== "string");
+  const findings = withReleaseCauses(
+    all.filter((each) => typeof each !== "string"),
+    cluster,
+  );
   // An outage must not wait for the long hold of a drained host.
   const urgent = new Set(findings.map(({ severity, causedBy }) => severity === "critical" && causedBy));
   const evidence = { cluster, lost, unprovenRoutes: unprovenRoutes(table.routes, cluster) };

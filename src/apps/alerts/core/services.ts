@@ -9,7 +9,7 @@ import { goalOf, isInProgress, relevantRuns, type ServiceState } from "../../ser
 import { redactedState } from "../../services/core/redact.ts";
 import { replicaSetOf } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
-import { nameOfMount } from "../../spec/volumes.ts";
+import { nameOfMount, type Task } from "../../spec/volumes.ts";
 import type { Finding } from "./findings.ts";
 import type { OutageLog } from "./outages.ts";
 import { crashLoopRestarts, type RestartLog } from "./restarts.ts";
@@ -128,7 +128,8 @@ function healthFinding(
   const isFirst = isRolling(state) && !stable?.replicas;
   if (healthy > 0 || wanted === 0 || isFirst) outages.up(name);
   if (wanted === 0 || isFirst) return null;
-  const isPlanned = isRolling(state) || isMoving(state, cluster);
+  if (isRestoring(state, cluster)) return id;
+  const isPlanned = isRolling(state) || stoppingTasks(state, cluster).length > 0;
   if (isPlanned && healthy > 0) return null;
   if (isPlanned && replicas.some(({ condition, report }) => condition === "suspect" && !report)) return id;
   const { wallMs } = cluster;
@@ -178,16 +179,20 @@ function healthFinding(
   };
 }
 
-function isMoving(state: ServiceState, { catalog }: Cluster): boolean {
+/** True while the service is stopped for a restore or an import that a user has started. The operation reports its own failure. */
+export function isRestoring(state: ServiceState, cluster: Cluster): boolean {
+  return stoppingTasks(state, cluster).some(({ kind }) => kind === "restore" || kind === "import");
+}
+
+function stoppingTasks(state: ServiceState, { catalog }: Cluster): Task[] {
   const mounts = catalog.goalVersion(state)?.spec.volumes ?? [];
-  return mounts.some((mount) =>
-    catalog
-      .volumes(nameOfMount(state.name, mount).owner)
-      ?.volumes.some(
-        ({ task, services }) =>
-          (task?.phase === "stopping" || task?.phase === "finishing") && services.includes(state.name),
-      ),
-  );
+  return mounts
+    .flatMap((mount) => catalog.volumes(nameOfMount(state.name, mount).owner)?.volumes ?? [])
+    .flatMap(({ task, services }) =>
+      (task?.phase === "stopping" || task?.phase === "finishing") && services.includes(state.name)
+        ? task
+        : [],
+    );
 }
 
 /** A replica that fits nowhere may have fitted on any of the lost hosts. */

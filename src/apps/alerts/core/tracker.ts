@@ -5,7 +5,7 @@
  *     absent --found--> pending --lasts for its hold--> announced --absent for a minute--> resolved
  *        ^-----gone-------'
  */
-import type { Finding, Observation } from "./findings.ts";
+import { type Finding, hasRecordedStart, type Observation } from "./findings.ts";
 import type { ClusterProblem } from "./views.ts";
 
 export interface Change {
@@ -55,7 +55,7 @@ export class Tracker {
       this.#active.get(id)?.problem ?? stored.get(id);
     for (const { holdMs, ...finding } of findings) {
       const before = earlier(finding.id);
-      const recorded = finding.kind === "rollout-failed" ? finding.since : undefined;
+      const recorded = hasRecordedStart(finding) ? finding.since : undefined;
       const since = Math.floor(recorded ?? before?.since ?? finding.since ?? wallMs);
       const causedBy = causeOf(finding, before, (id) => found.has(id) || stored.has(id));
       // When its cause ends, a problem gets time to end too.
@@ -80,7 +80,7 @@ export class Tracker {
     const stored = new Map(announced.map((problem) => [problem.id, problem]));
     const news = [...this.#active.values()].filter(({ problem: { id, kind, severity, since }, foundAt }) => {
       const isWorse = severity === "critical" && stored.get(id)?.severity === "warning";
-      const isAnother = kind === "rollout-failed" && since !== stored.get(id)?.since;
+      const isAnother = hasRecordedStart({ kind }) && since !== stored.get(id)?.since;
       return foundAt !== null && (!stored.has(id) || isWorse || isAnother);
     });
     // A consequence goes with the message about its cause. After that one, only an outage is worth a message of its own.

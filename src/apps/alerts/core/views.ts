@@ -1,8 +1,11 @@
 /** The JSON bodies of the routes of problems and alerts. Times are milliseconds since 1970. */
 
+import { hostProblemKinds } from "../../../units/core/host-checks.ts";
+
 export const problemKinds = [
   "host-lost",
   "host-faulty",
+  ...hostProblemKinds,
   "store-alarm",
   "disk-filling",
   "service-down",

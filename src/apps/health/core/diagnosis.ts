@@ -1,11 +1,11 @@
 /**
  * Names the faulty hosts, from what all hosts have measured.
  *
- * 1. A host is faulty if one of its disks is.
+ * 1. A host is faulty if one of its disks is. If only some services use that disk, a broken link counts first.
  * 2. A link is broken if two hosts say so. One host's word is never enough to evict another.
  * 3. Each broken link needs a faulty end: the one with more failing links, then one that is already faulty, then the one that costs less.
  */
-import type { DiskFault, HostChecks, LinkFault } from "../../../units/core/host-checks.ts";
+import type { DiskFault, DiskReport, HostChecks, LinkFault } from "../../../units/core/host-checks.ts";
 import { mostFrequent } from "./links.ts";
 
 export interface HostEvidence {
@@ -20,8 +20,8 @@ export interface HostEvidence {
 }
 
 export type Fault =
-  | { readonly kind: DiskFault; readonly path: string; readonly peers?: never }
-  | { readonly kind: LinkFault; readonly peers: readonly HostEvidence[] };
+  | (Omit<DiskReport, "fault"> & { readonly kind: DiskFault; readonly peers?: never })
+  | { readonly kind: LinkFault; readonly peers: readonly HostEvidence[]; readonly services?: never };
 
 /** What `from` says about its link to `to`. */
 interface Complaint {
@@ -32,9 +32,12 @@ interface Complaint {
 
 /** By machine ID. `costOf` is the cost of evicting a host. */
 export function diagnose(hosts: readonly HostEvidence[], costOf: (id: string) => number): Map<string, Fault> {
-  const faults = new Map<string, Fault>();
-  for (const { id, checks } of hosts)
-    if (checks?.disk) faults.set(id, { kind: checks.disk.fault, path: checks.disk.path });
+  const disks = hosts.flatMap(({ id, checks }): [string, Fault][] => {
+    if (!checks?.disk) return [];
+    const { fault: kind, ...disk } = checks.disk;
+    return [[id, { kind, ...disk }]];
+  });
+  const faults = new Map(disks.filter(([, { services }]) => !services));
   const all = complaintsOf(hosts);
   const confirmed = new Set(all.filter((complaint) => isConfirmed(complaint, all, hosts)));
   for (;;) {
@@ -52,7 +55,7 @@ export function diagnose(hosts: readonly HostEvidence[], costOf: (id: string) =>
         costOf(a.host.id) - costOf(b.host.id) ||
         (a.host.name < b.host.name ? 1 : -1),
     );
-    if (!worst) return faults;
+    if (!worst) return new Map([...disks, ...faults]);
     faults.set(worst.host.id, worst.fault);
   }
 }

@@ -4,7 +4,9 @@
  *     healthy ── the diagnosis names it for some seconds ─► faulty ◄─► recovering ── it stays sound ─► healthy
  *
  * 1. Faulty hosts are evicted only while they do not outnumber the sound ones. Recovering hosts are the first to be used again.
- * 2. A database member that the fault affects is cut off if most members are healthy elsewhere, and reconnected if they cannot do without it.
+ * 2. A disk that only some services use evicts only those, unless their disk on another host has a fault too.
+ * 3. Behind a broken link, availability.ts decides which projects keep their traffic, and whether the ingress address stays.
+ * 4. A database member that the fault affects is cut off if most members are healthy elsewhere, and reconnected if they cannot do without it.
  */
 import { backoffMs } from "../../../base/backoff.ts";
 import { problemText } from "../../../base/problem.ts";
@@ -20,11 +22,17 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { diagnose, type Fault, type HostEvidence } from "./diagnosis.ts";
 import { evidenceIn } from "./evidence.ts";
 import { diskProblem, linkProblem } from "./messages.ts";
-import { type Database, databasesOn, evictionCost, holdDatabase, keptProjects } from "./workloads.ts";
+import { compareOn, type Database, databasesOn, evictionCost, holdDatabase } from "./workloads.ts";
 
-type Actions = Pick<StoredFault, "isEvicted" | "keeps" | "cutOff" | "reconnected">;
+type Actions = Pick<StoredFault, "isEvicted" | "keeps" | "keepsAddress" | "cutOff" | "reconnected">;
 
-const noActions: Actions = { isEvicted: false, keeps: [], cutOff: [], reconnected: [] };
+const noActions: Actions = {
+  isEvicted: false,
+  keeps: [],
+  keepsAddress: undefined,
+  cutOff: [],
+  reconnected: [],
+};
 
 export interface LeaderFacts {
   readonly machineId: string;
@@ -76,7 +84,14 @@ function nextStates(step: Step): HostStates {
     .map((host) => nextState(host, step))
     .filter(({ gone, fault, recoveries }) => gone ?? fault ?? recoveries);
   const faulty = states.filter(({ fault }) => fault);
-  const evicted = new Set(reportOnly || faulty.length === 0 ? [] : toEvict(faulty, step).map(({ id }) => id));
+  const [partly, wholly] = [true, false].map((has) =>
+    faulty.filter(({ fault }) => Boolean(fault!.services) === has),
+  );
+  const chosen =
+    reportOnly || faulty.length === 0
+      ? []
+      : [...toEvict(wholly!, step), ...partly!.filter((each) => isOwnFault(each, partly!))];
+  const evicted = new Map(chosen.map(({ id, fault }) => [id, fault!]));
   const withActions = ({ id, fault }: StoredHost): StoredFault | undefined =>
     fault && { ...fault, ...(evicted.has(id) ? actionsOn(id, fault, evicted, step) : noActions) };
   return { reportOnly, hosts: states.map((host) => ({ ...host, fault: withActions(host) })) };
@@ -106,14 +121,20 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   const [found, known] = [diagnosis.get(id), stored?.fault];
   if (found) {
     if (!known && !hasLasted(`faulty ${id}`, hostTimings.verdict)) return undefined;
-    // A new cause is a write, so it takes a second link, or another kind of fault that lasts.
-    const keepsCause =
-      known &&
-      (known.kind === found.kind
-        ? known.peers.length >= Math.min(2, found.peers?.length ?? 0)
-        : !hasLasted(`cause ${id}`, hostTimings.recovery.first));
-    const start = known ?? { ...noActions, since: cluster.wallMs, revision: registry.revision };
-    return { ...start, ...(keepsCause ? known : describe(found, step)), isRecovering: false };
+    const fresh = { ...noActions, since: cluster.wallMs, revision: registry.revision, isRecovering: false };
+    if (!known) return { ...fresh, ...describe(found, step) };
+    const isWider = Boolean(known.services && !found.services);
+    if (known.kind === found.kind && !isWider) {
+      // Each change is a write, so it takes a second link, or other users of the disk.
+      const isSame = found.peers
+        ? known.peers.length >= Math.min(2, found.peers.length)
+        : `${[known.services, known.filledBy]}` === `${[found.services, found.filledBy]}`;
+      return { ...known, ...(!isSame && describe(found, step)), isRecovering: false };
+    }
+    if (!hasLasted(`cause ${id}`, isWider ? hostTimings.verdict : hostTimings.recovery.first))
+      return { ...known, isRecovering: false };
+    const { cutOff, reconnected, isEvicted } = known;
+    return { ...fresh, ...describe(found, step), cutOff, reconnected, isEvicted: isEvicted && !isWider };
   }
   // Silence is no evidence of a repair.
   if (!known || !hasRecentReport(id, cluster)) return known;
@@ -127,17 +148,24 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   return isSound ? { ...known, isRecovering: true } : known;
 }
 
-function describe(fault: Fault, { leader }: Step): Pick<StoredFault, "kind" | "message" | "peers" | "path"> {
-  const { kind, peers = [] } = fault;
+function describe(
+  fault: Fault,
+  { leader }: Step,
+): Omit<StoredFault, keyof Actions | "since" | "revision" | "isRecovering"> {
+  const { kind, peers = [], services } = fault;
+  const { path, filledBy } = fault.peers ? {} : fault;
+  const names = peers.map(({ name }) => name);
   const problem = fault.peers
-    ? linkProblem(
-        fault.kind,
-        peers.map(({ name }) => name),
-        leader.carrier(),
-      )
-    : diskProblem(fault.kind, fault.path);
-  const path = fault.peers ? undefined : fault.path;
-  return { kind, message: problemText(problem), path, peers: peers.map(({ address }) => address) };
+    ? linkProblem(fault.kind, names, leader.carrier())
+    : diskProblem({ ...fault, fault: fault.kind });
+  return {
+    kind,
+    message: problemText(problem),
+    path,
+    services,
+    filledBy,
+    peers: peers.map(({ address }) => address),
+  };
 }
 
 function isIsolated({ checks }: Pick<HostEvidence, "checks">): boolean {
@@ -161,25 +189,44 @@ function toEvict(faulty: readonly StoredHost[], { cluster, hosts, diagnosis }: S
       fault!.isEvicted && !current.some((other) => other.id !== id && other.fault!.kind === fault!.kind),
   );
   const chosen = [faulty, current, unrelated].find((list) => canSpare(list.map(({ id }) => id))) ?? [];
+  const suspects = [...diagnosis].flatMap(([id, { services }]) => (services ? [] : id));
   // A fault that all hosts share shows on one of them first.
-  return chosen.filter(({ fault }) => fault!.isEvicted || canSpare([...diagnosis.keys()]));
+  return chosen.filter(({ fault }) => fault!.isEvicted || canSpare(suspects));
+}
+
+/** Rule 2. A fault that follows a service, such as a full network file system, would follow its spares too. */
+function isOwnFault({ id, fault }: StoredHost, all: readonly StoredHost[]): boolean {
+  const isShared = (other: StoredHost): boolean =>
+    other.id !== id && other.fault!.services!.some((service) => fault!.services!.includes(service));
+  return fault!.isEvicted || !all.some(isShared);
 }
 
 /** False if the faulty disk is another service's, or if the host still reaches some peers and the other members. */
 function isAffected(id: string, { service, machines }: Database, { hosts, diagnosis }: Step): boolean {
   const { checks } = hosts.find((host) => host.id === id)!;
-  if (checks?.disk) return (checks.disk.services?.includes(service) ?? true) || isIsolated({ checks });
   const peers = diagnosis.get(id)?.peers ?? [];
-  return !checks?.reached.length || peers.some((peer) => machines.includes(peer.id));
+  if (peers.some((peer) => machines.includes(peer.id))) return true;
+  if (checks?.disk) return (checks.disk.services?.includes(service) ?? true) || isIsolated({ checks });
+  return !checks?.reached.length;
 }
 
-/** Rule 2. */
-function actionsOn(id: string, fault: StoredFault, evicted: ReadonlySet<string>, step: Step): Actions {
+/** Rules 3 and 4. */
+function actionsOn(
+  id: string,
+  fault: StoredFault,
+  evicted: ReadonlyMap<string, StoredFault>,
+  step: Step,
+): Actions {
   const { cluster, hasLasted } = step;
-  const keeps = fault.peers.length > 0 ? keptProjects(id, cluster) : [];
+  // The record lists only the first broken links.
+  const isCut = (machine: string): boolean =>
+    fault.peers.length > 1 || fault.peers[0] === cluster.table.descriptionOf(machine)?.primaryIp;
+  const { keeps = [], stranded = [] } = fault.peers.length > 0 ? compareOn(id, isCut, cluster) : {};
+  const isEvicted = (machine: string, service: string): boolean =>
+    evicted.has(machine) && (evicted.get(machine)!.services?.includes(service) ?? true);
   const cutOff: StoredFault["cutOff"][number][] = [];
   const reconnected = [...fault.reconnected];
-  for (const database of databasesOn(id, evicted, cluster)) {
+  for (const database of databasesOn(id, isEvicted, cluster)) {
     const { service, project, addresses, hasMajority, hasHealthyMajority, hasPrimary } = database;
     const wasCutOff = fault.cutOff.some((each) => each.service === service);
     if (!wasCutOff && !isAffected(id, database, step)) continue;
@@ -193,5 +240,5 @@ function actionsOn(id: string, fault: StoredFault, evicted: ReadonlySet<string>,
     if (!works && hasLasted(`election ${id} ${service}`, hostTimings.election)) reconnected.push(service);
     else cutOff.push({ service, addresses });
   }
-  return { isEvicted: true, keeps, cutOff, reconnected };
+  return { isEvicted: true, keeps, keepsAddress: stranded.length > 0, cutOff, reconnected };
 }

@@ -1,11 +1,17 @@
 /** The cause and the remedy of each fault, for the status, alerts and `agent doctor`. */
 import type { Problem } from "../../../base/problem.ts";
-import type { DiskFault, LinkFault } from "../../../units/core/host-checks.ts";
+import type { DiskReport, LinkFault } from "../../../units/core/host-checks.ts";
 import type { HostStates, StoredFault } from "../../../units/core/host-record.ts";
+import { serviceOfName } from "../../spec/replica-unit.ts";
 
 const namesMax = 3;
 
-export function diskProblem(fault: DiskFault, path: string): Problem {
+export function diskProblem({ fault, path, filledBy }: DiskReport): Problem {
+  if (filledBy)
+    return {
+      problem: `the disk of ${path} is full, and ${filledBy} has filled it with the files of its container, so that replica gets no spare`,
+      advice: `find out what it writes; agent service restart ${serviceOfName(filledBy)} deletes those files`,
+    };
   const [state, advice] = {
     hung: ["does not respond", "check the device and dmesg"],
     full: ["is full", "free some space or inodes"],
@@ -17,8 +23,7 @@ export function diskProblem(fault: DiskFault, path: string): Problem {
 
 /** `carrier` is what a firewall must allow, such as `UDP port 8472`. */
 export function linkProblem(fault: LinkFault, names: readonly string[], carrier: string): Problem {
-  const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
-  const peers = names.toSorted().slice(0, namesMax).join(", ") + more;
+  const peers = listText(names);
   const [problem, advice] = {
     down: [`its link to ${peers} is broken`, "check the routes and firewalls between them"],
     blocked: [`it cannot reach ${peers} over the overlay`, `allow ${carrier} in both directions`],
@@ -28,9 +33,15 @@ export function linkProblem(fault: LinkFault, names: readonly string[], carrier:
   return { problem, advice };
 }
 
+function listText(names: readonly string[]): string {
+  const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
+  return names.toSorted().slice(0, namesMax).join(", ") + more;
+}
+
 export function faultMessage(name: string, fault: StoredFault, { reportOnly }: HostStates): string {
   if (fault.isRecovering)
     return `host ${name} passes its checks again, and returns once it is stable; agent machine undrain ${name} ends the wait`;
+  if (fault.services) return `host ${name} is faulty for ${listText(fault.services)}: ${fault.message}`;
   if (fault.isEvicted) return `host ${name} is faulty and evicted: ${fault.message}`;
   const reason = reportOnly ? "eviction is off" : "too few hosts are healthy";
   return `host ${name} is faulty, and stays in use because ${reason}: ${fault.message}`;

@@ -2,14 +2,22 @@
 import type { CutOff } from "../../../units/core/host-record.ts";
 import { mayKeepPrimary, runsChecks } from "../../../units/core/host-state.ts";
 import { type Cluster, type Replica, replicasOf } from "../../services/core/observe.ts";
-import { mayGetSpare } from "../../services/core/spares.ts";
+import { mayGetSpare, originalOf } from "../../services/core/spares.ts";
 import { trialUnit } from "../../services/core/template.ts";
 import { isRoutable } from "../../services/core/traffic.ts";
+import { portsIn } from "../../spec/endpoints.ts";
 import { addressRecordIn } from "../../spec/ingress.ts";
 import { projectOf } from "../../spec/names.ts";
+import {
+  type Comparison,
+  type Counts,
+  compareActions,
+  type PlacedService,
+  type Side,
+} from "./availability.ts";
 
 /** Each outweighs any usual number of the next. */
-const costs = { keptProject: 1e8, primary: 1e6, leader: 2000, address: 1000, replica: 1 } as const;
+const costs = { strandedProject: 1e8, primary: 1e6, leader: 2000, address: 1000, replica: 1 } as const;
 
 function servicesOn(id: string, { catalog }: Cluster): string[] {
   const units = [...catalog.registry.assignedTo(id).values()];
@@ -23,7 +31,7 @@ export function evictionCost(id: string, leader: string, cluster: Cluster): numb
     .map((name) => catalog.endpoints(name)!)
     .filter(({ primaryOnly, replicas }) => primaryOnly && replicas[0]?.machine === id);
   return (
-    costs.keptProject * keptProjects(id, cluster).length +
+    costs.strandedProject * compareOn(id, () => true, cluster).stranded.length +
     costs.primary * primaries.length +
     costs.leader * Number(id === leader) +
     costs.address * Number(addressRecordIn(catalog.registry.records)?.holder?.id === id) +
@@ -31,24 +39,34 @@ export function evictionCost(id: string, leader: string, cluster: Cluster): numb
   );
 }
 
-/**
- * The projects that still work on a host with a broken network, and would work nowhere else: it has a replica that receives outside
- * traffic, and all replicas of a service that cannot leave.
- */
-export function keptProjects(id: string, cluster: Cluster): string[] {
-  const isExposed = (name: string): boolean => {
-    const { routes, published, bound } = cluster.catalog.endpoints(name)!;
-    return Boolean(routes?.length || published.length || bound?.length);
+/** Compares the actions on a host that cannot reach those for which `isCut` holds. Only the projects with a replica on it can be harmed. */
+export function compareOn(id: string, isCut: (machine: string) => boolean, cluster: Cluster): Comparison {
+  const { catalog, table } = cluster;
+  const sideOf = (machine: string): Side => (machine === id ? "faulty" : isCut(machine) ? "cut" : "near");
+  const countsOf = (machines: readonly string[]): Counts => {
+    const { faulty = [], cut = [], near = [] } = Object.groupBy(machines, sideOf);
+    return { faulty: faulty.length, cut: cut.length, near: near.length };
   };
-  const isStuck = (name: string): boolean => {
-    const running = replicasOf(name, cluster).filter(({ machine, isCompleted }) => machine && !isCompleted);
-    return (
-      running.length > 0 && running.every((each) => each.machine === id && !canLeave(name, each, cluster))
-    );
+  const placed = (name: string): PlacedService[] => {
+    const endpoints = catalog.endpoints(name);
+    const all = endpoints ? replicasOf(name, cluster) : [];
+    const running = all.filter((each) => each.machine && !each.isCompleted && !originalOf(each, all));
+    if (!endpoints || running.length === 0) return [];
+    const own = running.find(({ machine }) => machine === id);
+    const isExposed = Boolean(endpoints.routes?.length) || portsIn(endpoints).length > 0;
+    const replicas = countsOf(running.map(({ machine }) => machine!));
+    const hasSpare = all.some((each) => each.machine !== null && originalOf(each, all)?.machine === id);
+    return [
+      { isExposed, replicas, canLeave: hasSpare || (own !== undefined && canLeave(name, own, cluster)) },
+    ];
   };
-  return [...Map.groupBy(servicesOn(id, cluster), (name) => projectOf(name) ?? "")]
-    .filter(([, names]) => names.some(isExposed) && names.some(isStuck))
-    .map(([project]) => project);
+  const projects = new Set(servicesOn(id, cluster).map(projectOf));
+  const holder = addressRecordIn(catalog.registry.records)?.holder;
+  return compareActions({
+    hosts: countsOf([...new Set([id, ...table.machines.keys()])]),
+    holder: holder ? sideOf(holder.id) : undefined,
+    projects: new Map([...projects].map((project) => [project, catalog.inProject(project).flatMap(placed)])),
+  });
 }
 
 function canLeave(service: string, replica: Replica, cluster: Cluster): boolean {
@@ -79,13 +97,17 @@ function canEnforce(members: readonly Replica[], cluster: Cluster): boolean {
 /** Whether several of these hosts have members of one database, and the other hosts have no majority of them. */
 export function holdDatabase(ids: readonly string[], cluster: Cluster): boolean {
   return ids.some((id) =>
-    databasesOn(id, new Set(ids), cluster).some(
+    databasesOn(id, (machine) => ids.includes(machine), cluster).some(
       ({ machines, hasMajority }) => !hasMajority && ids.filter((each) => machines.includes(each)).length > 1,
     ),
   );
 }
 
-export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: Cluster): Database[] {
+export function databasesOn(
+  id: string,
+  isEvicted: (machine: string, service: string) => boolean,
+  cluster: Cluster,
+): Database[] {
   const { catalog } = cluster;
   return servicesOn(id, cluster).flatMap((service) => {
     const endpoints = catalog.endpoints(service)!;
@@ -96,7 +118,7 @@ export function databasesOn(id: string, evicted: ReadonlySet<string>, cluster: C
     );
     if (own.length === 0 || !canEnforce(all, cluster)) return [];
     const others = all.filter(
-      ({ machine }) => machine && !evicted.has(machine) && mayKeepPrimary(machine, cluster),
+      ({ machine }) => machine && !isEvicted(machine, service) && mayKeepPrimary(machine, cluster),
     );
     const isMajority = (members: readonly Replica[]): boolean =>
       2 * members.length > (endpoints.slots?.length ?? all.length);

@@ -1,7 +1,7 @@
 /** Runs this host's checks, and puts their results into its reports. */
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
-import type { HostChecks } from "../../../units/core/host-checks.ts";
+import type { HostChecks, HostProblem } from "../../../units/core/host-checks.ts";
 import type { HostStates } from "../../../units/core/host-record.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import { type LinkRound, LinkWatch, peersToCheck } from "../core/links.ts";
@@ -20,6 +20,7 @@ export interface CheckerModules {
   readonly overlay: () => Overlay | null;
   /** Starts a check of each disk, and returns at once with what is known. */
   readonly checkDisks: () => HostChecks["disk"];
+  readonly problems?: () => readonly HostProblem[];
   readonly states: () => HostStates;
   /** On the leader, the hosts that it cannot reach. */
   readonly unreachable: () => readonly string[];
@@ -31,6 +32,8 @@ export interface CheckerModules {
 
 /** Besides the neighbours and the partner. */
 const suspectsMax = 2;
+/** A part that is starting has a problem for a moment. */
+const problemChecksMin = 3;
 
 export class Checker {
   readonly #modules: CheckerModules;
@@ -38,6 +41,8 @@ export class Checker {
   #checkAt = Number.NEGATIVE_INFINITY;
   #neighbours: readonly string[] = [];
   #disk: HostChecks["disk"];
+  /** By kind and cause, with the number of checks that have found it. */
+  #problems = new Map<string, readonly [HostProblem, number]>();
   #reported = "";
 
   constructor(modules: CheckerModules) {
@@ -61,6 +66,12 @@ export class Checker {
     if (startedAt >= this.#checkAt) {
       this.#checkAt = startedAt + hostTimings.check;
       this.#disk = checkDisks();
+      this.#problems = new Map(
+        this.#modules.problems?.().map((each) => {
+          const key = `${each.kind} ${each.cause}`;
+          return [key, [each, 1 + (this.#problems.get(key)?.[1] ?? 0)]];
+        }),
+      );
       this.#neighbours = overlay ? await this.#screen(overlay, peers) : [];
     }
     await Promise.all(
@@ -69,7 +80,13 @@ export class Checker {
       ),
     );
     const reached = this.#neighbours.filter((peer) => links.answers(peer));
-    const checks = { disk: this.#disk, links: links.failing, reached };
+    const problems = [...this.#problems.values()].flatMap(([each, n]) => (n >= problemChecksMin ? each : []));
+    const checks = {
+      disk: this.#disk,
+      links: links.failing,
+      reached,
+      ...(problems.length > 0 && { problems }),
+    };
     if (JSON.stringify(checks) !== this.#reported) report(checks);
     this.#reported = JSON.stringify(checks);
     return (links.watched.length > 0 ? startedAt + hostTimings.linkRound : this.#checkAt) - clock.now();

@@ -22,6 +22,7 @@ import { nameOfMount } from "../../spec/volumes.ts";
 import { diskProblem, faultMessage } from "../core/messages.ts";
 import { enforceCutOff } from "../host/cut-off.ts";
 import { type Directory, DiskChecks } from "../host/disks.ts";
+import { fillerSearch } from "../host/filler.ts";
 import { overlayOf } from "../host/overlay.ts";
 import { Checker } from "./checker.ts";
 import { HealthLeader, handOver } from "./leader.ts";
@@ -64,6 +65,7 @@ export async function openChecks(context: HealthContext): Promise<() => string |
     disks.close();
     probes.close();
   });
+  const withFiller = fillerSearch(() => context.runtime.replicas.known().map(({ unit }) => unit));
   const checker = new Checker({
     ...task,
     states,
@@ -73,8 +75,9 @@ export async function openChecks(context: HealthContext): Promise<() => string |
     },
     checkDisks() {
       const found = disks.check(directories(), ownFault());
-      return server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : found;
+      return withFiller(server?.disk?.isLow ? { fault: "full", path: resolve(config.dataDir) } : found);
     },
+    problems: context.hostProblems,
     unreachable: () => services.cluster?.table.unreachableAddresses ?? [],
     report: (checks) => units.describe({ checks }, false),
   });
@@ -82,9 +85,7 @@ export async function openChecks(context: HealthContext): Promise<() => string |
     const fault = ownFault();
     // The store of a server with a faulty disk may have no verdict, or an old one.
     if (fault && !server?.isBehind()) return faultMessage(config.name, fault, states());
-    return checker.disk
-      ? `host ${config.name}: ${problemText(diskProblem(checker.disk.fault, checker.disk.path))}`
-      : null;
+    return checker.disk ? `host ${config.name}: ${problemText(diskProblem(checker.disk))}` : null;
   };
 }
 

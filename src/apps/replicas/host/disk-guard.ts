@@ -3,13 +3,12 @@ import { lstat, stat, statfs } from "node:fs/promises";
 import { messageOf } from "../../../base/errors.ts";
 import { binarySizeText } from "../../../base/size-text.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
-import { readOrEmpty } from "../../../host/read-file.ts";
 import { isNamedVolume } from "../../spec/spec.ts";
-import { DiskPressure, type Level, type Sizes } from "../core/disk-pressure.ts";
+import { DiskPressure, type Level } from "../core/disk-pressure.ts";
 import { volumePathOf } from "../core/unit.ts";
+import { diskUsage, ownFilesOf } from "./disk-usage.ts";
 import type { Replica } from "./replica.ts";
 import type { ReplicaHost } from "./replica-host.ts";
-import { containerPidOf } from "./run-files.ts";
 
 interface Resource {
   readonly floorMax: number;
@@ -119,7 +118,7 @@ export class DiskGuard {
     if (!isDue) return;
     const writers = await this.#writersOn(watch.device);
     const directory = pressure.measured(
-      await this.#measure([...writers.keys()], kind),
+      await diskUsage([...writers.keys()], resources[kind].duFlag, measureMs, this.#host.commands),
       (path) => writers.get(path)?.every(({ unit }) => unit.settings.lowPriority) === true,
     );
     const problem = `stopped, because it was filling the disk of ${path}; it starts again when ${resources[kind].text(pressure.resumesAt)} are free. Delete files of this or another service, or remove a project`;
@@ -143,28 +142,14 @@ export class DiskGuard {
       }
     return writers;
   }
-
-  /** du fails if a file vanishes meanwhile, and still prints the sizes. */
-  async #measure(paths: readonly string[], kind: Watch["kind"]): Promise<Sizes> {
-    if (paths.length === 0) return new Map();
-    const flags = ["--summarize", "--one-file-system", "--null", resources[kind].duFlag];
-    const { output } = await this.#host.commands.run("du", [...flags, "--", ...paths], {
-      timeoutMs: measureMs,
-    });
-    return new Map([...output.matchAll(/(\d+)\t([^\0]+)\0/g)].map(([, size, path]) => [path!, Number(size)]));
-  }
 }
 
 function directoriesOf({ unit, imageVolumes }: Replica): string[] {
   const { service, volumes } = unit.settings;
   const written = volumes.filter((mount) => isNamedVolume(mount) && !mount.readOnly);
-  const pid = containerPidOf(unit);
-  // With the overlay driver, a container's own files are in the upper directory of its root. With vfs, the root is a plain directory.
-  const [, upper] =
-    /^(?:\S+ ){4}\/ .*[ ,]upperdir=([^,\s]+)/m.exec(pid ? readOrEmpty(`/proc/${pid}/mountinfo`) : "") ?? [];
   return [
     ...written.map((mount) => volumePathOf(service, mount)),
     ...imageVolumes.map(({ source }) => source),
-    ...(pid ? [upper ?? `/proc/${pid}/root/`] : []),
+    ...ownFilesOf(unit),
   ];
 }

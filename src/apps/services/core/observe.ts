@@ -9,6 +9,7 @@ import {
   isEvicted,
   isGone,
   isReporting,
+  type Workload,
 } from "../../../units/core/host-state.ts";
 import type { Condition, MachineTable } from "../../../units/core/machine-table.ts";
 import type { Unit } from "../../../units/core/registry.ts";
@@ -16,6 +17,7 @@ import type { UnitReport } from "../../../units/core/report.ts";
 import { machineFits } from "../../../units/core/requirements.ts";
 import { offerObstacle } from "../../../units/core/reservations.ts";
 import { unitNameParts } from "../../../units/core/unit-name.ts";
+import { projectOf } from "../../spec/names.ts";
 import { isRunning, isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { goalOf, unitVersionOf, type Version } from "./records.ts";
@@ -188,6 +190,18 @@ export function obstacleText(obstacle: string): string {
   return terms[obstacle] ?? obstacle;
 }
 
+export function workloadOf(service: string): Workload {
+  return { project: projectOf(service), services: [service] };
+}
+
+/** What happens to a volume whose host is down, or what the user can do. */
+export function remedyFor(volume: Volume, { catalog }: Cluster): string {
+  const record = volume.subvolume ? catalog.standby(projectOf(volume.owner)) : undefined;
+  return record?.mode === "automatic" && record.standby !== null && record.state !== "waiting"
+    ? "its standby takes over, so no action is needed"
+    : `if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, catalog))}`;
+}
+
 /** Why the replica is not healthy; null if it is, or if it is simply starting. */
 export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const { name, machine, condition, report, pin } = replica;
@@ -200,13 +214,17 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   if (lost && answersProbes(lost.machine, cluster))
     return `its host ${lost.host} is down, but answered on the network after its agent fell silent, so the replica may still be serving; run systemctl restart argosy on ${lost.host}, or see agent volume list if the host is lost`;
   if (lost)
-    return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; if it will not return, turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
+    return `its host ${lost.host} is down, and has the volume ${volumeId(lost)}; ${remedyFor(lost, cluster)}`;
   if (machine === null) {
     const verdicts = cluster.engine.explain(name)?.machines;
     if (pin?.length === 32 && isGone(pin, cluster)) return `its host ${hostName(pin, cluster)} is down`;
     return verdicts ? obstaclesText(verdicts, cluster) : "waiting to be placed";
   }
-  if (condition === "live" && !report?.problem && isEvicted(machine, cluster))
+  if (
+    condition === "live" &&
+    !report?.problem &&
+    isEvicted(machine, cluster, workloadOf(replica.unit.requirements.replica!.service))
+  )
     return `host ${hostName(machine, cluster)} is faulty and evicted`;
   if (condition === "live" && report?.problem && report.listensOn)
     return `${report.problem.slice(0, 500)}; it listens on ${report.listensOn}`;

@@ -7,10 +7,10 @@
  */
 
 import { isEvicted, mayBeReplaced, mayTakeReplicas } from "../../../units/core/host-state.ts";
-import { projectOf } from "../../spec/names.ts";
+import { serviceOfName } from "../../spec/replica-unit.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { avoidedHosts } from "./moves.ts";
-import { type Cluster, hostName, type Replica } from "./observe.ts";
+import { type Cluster, hostName, type Replica, workloadOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { type Version, withReplicas } from "./records.ts";
 import { forbidsOverlap, trialUnit } from "./template.ts";
@@ -53,7 +53,9 @@ export function planSpares(plan: Plan, goal: Version): void {
 
 function isLost(replica: Replica, { state, cluster }: Plan): boolean {
   const { machine, unit, report } = replica;
-  if (machine === null || !mayBeReplaced(machine, projectOf(state.name), cluster)) return false;
+  if (machine === null || !mayBeReplaced(machine, workloadOf(state.name), cluster)) return false;
+  // Its spare would fill the next disk.
+  if (serviceOfName(cluster.table.storedHost(machine)?.fault?.filledBy ?? "") === state.name) return false;
   return unit.desired === "launched" && report?.health !== "succeeded" && mayRunTwice(replica, cluster);
 }
 
@@ -72,13 +74,18 @@ function mayOverlap({ spec }: Version, cluster: Cluster): boolean {
 
 /** Only as many as fit now. */
 function createSpares(plan: Plan, version: Version, originals: readonly Replica[]): void {
-  const avoid = avoidedHosts(plan.state);
-  const units = originals.map((_, index) => trialUnit(version, index));
+  const workload = workloadOf(plan.state.name);
+  // The engine avoids only the hosts that are evicted for all services.
+  const faulty = originals.flatMap(({ machine }) =>
+    mayTakeReplicas(machine!, plan.cluster) ? machine! : [],
+  );
+  const avoid = [...new Set([...faulty, ...avoidedHosts(plan.state)])];
+  const units = originals.map((_, index) => trialUnit(version, index, { avoid: faulty }));
   const room = plan.cluster.engine
     .tryPlacing({ units })
-    .filter(({ machine }) => machine !== null && mayTakeReplicas(machine, plan.cluster)).length;
+    .filter(({ machine }) => machine !== null && mayTakeReplicas(machine, plan.cluster, workload)).length;
   for (const { name, slot, machine } of originals.slice(0, room)) {
-    const state = isEvicted(machine!, plan.cluster) ? "faulty" : "unreachable";
+    const state = isEvicted(machine!, plan.cluster, workload) ? "faulty" : "unreachable";
     const reason = `a spare for ${name}, because ${hostName(machine!, plan.cluster)} is ${state}`;
     plan.create(version, { slot, avoid, spareFor: name }, reason);
   }

@@ -9,7 +9,7 @@
 import ipaddr from "ipaddr.js";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import { isGone, isUnreachable, mayGetTraffic } from "../../../units/core/host-state.ts";
+import { hasBrokenLink, isGone, isUnreachable, mayGetTraffic } from "../../../units/core/host-state.ts";
 import {
   type Endpoint,
   type Endpoints,
@@ -19,10 +19,9 @@ import {
   virtualRange,
 } from "../../spec/endpoints.ts";
 import { hasMembership } from "../../spec/membership.ts";
-import { projectOf } from "../../spec/names.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import type { Cluster, Replica } from "./observe.ts";
-import { hostName } from "./observe.ts";
+import { hostName, workloadOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { choosePrimary, listedPrimary } from "./primary.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
@@ -153,7 +152,11 @@ export function updateEndpoints(plan: Plan): void {
   const best = primary
     ? [primary]
     : receiversOf(serving.filter(isUnchecked), silent.filter(isUnchecked), before, plan);
-  const others = primaryOnly ? [] : silent.filter((entry) => !best.includes(entry));
+  // Clients may still reach a host that is cut off from the replicas of the others.
+  const cutOff = serving.filter(([{ machine }]) => hasBrokenLink(machine!, plan.cluster));
+  const others = primaryOnly
+    ? []
+    : [...new Set([...silent, ...cutOff])].filter((entry) => !best.includes(entry));
   const replicas = listOf(best);
   const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
   const after: Endpoints = {
@@ -217,7 +220,7 @@ function receiversOf(
   // The few hosts that a new or overloaded leader hears from must not get the traffic of all.
   const listed = new Set(before?.replicas.map(({ unit }) => unit));
   const all = [...serving, ...silent.filter(([{ name }]) => listed.has(name))];
-  const sound = all.filter(([{ machine }]) => mayGetTraffic(machine!, projectOf(state.name), cluster));
+  const sound = all.filter(([{ machine }]) => mayGetTraffic(machine!, workloadOf(state.name), cluster));
   return sound.length > 0 ? sound.sort(([a], [b]) => a.serial - b.serial) : serving;
 }
 

@@ -1,7 +1,7 @@
 /** The answers to `agent volume list` and `status`. */
 
 import { isGone } from "../../../units/core/host-state.ts";
-import { type Cluster, hasPrimaryElsewhere, hostName } from "../../services/core/observe.ts";
+import { type Cluster, hasPrimaryElsewhere, hostName, remedyFor } from "../../services/core/observe.ts";
 import { standbyProblems } from "../../services/core/standby-problems.ts";
 import { projectOf } from "../../spec/names.ts";
 import {
@@ -42,7 +42,9 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
       ...(isUp
         ? []
         : [
-            `its host ${host} ${cluster.table.isRemoved(machine) ? "was removed;" : `is ${condition}; if it will not return,`} turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`,
+            cluster.table.isRemoved(machine)
+              ? `its host ${host} was removed; turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`
+              : `its host ${host} is ${condition}; ${remedyFor(volume, cluster)}`,
           ]),
       ...(volume.subvolume
         ? standbyProblems(projectOf(owner), cluster).map(

@@ -35,7 +35,10 @@ export function belongsInPool(volume: Volume, catalog: Catalog): boolean {
 
 /** A failover needs the host's fence to have expired, or the host to stop the replicas itself. */
 export function isLost(machine: string, project: string, cluster: Cluster): boolean {
-  return isGone(machine, cluster) || isEvicted(machine, cluster, project);
+  return (
+    isGone(machine, cluster) ||
+    isEvicted(machine, cluster, { project, services: cluster.catalog.inProject(project) })
+  );
 }
 
 export function isDraining(machine: string, { table }: Cluster): boolean {

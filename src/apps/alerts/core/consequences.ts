@@ -1,0 +1,33 @@
+/** Folds the findings that one failed release explains under the rollout that failed by itself. */
+import type { Cluster } from "../../services/core/observe.ts";
+import type { Finding } from "./findings.ts";
+
+const symptoms: readonly Finding["kind"][] = [
+  "service-down",
+  "service-crashing",
+  "service-degraded",
+  "job-failed",
+];
+
+export function withReleaseCauses(findings: readonly Finding[], { catalog }: Cluster): Finding[] {
+  const failed = findings.filter(({ kind }) => kind === "rollout-failed");
+  // The rollouts of a release start at the same time. Those that name no replica have failed because of another.
+  const rank = ({ subject }: Finding): number => Number(!catalog.state(subject)?.rollout.failure?.unit);
+  const causes = new Map(
+    [...Map.groupBy(failed, ({ project, since }) => `${project} ${since}`).values()].flatMap((release) => {
+      const [first] = release.toSorted((a, b) => rank(a) - rank(b));
+      return release.map(({ subject }) => [subject, first!.id]);
+    }),
+  );
+  return findings.map((finding) => {
+    const { id, kind, subject, causedBy } = finding;
+    const cause = causes.get(subject);
+    if (!cause || cause === id || causedBy !== null) return finding;
+    const state = catalog.state(subject);
+    // Once the earlier version is back, a service's problems are its own.
+    const isBack = state?.rollout.phase === "rolled-back" && state.stable !== null && kind !== "job-failed";
+    return kind === "rollout-failed" || (symptoms.includes(kind) && !isBack)
+      ? { ...finding, causedBy: cause }
+      : finding;
+  });
+}

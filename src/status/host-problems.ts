@@ -1,0 +1,57 @@
+/** The parts of this agent that do not work. The host reports them to the leader, and shows them itself for when it cannot. */
+import { problemOfText } from "../base/problem.ts";
+import type { MemoryGuard } from "../host/memory-guard.ts";
+import type { NetworkModule } from "../network/shell/module.ts";
+import type { StorePass } from "../server/auth/store-pass.ts";
+import type { Server } from "../server/server-types.ts";
+import type { HostProblem } from "../units/core/host-checks.ts";
+import type { BalancerReport } from "../units/core/report.ts";
+import type { UnitsStatusSource } from "./units.ts";
+
+export interface HostParts {
+  readonly server: Server | null;
+  readonly pass?: Pick<StorePass, "problem">;
+  readonly memory?: MemoryGuard;
+  readonly units: UnitsStatusSource | null;
+  /** Null until it has started, which is after the API. */
+  readonly network: () => NetworkModule | null;
+  readonly dns?: { readonly problem: string | null };
+  readonly balancer?: { readonly report: BalancerReport | undefined };
+}
+
+export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostProblem[] {
+  const [network, memory] = [parts.network(), parts.memory?.status()];
+  const rows: [HostProblem["kind"], cause: string, part: string, text: string | null | undefined | false][] =
+    [
+      ["units-failed", "driver", "units", areUnitsWanted && parts.units?.problem],
+      ["units-failed", "token", "units", parts.pass?.problem],
+      [
+        "store-degraded",
+        "behind",
+        "store",
+        parts.server?.isBehind() &&
+          "this server is behind because of its disk, and sends its clients to the others; stop no other server until it has caught up",
+      ],
+      ...(network ? [network.status(), ...network.others()] : []).map(
+        ({ name, isWanted, problem }): (typeof rows)[number] => [
+          "network-failed",
+          name,
+          name === "default" ? "network" : `network ${name}`,
+          isWanted && problem,
+        ],
+      ),
+      ["dns-failed", "server", "DNS server", parts.dns?.problem],
+      ["balancer-failed", "rules", "service balancer", parts.balancer?.report?.problem],
+      [
+        "store-degraded",
+        "index",
+        "memory",
+        memory &&
+          memory.indexBytes >= memory.indexBytesMax &&
+          "the key index is full and writes are rejected; delete keys and compact, or raise --memory-limit",
+      ],
+    ];
+  return rows.flatMap(([kind, cause, part, text]) =>
+    text ? { kind, cause, ...problemOfText(`${part}: ${text}`) } : [],
+  );
+}
