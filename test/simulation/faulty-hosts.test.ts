@@ -116,6 +116,45 @@ test("the full disk of another service does not hide a blocked overlay", async (
   }
 });
 
+test("a disk that one service uses evicts no other, and leaves the allowance to a later fault", async (t) => {
+  const world = await healthWorld(t, { services: [spec("archive", "good", { replicas: 3 })] });
+  world.sideDisks.set("h3", ["archive"]);
+  world.badDisks.set("h3", "full");
+  await world.run(namedMs);
+  t.match(world.message("h3"), "host h3 is faulty for archive: the disk of /data is full");
+  t.same([world.serving("web"), world.serving("archive").includes("h3")], [world.names, false]);
+  world.links.set("h2", "blocked");
+  await world.run(namedMs + 5000);
+  t.same([world.evicted(), world.serving("web").includes("h2")], ["h2 h3", false]);
+  t.same(
+    world.endpoints("web").silent.map(({ machine }) => machine),
+    ["h2"],
+    "h2 still uses its own replica",
+  );
+  await assertAtRest(t, world, "afterwards");
+});
+
+test("a replica that has filled its disk gets no spare, and the problem names it", async (t) => {
+  const world = await healthWorld(t, { services: [spec("worker")] });
+  const [host, filledBy] = [world.hostsOf("worker"), "worker@1.service"];
+  world.describe(host, { checks: { disk: { fault: "full", path: "/", filledBy }, links: [], reached: [] } });
+  await world.run(namedMs);
+  t.match(world.message(host), `${filledBy} has filled it`);
+  t.same([world.hostsOf("worker"), world.serving("web").includes(host)], [host, false]);
+});
+
+test("another cause is another problem, with its own start", async (t) => {
+  const world = await healthWorld(t);
+  const since = () => world.states().hosts[0].fault.since;
+  world.badDisks.set("h3", "full");
+  await world.run(namedMs);
+  const first = since();
+  world.badDisks.set("h3", "read-only");
+  await world.run(40_000);
+  t.same([since() > first, world.evicted()], [true, "h3"]);
+  t.match(world.message("h3"), "read-only");
+});
+
 test("a scale and an unchanged deploy end while a replica has a spare", async (t) => {
   const world = await healthWorld(t);
   world.links.set("h3", "blocked");

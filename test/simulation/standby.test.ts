@@ -296,6 +296,29 @@ test("a standby that cannot run the services is reported and replaced", async (t
   t.match(await lossOf(project), [{ outcome: "restarts" }]);
 });
 
+test("a standby that fails its admission for a moment keeps its role", async (t) => {
+  const project = await started(t);
+  const { world, standby } = project;
+  world.lacksImages.add(standby.id);
+  await project.deploy({ line, release: 2 });
+  await project.pass(5000);
+  world.lacksImages.clear();
+  await project.pass(60_000);
+  t.same([project.standby.name, problemsOf(project)], [standby.name, []]);
+});
+
+test("nothing survives the loss of a second server of three", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  const third = world.hosts.find((host) => host !== primary && host !== standby);
+  world.serverNames.splice(0, 3, primary.name, standby.name, third.name);
+  t.match(await lossOf(project), [{ host: primary.name, outcome: "restarts" }]);
+  await fault(project, "power loss", third);
+  await project.pass(60_000);
+  const loss = (await lossOf(project)).find(({ host }) => host === primary.name);
+  t.match(loss, { outcome: "stops", advice: [`bring ${third.name} back`] });
+});
+
 test("memory is reserved on the standby, and a failover uses it", async (t) => {
   const large = (name, rest = "") => `  ${name}: { image: box:1, mem_reservation: 600m${rest} }\n`;
   const project = await started(t, { line, more: large("app", ', volumes: ["db:/data:ro"]') });
@@ -451,7 +474,10 @@ test("a drill runs on the standby, also after a change of leader, and leaves not
   );
   const broken = { isBroken: (_image, { service }) => service.includes("drill") };
   world.images = broken;
-  t.match(await drill(3_600_000), { state: "failed", problem: /^(db|web).shop: / });
+  t.match(await drill(3_600_000), {
+    state: "failed",
+    problem: /; see agent logs (db|web).argosy-drill-\d+$/,
+  });
   t.match(problemsOf(project), [{ kind: "standby-drill" }]);
   world.images = undefined;
   project.isWriting = false;

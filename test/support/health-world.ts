@@ -31,6 +31,8 @@ export async function healthWorld(t, { count = 3, seed = 1, services = [] } = {}
     badDisks: new Map(),
     /** The services with a volume on those disks. By default, all depend on them. */
     diskUsers: undefined,
+    /** The same for one host. */
+    sideDisks: new Map(),
     /** Whether the database replaces a primary that is cut off. */
     elects: true,
     /** Hosts whose reports are lost for another reason than their links. */
@@ -111,7 +113,11 @@ export async function healthWorld(t, { count = 3, seed = 1, services = [] } = {}
       overlay: () => overlay,
       checkDisks: () =>
         self.badDisks.has(id)
-          ? { fault: self.badDisks.get(id), path: "/data", services: self.diskUsers }
+          ? {
+              fault: self.badDisks.get(id),
+              path: "/data",
+              services: self.sideDisks.get(id) ?? self.diskUsers,
+            }
           : undefined,
       states,
       unreachable: () => [],

@@ -143,7 +143,7 @@ export const machine: Group = {
         force: {
           type: "boolean",
           describe:
-            "Remove it even if it has the only copy of a pushed image, and do not ask about its volumes",
+            "Remove it even if it has the only copy of a pushed image, do not ask about its volumes, and fail over without the last writes in place of a handover",
         },
         reset: { type: "boolean", noVariable: true, describe: "Also run agent reset on it over ssh" },
         host: {

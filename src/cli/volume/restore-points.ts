@@ -17,7 +17,10 @@ export const handleRestorePoints: Handler = async (given, terminal) => {
   );
   const backups = await listBackups({ client, given, terminal }).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;
-    terminal.complain(`agent: note: no backups are listed: ${error.message}`);
+    const isNotSetUp = error.detail.code === "cli.refused" && error.detail.status === 409;
+    terminal.complain(
+      `agent: note: no backups are listed${isNotSetUp ? "; see agent backup status" : `: ${error.message}`}`,
+    );
     return [];
   });
   const points = [

@@ -1,6 +1,7 @@
 /** The status on one screen. */
 import { test } from "tap";
 import { screen } from "../../../src/cli/status/screen.ts";
+import { summary } from "../../../src/cli/status/summary.ts";
 import { table } from "../../../src/cli/table.ts";
 import { sampleStatus } from "./sample-status.ts";
 
@@ -61,4 +62,68 @@ test("warnings come first, and hosts before members", async (t) => {
 test("table", async (t) => {
   t.equal(table(["A", "LONG"], []), "A  LONG\n");
   t.equal(table(["A", "B"], [["wide", ""]]), "A     B\nwide  -\n");
+});
+
+test("a terminal gets problems, projects and hosts once each", async (t) => {
+  const hosts = ["h1", "h2", "h3"].map((name, index) => ({
+    name,
+    role: "server",
+    address: `10.0.0.${index + 1}`,
+    state: name === "h3" ? "down" : "up",
+  }));
+  const members = hosts.map(({ name }) => ({
+    name,
+    leader: name === "h1",
+    isLearner: false,
+    reachable: name !== "h3",
+  }));
+  const own = { problem: "DNS server: port 53 is taken", advice: "", kind: "dns-failed", subject: "h1" };
+  const status = {
+    ...sampleStatus,
+    hosts,
+    members,
+    warnings: [],
+    problems: [own.problem],
+    findings: { problems: [own], warnings: [] },
+  };
+  const problem = { command: "agent status", causedBy: null };
+  const found = [
+    { ...problem, id: "dns", kind: "dns-failed", subject: "h1", message: "host h1: in other words" },
+    { ...problem, id: "host:h3", kind: "host-lost", subject: "h3", message: "host h3 is down" },
+    { ...problem, id: "service", subject: "db.wiki", message: "db.wiki is down", causedBy: "host:h3" },
+  ];
+  const release = { number: 14, time: 0, changed: [] };
+  const details = {
+    projects: [
+      {
+        name: "shop",
+        health: "healthy",
+        release,
+        hostLoss: [],
+        standby: { lastDrill: { time: 3_600_000, problem: null } },
+      },
+      { name: "wiki", health: "down", hostLoss: [{ host: "h3", outcome: "stops" }] },
+    ],
+    routes: [{ service: "web.shop", url: "https://shop.example.com" }],
+    usage: [
+      { name: "h1", cpuMillis: 240, cpuLimitMillis: 2000, memoryBytes: 1, memoryLimitBytes: 4, disks: [] },
+    ],
+  };
+  t.equal(
+    summary(status, found, details, 7_200_000),
+    `problem: DNS server: port 53 is taken
+problem: host h3 is down (affects db.wiki)
+
+PROJECT  STATE    RELEASE     SURVIVES A HOST      URL
+shop     healthy  14, 2h ago  yes, drilled 1h ago  https://shop.example.com
+wiki     down     -           no: it needs h3      -
+
+HOST  ROLE            ADDRESS   STATE  CPU  MEMORY  DISK
+h1    server, leader  10.0.0.1  up     12%  25%     -
+h2    server          10.0.0.2  up     -    -       -
+h3    server          10.0.0.3  down   -    -       -
+
+The cluster cannot lose another server.
+`,
+  );
 });

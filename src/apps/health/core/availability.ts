@@ -6,8 +6,8 @@
  * project. Each step picks a replica at random.
  */
 
-/** `cut`: the hosts that the faulty one cannot reach. `near`: those that it can. */
-const sides = ["faulty", "cut", "near"] as const;
+/** `cut`: the hosts that the faulty one cannot reach. `near`: those that it can. `broken`: those that stay in use with a faulty disk. */
+const sides = ["faulty", "cut", "near", "broken"] as const;
 
 export type Side = (typeof sides)[number];
 export type Counts = Readonly<Record<Side, number>>;
@@ -16,8 +16,8 @@ export interface PlacedService {
   readonly isExposed: boolean;
   /** Without spares, so that the result does not depend on the actions already taken. */
   readonly replicas: Counts;
-  /** Those on the faulty host would get spares. */
-  readonly canLeave: boolean;
+  /** The worst place for the spares of those on the faulty host. Null if they get none. */
+  readonly spares: "cut" | "broken" | null;
 }
 
 export interface Situation {
@@ -58,9 +58,9 @@ export function compareActions({ hosts, holder, projects }: Situation): Comparis
 
 /** The share of the requests to a host on the side `entry` that succeed. `isWithdrawn`: the faulty host's replicas get no traffic from others. */
 function servedShare(services: readonly PlacedService[], entry: Side, isWithdrawn: boolean): number {
-  const receivers = ({ replicas, canLeave }: PlacedService): Counts => {
-    const rest = { ...replicas, faulty: 0, cut: replicas.cut + (canLeave ? replicas.faulty : 0) };
-    return isWithdrawn && rest.cut + rest.near > 0 ? rest : replicas;
+  const receivers = ({ replicas, spares }: PlacedService): Counts => {
+    const rest = { ...replicas, faulty: 0, ...(spares && { [spares]: replicas[spares] + replicas.faulty }) };
+    return isWithdrawn && total(rest) > 0 ? rest : replicas;
   };
   const share = (service: PlacedService): number => {
     const own = entry === "faulty" ? { faulty: service.replicas.faulty } : {};
@@ -78,10 +78,14 @@ function servedShare(services: readonly PlacedService[], entry: Side, isWithdraw
 }
 
 function reaches(from: Side, to: Side): number {
-  return Number(from === to || from === "near" || to === "near");
+  return Number(to !== "broken" && (from === to || from === "near" || to === "near"));
 }
 
 function mean(counts: Counts, valueAt: (side: Side) => number): number {
   const sum = sides.reduce((all, side) => all + counts[side] * valueAt(side), 0);
-  return sum / (counts.faulty + counts.cut + counts.near);
+  return sum / total(counts);
+}
+
+function total(counts: Counts): number {
+  return sides.reduce((sum, side) => sum + counts[side], 0);
 }

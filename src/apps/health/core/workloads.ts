@@ -43,9 +43,16 @@ export function evictionCost(id: string, leader: string, cluster: Cluster): numb
 export function compareOn(id: string, isCut: (machine: string) => boolean, cluster: Cluster): Comparison {
   const { catalog, table } = cluster;
   const sideOf = (machine: string): Side => (machine === id ? "faulty" : isCut(machine) ? "cut" : "near");
-  const countsOf = (machines: readonly string[]): Counts => {
-    const { faulty = [], cut = [], near = [] } = Object.groupBy(machines, sideOf);
-    return { faulty: faulty.length, cut: cut.length, near: near.length };
+  const countsOf = (machines: readonly string[], service?: string): Counts => {
+    const isBroken = (machine: string): boolean => {
+      const { path, isEvicted, services } = table.storedHost(machine)?.fault ?? {};
+      return Boolean(service && path && !isEvicted && (services?.includes(service) ?? true));
+    };
+    const groups = Object.groupBy(machines, (each) =>
+      each !== id && isBroken(each) ? "broken" : sideOf(each),
+    );
+    const count = (side: Side): number => groups[side]?.length ?? 0;
+    return { faulty: count("faulty"), cut: count("cut"), near: count("near"), broken: count("broken") };
   };
   const placed = (name: string): PlacedService[] => {
     const endpoints = catalog.endpoints(name);
@@ -54,11 +61,14 @@ export function compareOn(id: string, isCut: (machine: string) => boolean, clust
     if (!endpoints || running.length === 0) return [];
     const own = running.find(({ machine }) => machine === id);
     const isExposed = Boolean(endpoints.routes?.length) || portsIn(endpoints).length > 0;
-    const replicas = countsOf(running.map(({ machine }) => machine!));
+    const replicas = countsOf(
+      running.map(({ machine }) => machine!),
+      name,
+    );
     const hasSpare = all.some((each) => each.machine !== null && originalOf(each, all)?.machine === id);
-    return [
-      { isExposed, replicas, canLeave: hasSpare || (own !== undefined && canLeave(name, own, cluster)) },
-    ];
+    const getsSpares = hasSpare || (own !== undefined && canLeave(name, own, cluster));
+    const worst = countsOf([...table.machines.keys()], name).broken > 0 ? "broken" : "cut";
+    return [{ isExposed, replicas, spares: getsSpares ? worst : null }];
   };
   const projects = new Set(servicesOn(id, cluster).map(projectOf));
   const holder = addressRecordIn(catalog.registry.records)?.holder;

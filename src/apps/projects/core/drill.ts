@@ -12,6 +12,9 @@ import { fullName, localName } from "../../spec/names.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, volumeId } from "../../spec/volumes.ts";
 
+/** A copy that exits after its first seconds must not pass. */
+const healthyForMsMin = 10_000;
+
 export interface DrillPlace {
   readonly project: string;
   /** The standby. */
@@ -113,7 +116,12 @@ function drillSpec(
     ...(port && {
       health: { probe: { type: "tcp", port }, startPeriodMs: Math.min(spec.rollout.deadlineMs, 3_600_000) },
     }),
-    rollout: { ...spec.rollout, onFailure: "rollback", drainForMs: 0 },
+    rollout: {
+      ...spec.rollout,
+      healthyForMs: Math.max(spec.rollout.healthyForMs, healthyForMsMin),
+      onFailure: "rollback",
+      drainForMs: 0,
+    },
     limitsOnly: true,
     backup: "off",
   };

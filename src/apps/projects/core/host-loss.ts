@@ -1,5 +1,7 @@
 /** What would happen to a project if one host were lost. */
 
+import { hostStatesIn } from "../../../units/core/host-record.ts";
+import { isUnreachable } from "../../../units/core/host-state.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState, Version } from "../../services/core/records.ts";
 import { isUp, replicaSetOf } from "../../services/core/replica-set.ts";
@@ -26,7 +28,6 @@ export interface Surveyed extends Cluster {
 
 /** From best to worst. */
 const outcomes: readonly HostLoss["outcome"][] = ["continues", "restarts", "waits", "stops"];
-const addServers = "run three or more servers, because nothing fails over without a majority of them";
 
 /** One entry for each host that has a replica or a volume of the project, and for each server that the majority depends on. */
 export function hostLossOf(
@@ -39,9 +40,22 @@ export function hostLossOf(
     const version = catalog.goalVersion(state);
     return version && !state.removing ? { state, version, replicas: replicasOf(state.name, cluster) } : [];
   });
+  const unreachable = [...table.machines.keys()].filter((id) => isUnreachable(id, cluster));
+  const lost = hostStatesIn(catalog.registry.records).hosts.filter(({ gone }) => gone);
+  const down = [
+    ...new Set([
+      ...unreachable,
+      ...lost.map(({ id }) => id),
+      ...table.lost(cluster.now).map(({ machine }) => machine.id),
+    ]),
+  ]
+    .map((id) => hostName(id, cluster))
+    .filter((name) => serverNames.includes(name));
+  const hasSpare = serverNames.length - down.length - 1 > serverNames.length / 2;
+  const majorityAdvice = `${down.length > 0 ? `bring ${down.join(", ")} back` : "run three or more servers"}, because nothing fails over without a majority of ${down.length > 0 ? "the servers" : "them"}`;
   const vital = [...table.machines.values()]
     .map(({ report }) => report.machine)
-    .filter(({ name }) => serverNames.length < 3 && serverNames.includes(name))
+    .filter(({ name }) => !hasSpare && serverNames.includes(name) && !down.includes(name))
     .map(({ id }) => id);
   const used = running.flatMap(({ version, replicas }) => [
     ...replicas.flatMap(({ machine }) => machine ?? []),
@@ -53,7 +67,7 @@ export function hostLossOf(
         state,
         version,
         replicas,
-        { machine, keepsMajority: !vital.includes(machine) },
+        { machine, majorityAdvice: vital.includes(machine) ? majorityAdvice : null },
         cluster,
       );
       return effect ? { ...effect, service: state.name } : [];
@@ -83,12 +97,12 @@ function volumesOf(spec: ServiceSpec, { catalog }: Cluster): Volume[] {
   );
 }
 
-/** Null if the service does not depend on the host. */
+/** Null if the service does not depend on the host. `majorityAdvice` is present if the majority of the servers does. */
 function effectOn(
   state: ServiceState,
   version: Version,
   replicas: readonly Replica[],
-  { machine, keepsMajority }: { readonly machine: string; readonly keepsMajority: boolean },
+  { machine, majorityAdvice }: { readonly machine: string; readonly majorityAdvice: string | null },
   cluster: Surveyed,
 ): Effect | null {
   const { spec } = version;
@@ -97,8 +111,8 @@ function effectOn(
   const isServing = spec.mode === "service" && replicas.some(({ isCompleted }) => !isCompleted);
   const isFenced = spec.standby?.failover === "automatic" || constraintsOf(spec).lost === "stop";
   if (volumes.length + own.length === 0)
-    return !keepsMajority && isServing && (isFenced || spec.storeAccess)
-      ? { outcome: "stops", advice: addServers }
+    return majorityAdvice && isServing && (isFenced || spec.storeAccess)
+      ? { outcome: "stops", advice: majorityAdvice }
       : null;
   const imageData = (state.imageData ?? [])
     .filter((each) => each.machine === machine)
@@ -112,7 +126,7 @@ function effectOn(
     effect.outcome === "restarts" || (effect.outcome === "continues" && (isFenced || spec.primary));
   return {
     ...effect,
-    ...(needsLeader && !keepsMajority && { outcome: "stops", advice: addServers }),
+    ...(needsLeader && majorityAdvice && { outcome: "stops", advice: majorityAdvice }),
     ...(!isServing && { outcome: "continues" }),
     loses: [
       ...(effect.loses ?? []),
@@ -167,7 +181,7 @@ function effectOnData(
   if (record?.state === "waiting") return { outcome: "waits", loses, advice: "run agent volume promote ID" };
   if (record?.state === "stale") return { outcome: "waits", loses, advice: repair };
   const path = volumes.find(isHostPath);
-  const addStandby = `${path ? `replace the host path ${path.name} with a named volume, and ` : ""}add x-argosy: { Standby: SIZE } at the top of the Compose file`;
+  const addStandby = `${path ? `replace the host path ${path.name} with a named volume or list it in ImportPaths, and ` : ""}add x-argosy: { Standby: SIZE } at the top of the Compose file`;
   return {
     outcome: hasOthers ? "continues" : "stops",
     loses: volumes.map(sinceBackup),

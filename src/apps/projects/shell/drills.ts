@@ -118,6 +118,7 @@ export class Drills {
     );
     await this.#controller.change(({ catalog, wallMs }, write) => {
       if (catalog.inProject(project).length === 0) return;
+      if (problem !== null && catalog.standby(project)?.standby !== operation.record.request.machine) return;
       const record = storedProject(project, catalog);
       // A cancelled drill proves nothing, but the schedule must not start it again at once.
       if (operation.signal.aborted && !record.drillEveryMs) return;
@@ -175,7 +176,10 @@ export class Drills {
     await operation.until(() => isNeeded() || stillRolling(targets, catalog).length === 0);
     if (isNeeded()) return `${host} stopped being the standby during the drill`;
     const [failure] = failuresOf(targets, catalog);
-    if (failure) return failure.replaceAll(`.${place.project}`, `.${project}`);
+    if (failure) {
+      const { name } = targets.find((each) => failure.includes(each.name)) ?? targets[0]!;
+      return `${failure.slice(0, 280)}; see agent logs ${name}`;
+    }
     await operation.update(
       {},
       ...versions.map(({ spec }) => `${spec.name} is healthy${spec.standby ? ` on ${host}` : ""}`),

@@ -13,9 +13,23 @@ export async function diskUsage(
   commands: Pick<Commands, "run">,
 ): Promise<Sizes> {
   if (paths.length === 0) return new Map();
-  const flags = ["--summarize", "--one-file-system", "--null", flag];
+  const flags = ["--summarize", "--null", flag, ...paths.flatMap(mountExclusions)];
   const { output } = await commands.run("du", [...flags, "--", ...paths], { timeoutMs });
   return new Map([...output.matchAll(/(\d+)\t([^\0]+)\0/g)].map(([, size, path]) => [path!, Number(size)]));
+}
+
+/** In place of --one-file-system, with which du skips every file of a host whose root is itself an overlay. */
+function mountExclusions(path: string): string[] {
+  const [root, pid = "self"] = /^\/proc\/(\d+)\/root/.exec(path) ?? [""];
+  return readOrEmpty(`/proc/${pid}/mountinfo`)
+    .split("\n")
+    .map((line) => root + (line.split(" ")[4] ?? "/"))
+    .filter((point) => point.startsWith(path.replace(/\/?$/, "/")) && !point.endsWith("/"))
+    .map((point) => `--exclude=${unescaped(point).replace(/[*?[\\]/g, "\\$&")}`);
+}
+
+function unescaped(field: string): string {
+  return field.replace(/\\(\d{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
 
 /** With the overlay driver, a container's own files are in the upper directory of its root. With vfs, the root is a plain directory. */
@@ -23,6 +37,6 @@ export function ownFilesOf(unit: ReplicaUnit): string[] {
   const pid = containerPidOf(unit);
   if (!pid) return [];
   const [, upper] =
-    /^(?:\S+ ){4}\/ .*[ ,]upperdir=([^,\s]+)/m.exec(readOrEmpty(`/proc/${pid}/mountinfo`)) ?? [];
+    /^(?:\S+ ){3}\/ \/ .*[ ,]upperdir=([^,\s]+)/m.exec(readOrEmpty(`/proc/${pid}/mountinfo`)) ?? [];
   return [upper ?? `/proc/${pid}/root/`];
 }

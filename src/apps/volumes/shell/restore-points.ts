@@ -1,5 +1,6 @@
 /** Lists and measures a volume's snapshots and kept copies. */
 import { AgentError } from "../../../base/errors.ts";
+import { hostName } from "../../services/core/observe.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { Place, Volume } from "../../spec/volumes.ts";
 import { isLive } from "../core/groups.ts";
@@ -25,9 +26,13 @@ export async function restorePointsOf(
       .briefly(machine, end - clock.now(), (signal) => hosts.pool(machine, "pool-measure", request, signal))
       .catch((error: unknown) => (error instanceof AgentError ? {} : Promise.reject(error)));
   };
-  const hasSnapshots = volume.subvolume && isLive(volume.machine, leader.cluster);
-  const snapshots = hasSnapshots
-    ? await leader.briefly(volume.machine, measureMs, (signal) => standbys.snapshotsOf(volume, signal))
+  // The standby's snapshots can be restored after its promotion.
+  const machine = [volume.machine, leader.cluster.catalog.standby(projectOf(owner))?.standby].find(
+    (id) => volume.subvolume && id && isLive(id, leader.cluster),
+  );
+  const source = machine ? { ...volume, machine, host: hostName(machine, leader.cluster) } : volume;
+  const snapshots = machine
+    ? await leader.briefly(machine, measureMs, (signal) => standbys.snapshotsOf(source, signal))
     : [];
   const points: RestorePoint[] = [];
   for (const copy of volume.copies) {
@@ -39,10 +44,10 @@ export async function restorePointsOf(
     points.push({
       kind: "snapshot",
       time,
-      host: volume.host,
+      host: source.host,
       sizeBytes: null,
       ownBytes: null,
-      ...(await measure(volume, snapshot)),
+      ...(await measure(source, snapshot)),
     });
   return points.sort((a, b) => a.time - b.time);
 }

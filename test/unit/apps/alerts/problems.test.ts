@@ -8,6 +8,7 @@ import { backupKeys } from "../../../../src/apps/backup/core/records.ts";
 import { certificateKeys } from "../../../../src/apps/certificates/core/records.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
 import { finish } from "../../../../src/base/steps.ts";
+import { hostProblemKinds } from "../../../../src/units/core/host-checks.ts";
 import { put } from "../../../../src/units/core/registry-writes.ts";
 import { host } from "../../../support/database-world.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
@@ -367,4 +368,35 @@ test("a failed operation is a problem until the next one on its subject, or for 
   await world.call("switchProject", "shop", true);
   await world.pass();
   t.same(failed(), []);
+});
+
+test("each problem that a host reports is announced, and outlasts the host's silence", async (t) => {
+  const world = await watched(t);
+  await world.deploy(spec("web"));
+  const report = (problems) => world.describe("h2", { checks: { links: [], reached: [], problems } });
+  report(
+    hostProblemKinds.map((kind) => ({ kind, cause: "one", problem: "it is broken", advice: "repair it" })),
+  );
+  const ids = hostProblemKinds.map((kind) => `${kind}:h2:one`).sort();
+  t.strictSame(await world.watch(60), [ids.map((id) => `+${id}`).join(" ")]);
+  t.match(world.look()[0], { subject: "h2", message: "host h2: it is broken; repair it" });
+  world.muted.add("h2");
+  t.notMatch((await world.watch(120)).join(" "), /(^| )-/);
+  world.muted.delete("h2");
+  report([{ kind: "from-a-later-release", cause: "", problem: "", advice: "" }, null]);
+  t.match((await world.watch(120)).join(" "), ids.map((id) => `-${id}`).join(" "));
+});
+
+test("a failed release is one cause", async (t) => {
+  const world = await watched(t);
+  const paused = { rollout: { onFailure: "pause" } };
+  await world.deploy(spec("web", "leak", paused), spec("worker", "leak", paused));
+  await world.pass(30_000);
+  const problems = world.look();
+  const [cause, ...others] = problems.toSorted(
+    (a, b) => Number(b.causedBy === null) - Number(a.causedBy === null),
+  );
+  t.match(cause, { kind: "rollout-failed", causedBy: null });
+  t.ok(others.length > 0);
+  t.same([...new Set(others.map(({ causedBy }) => causedBy))], [cause.id]);
 });

@@ -37,6 +37,8 @@ export const standbyTimings = {
   stale: 60_000,
   /** A standby that is down, drained or failing gets this long to return, because a new one needs a full copy. */
   replacement: 600_000,
+  /** A host that has just booted, or whose agent restarts, fails its admission for a moment. */
+  unfit: 30_000,
   /** The replicas get this long after a failover before they count as unable to start. */
   start: 20_000,
 } as const;
@@ -182,8 +184,12 @@ export function copyObstacle(report: PoolReport, volumes: readonly Volume[], fen
     : null;
 }
 
-/** `troubledMs`: for how long the standby has been drained or has had no successful round. */
-export function* routineSteps(project: string, troubledMs: number, cluster: Cluster): Generator<RoutineStep> {
+/** `troubledMs`: for how long the standby has been drained or has had no successful round. `unfitMs`: for how long it has failed its admission. */
+export function* routineSteps(
+  project: string,
+  { troubledMs, unfitMs }: Readonly<Record<"troubledMs" | "unfitMs", number>>,
+  cluster: Cluster,
+): Generator<RoutineStep> {
   const { catalog, table } = cluster;
   const specs = latestSpecsOf(project, catalog);
   const [record, setting] = [catalog.standby(project), settingOf(specs)];
@@ -210,7 +216,7 @@ export function* routineSteps(project: string, troubledMs: number, cluster: Clus
   );
   if (standby !== null && (isUnused || isExcluded)) yield { type: "drop-standby", isUnused };
   const isNeeded = standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement;
-  if (!isUnused && (isNeeded || record.obstacle)) yield { type: "choose-standby", isNeeded };
+  if (!isUnused && (isNeeded || unfitMs >= standbyTimings.unfit)) yield { type: "choose-standby", isNeeded };
   if (!isUnused && (record.state !== "current" || troubledMs > 2 * standbyTimings.round)) return;
   const copies = all.flatMap((volume) => volume.copies.map((copy) => ({ volume, copy })));
   for (const { volume, copy } of copies)

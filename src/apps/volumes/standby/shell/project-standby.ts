@@ -65,6 +65,7 @@ export class ProjectStandby {
   /** The last check of the standby's host, and the hosts and versions that it was for. */
   #admission: { readonly key: string; readonly obstacle: string | null; readonly dueAt: number } | null =
     null;
+  #unfitSince: number | undefined;
   #recordedAt = Number.NEGATIVE_INFINITY;
 
   constructor(project: string, leader: VolumeLeader, move: Move) {
@@ -141,7 +142,10 @@ export class ProjectStandby {
     const leader = this.#leader;
     const [standby, key] = [this.#record?.standby, this.#admissionKey];
     const isDue = key !== this.#admission?.key || leader.cluster.now >= this.#admission.dueAt;
-    if (!standby || !isDue || !isSound(standby, this.#project, leader.cluster)) return watchMs;
+    const isUp = standby && isSound(standby, this.#project, leader.cluster);
+    if (!isUp || key !== this.#admission?.key || !this.#admission.obstacle) this.#unfitSince = undefined;
+    else this.#unfitSince ??= leader.cluster.now;
+    if (!isUp || !isDue) return watchMs;
     const obstacle = await obstacleToStart(this.#project, standby, leader, this.#signal);
     // A host that has just been lost has a problem of its own.
     if (obstacle === null || isSound(standby, this.#project, leader.cluster))
@@ -235,15 +239,23 @@ export class ProjectStandby {
 
   /** Does nothing if the record has changed since it was read. */
   #replace(before: StandbyRecord | undefined, next: StandbyRecord | undefined): Promise<void> {
-    return this.#leader.step(({ records }) => {
-      if (isDeepStrictEqual(records.standby(this.#project), before)) records.putStandby(this.#project, next);
+    return this.#leader.step(({ cluster, records, write }) => {
+      if (!isDeepStrictEqual(records.standby(this.#project), before)) return;
+      records.putStandby(this.#project, next);
+      if (before?.standby && next?.standby && before.standby !== next.standby)
+        write.projectEvent(
+          this.#project,
+          `${hostName(next.standby, cluster)} replaces ${hostName(before.standby, cluster)} as the standby`,
+        );
     });
   }
 
   async #maintain(): Promise<number> {
     const { cluster } = this.#leader;
     if (volumesOf(this.#project, cluster.catalog).some(({ task }) => isRunning(task))) return routineMs;
-    const steps = [...routineSteps(this.#project, cluster.now - this.#copier.observe().usableAt, cluster)];
+    const troubledMs = cluster.now - this.#copier.observe().usableAt;
+    const unfitMs = cluster.now - (this.#unfitSince ?? cluster.now);
+    const steps = [...routineSteps(this.#project, { troubledMs, unfitMs }, cluster)];
     for (const type of this.#attempts.keys())
       if (!steps.some((step) => step.type === type)) this.#attempts.delete(type);
     const step = steps.find(({ type }) => cluster.now >= (this.#attempts.get(type)?.notBefore ?? 0));
