@@ -154,11 +154,20 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     left: () => network.leave().then(given.left),
   });
   certificateMetrics(metrics.registry, certificateFiles(config));
-  const parts = { server, memory, dns, balancer, units: runtime, pass: storePass, network: network.current };
+  const parts = {
+    server,
+    images,
+    memory,
+    dns,
+    balancer,
+    units: runtime,
+    pass: storePass,
+    network: network.current,
+  };
   problems = () => hostProblems(parts, config.areUnitsRequested);
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config), config },
-    { ...parts, kv, security, backups, images, hostFault, probe: (urls) => probeServer(urls, servers) },
+    { ...parts, kv, security, backups, hostFault, probe: (urls) => probeServer(urls, servers) },
   );
 
   // The ports.

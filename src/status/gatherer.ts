@@ -37,7 +37,6 @@ type Probe = (clientUrls: readonly string[]) => Promise<boolean | null>;
 type UnitsPart = Omit<UnitsStatus, "problem"> & Pick<AgentStatus, "unavailable">;
 
 const backupProblemsMax = 5;
-const imageProblemsMax = 5;
 
 const unitsUnavailable: UnitsPart = {
   machines: [],
@@ -51,7 +50,6 @@ interface StatusModules extends HostParts {
   readonly security?: Security | null;
   readonly probe?: Probe;
   readonly hostFault?: () => string | null;
-  readonly images?: { problems(): Promise<string[]> };
   readonly backups?: { status(): Promise<{ readonly problems: readonly string[] } | null> };
 }
 
@@ -106,8 +104,6 @@ export class StatusGatherer implements StatusSource {
         problem: `port ${port} is not published on this host because another program listens on it`,
         advice: "",
       });
-    const uncopied = (await this.#modules.images?.problems()) ?? [];
-    problems.push(...uncopied.slice(0, imageProblemsMax).map(problemOfText));
     const failed = (await this.#modules.backups?.status())?.problems ?? [];
     problems.push(
       ...failed

@@ -15,9 +15,12 @@ export interface HostParts {
   readonly units: UnitsStatusSource | null;
   /** Null until it has started, which is after the API. */
   readonly network: () => NetworkModule | null;
+  readonly images?: { problems(): readonly string[] };
   readonly dns?: { readonly problem: string | null };
   readonly balancer?: { readonly report: BalancerReport | undefined };
 }
+
+const imageProblemsMax = 5;
 
 export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostProblem[] {
   const [network, memory] = [parts.network(), parts.memory?.status()];
@@ -50,8 +53,11 @@ export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostPro
           memory.indexBytes >= memory.indexBytesMax &&
           "the key index is full and writes are rejected; delete keys and compact, or raise --memory-limit",
       ],
+      ...(parts.images?.problems() ?? [])
+        .slice(0, imageProblemsMax)
+        .map((text, index): (typeof rows)[number] => ["image-uncopied", `${index + 1}`, "", text]),
     ];
   return rows.flatMap(([kind, cause, part, text]) =>
-    text ? { kind, cause, ...problemOfText(`${part}: ${text}`) } : [],
+    text ? { kind, cause, ...problemOfText(part ? `${part}: ${text}` : text) } : [],
   );
 }

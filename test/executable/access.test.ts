@@ -89,7 +89,12 @@ const routes = [
   ],
   ["A", "A", "", /^\/argosy\/v1\/credentials(\/:name(\/certificate)?)?$/],
   ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate)?$/],
-  ["AOV", "AO", "", /^\/argosy\/v1\/(rebalance|events|projects\/:name\/drills|machines\/:id\/(replicas|stop-members|drain))$/],
+  [
+    "AOV",
+    "AO",
+    "",
+    /^\/argosy\/v1\/(rebalance|events|projects\/:name\/drills|machines\/:id\/(replicas|stop-members|drain))$/,
+  ],
   ["AOVD", "AOD", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|promote|import|restore))?)?$/],

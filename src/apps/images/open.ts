@@ -32,8 +32,7 @@ export interface OpenImages {
   readonly findBackup: ExtensionPoint<FindBackup>;
   /** `chosenImages` lists the images that an operator has chosen for the tool. Hosts may fetch no other. */
   addTool(tool: Tool, chosenImages: () => readonly string[]): FetchTool;
-  /** For `agent status`. */
-  problems(): Promise<string[]>;
+  problems(): string[];
 }
 
 export function openImages(context: Context): { images: OpenImages } {
@@ -47,7 +46,11 @@ export function openImages(context: Context): { images: OpenImages } {
     findBackup: (digest) => findBackup.get()(digest),
     chosenImages: (tool) => tools.get(tool)?.() ?? [],
   };
-  const images = lazy(() => load(directory, context, serverModules));
+  let loaded: Images | undefined;
+  const images = lazy(async () => {
+    loaded = await load(directory, context, serverModules);
+    return loaded;
+  });
   const server = async (): Promise<ImageServer> => {
     if (context.server) return (await images()).server!;
     throw conflict("this host is not a server; run the command on one, or pass --credentials or --endpoint");
@@ -107,7 +110,7 @@ export function openImages(context: Context): { images: OpenImages } {
         tools.set(tool, chosenImages);
         return async (image, signal, tryOut) => (await images()).tools.fetch(tool, image, signal, tryOut);
       },
-      problems: async () => (await images.opened)?.server?.copies.problems() ?? [],
+      problems: () => loaded?.server?.copies.problems() ?? [],
       backUp: async (wanted, save) =>
         wanted.length > 0 ? (await server()).copies.backUp(wanted, save) : undefined,
     },

@@ -34,6 +34,7 @@ export const hostProblemKinds = [
   "dns-failed",
   "balancer-failed",
   "store-degraded",
+  "image-uncopied",
 ] as const;
 
 export interface HostProblem extends Problem {

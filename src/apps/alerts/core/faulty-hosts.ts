@@ -60,6 +60,7 @@ export function* reportedProblems(
         ...common,
         id: `${kind}:${name}:${cause}`,
         kind,
+        severity: kind === "image-uncopied" ? "warning" : "critical",
         message: `host ${name}: ${problemText(problem)}`,
       };
     // The host's stored fault is then that of its links.

@@ -14,7 +14,7 @@ import { loginServiceOf, routeId } from "../../spec/route.ts";
 import type { Finding } from "./findings.ts";
 
 const failingMsMin = 20_000;
-const rejectionCommand = "agent route list";
+const rejectionPrefix = "route-rejected:";
 const failuresMin = 3;
 const holdMs = { requests: 10_000, proxy: 60_000, address: 30_000 } as const;
 
@@ -58,7 +58,13 @@ export function* routeFindings(
     } as const;
     if (rejecting.has(subject)) {
       const message = `the proxy on ${rejecting.get(subject)} cannot load the route ${subject}`;
-      yield { ...common, message, command: rejectionCommand, holdMs: holdMs.proxy };
+      yield {
+        ...common,
+        id: rejectionPrefix + subject,
+        message,
+        command: "agent route list",
+        holdMs: holdMs.proxy,
+      };
       continue;
     }
     if (!shouldRun(service, cluster) || down.has(service)) continue;
@@ -84,8 +90,8 @@ export function* routeFindings(
 }
 
 /** True for a route that a proxy could not load. That ends without requests. */
-export function isRejection({ command }: Pick<Finding, "command">): boolean {
-  return command === rejectionCommand;
+export function isRejection({ id }: Pick<Finding, "id">): boolean {
+  return id.startsWith(rejectionPrefix);
 }
 
 /** The IDs of the routes that are not seen to work. Repeats count here, because one success does not end the outage of a single client. */
