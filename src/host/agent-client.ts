@@ -1,9 +1,29 @@
-/** The HTTP client for requests from one agent to another. Both the request and the response can be streams. */
+/**
+ * The HTTP client for requests from one agent to another: TLS, the agent token, timeouts, size limits and error responses. Callers
+ * translate its two errors into their own.
+ */
 import type { Agent, IncomingMessage } from "node:http";
 import { pipeline, type Readable } from "node:stream";
-import { AgentError, messageOf } from "../base/errors.ts";
+import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
+import { jsonOrNull } from "../base/json.ts";
 import { startRequest } from "./http-request.ts";
 import type { Dialing } from "./tls/dialing.ts";
+
+/** The token that an agent presents to other agents while etcd's authentication is enabled. */
+export interface PassHolder {
+  /** The Authorization header, or undefined until a token has been needed. */
+  header(): string | undefined;
+  /** Called after a 401. Resolves with true if there is a new token. */
+  renew(): Promise<boolean>;
+}
+
+export interface AgentHost {
+  readonly name: string;
+  readonly machineId: string;
+  /** Its client URL. Older releases do not report one. */
+  readonly url: string | undefined;
+  readonly tls: Dialing;
+}
 
 export interface AgentRequest {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
@@ -12,27 +32,113 @@ export interface AgentRequest {
   readonly json?: unknown;
   /** A body that is sent as it is read, in place of `json`. The response can start before it ends. */
   readonly stream?: Readable;
-  readonly authorization?: string | undefined;
   readonly tls: Dialing | undefined;
+  /** After a 401, the token is renewed and the request is sent again, unless it has a `stream`. */
+  readonly pass?: PassHolder;
   /** Aborts the request and its response. */
-  readonly signal: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
+  /** For each attempt, because a slow renewal of the token could use it up. */
+  readonly timeoutMs?: number;
+  /** The limit for the body that `callAgent` reads. */
+  readonly bytesMax?: number;
   /** Without a pool, the request has its own connection. */
   readonly pool?: Agent | undefined;
   /** Called when the request's own connection is established. Until then, nothing has been sent. */
   readonly onConnect?: () => void;
 }
 
+const defaultBytesMax = 64 * 1024;
+
 /** The connection failed or was aborted, or the response was too large. `cause` is the original error. */
 export class TransportError extends AgentError<{ code: "http.transport" }> {
   override readonly name = "TransportError";
+  /** True if the request's timeout or signal ended it. */
+  isAborted = false;
+
   constructor(cause: unknown) {
     super(messageOf(cause), { code: "http.transport" }, { cause });
   }
+
+  get reason(): string {
+    return this.isAborted ? "timed out" : (errnoOf(this.cause) ?? this.message);
+  }
 }
 
-/** Resolves when the headers of a response have arrived, whatever its status. `origin` is a URL without a path. */
-export function send(origin: string, request: AgentRequest): Promise<IncomingMessage> {
-  const { method, path, json, stream, authorization, tls, signal, pool, onConnect } = request;
+/** The response has a status other than 2xx. */
+export class StatusError extends AgentError<{ code: "http.status" }> {
+  override readonly name = "StatusError";
+  readonly status: number;
+  /** Null if it is not JSON. Not validated. */
+  readonly body: { readonly error?: { readonly code?: unknown; readonly message?: unknown } } | null;
+
+  constructor(status: number, text: string) {
+    super(`status ${status}`, { code: "http.status" });
+    this.status = status;
+    this.body = jsonOrNull(text);
+  }
+
+  get remoteMessage(): string | undefined {
+    const message = this.body?.error?.message;
+    return typeof message === "string" ? message : undefined;
+  }
+
+  /** The error code in the body, if it is a key of `known`. */
+  remoteCode<Code extends string>(known: Readonly<Record<Code, unknown>>): Code | undefined {
+    const code = this.body?.error?.code;
+    return typeof code === "string" && Object.hasOwn(known, code) ? (code as Code) : undefined;
+  }
+}
+
+/** Resolves with the body of a 2xx response. `origin` is a URL without a path. Rejects with TransportError or StatusError. */
+export function callAgent(origin: string, request: AgentRequest): Promise<string> {
+  return exchange(origin, request, (response) => readText(response, request.bytesMax));
+}
+
+/** Like `callAgent`, but resolves when the headers have arrived. The timeout does not apply to the body. */
+export function streamFromAgent(origin: string, request: AgentRequest): Promise<IncomingMessage> {
+  return exchange(origin, request, async (response) => response);
+}
+
+async function exchange<Result>(
+  origin: string,
+  request: AgentRequest,
+  read: (response: IncomingMessage) => Promise<Result>,
+): Promise<Result> {
+  const { pass, stream, timeoutMs } = request;
+  const attempt = async (authorization: string | undefined): Promise<Result> => {
+    // The timer of AbortSignal.timeout cannot be cancelled, and would wake an idle agent once more for each report.
+    const timeout = new AbortController();
+    const timer = timeoutMs === undefined ? undefined : setTimeout(() => timeout.abort(), timeoutMs).unref();
+    const signal = request.signal ? AbortSignal.any([request.signal, timeout.signal]) : timeout.signal;
+    try {
+      const response = await send(origin, { ...request, signal }, authorization);
+      const status = response.statusCode!;
+      if (status >= 200 && status < 300) return await read(response);
+      throw new StatusError(status, await readText(response).catch(() => ""));
+    } catch (error) {
+      if (error instanceof TransportError) error.isAborted = signal.aborted;
+      throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  };
+  const presented = pass?.header();
+  return attempt(presented).catch(async (error: unknown) => {
+    if (!pass || !(error instanceof StatusError) || error.status !== 401) throw error;
+    const isRenewed = await pass.renew();
+    const current = pass.header();
+    const hasNewToken = isRenewed || (current !== undefined && current !== presented);
+    if (!hasNewToken || stream) throw error;
+    return attempt(current);
+  });
+}
+
+function send(
+  origin: string,
+  request: AgentRequest,
+  authorization: string | undefined,
+): Promise<IncomingMessage> {
+  const { method, path, json, stream, tls, signal, pool, onConnect } = request;
   const headers = {
     ...(json !== undefined && { "content-type": "application/json" }),
     ...(stream && { "content-type": "application/octet-stream", "transfer-encoding": "chunked" }),
@@ -56,7 +162,10 @@ export function send(origin: string, request: AgentRequest): Promise<IncomingMes
 }
 
 /** The whole body. Rejects with TransportError. */
-export async function readText(response: IncomingMessage, bytesMax: number): Promise<string> {
+export async function readText(
+  response: IncomingMessage,
+  bytesMax: number = defaultBytesMax,
+): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   try {
@@ -69,45 +178,4 @@ export async function readText(response: IncomingMessage, bytesMax: number): Pro
     throw new TransportError(error);
   }
   return Buffer.concat(chunks).toString("utf8");
-}
-
-/** The token that an agent presents to other agents while etcd's authentication is enabled. */
-export interface PassHolder {
-  /** The Authorization header, or undefined until a token has been needed. */
-  header(): string | undefined;
-  /** Called after a 401. Resolves with true if there is a new token. */
-  renew(): Promise<boolean>;
-}
-
-/** Sends requests with the agent token. An agent obtains its token only after a 401, and concurrent requests share one renewal. */
-export class TokenClient {
-  readonly #pass: PassHolder;
-  #renewal: Promise<boolean> | null = null;
-
-  constructor(pass: PassHolder) {
-    this.#pass = pass;
-  }
-
-  /**
-   * A streamed request cannot be repeated, so it resolves with the 401 once the token is renewed. `retrySignal` replaces the request's
-   * signal for the second attempt, because a slow renewal may have used up a timeout.
-   */
-  async send(
-    origin: string,
-    request: AgentRequest,
-    retrySignal = () => request.signal,
-  ): Promise<IncomingMessage> {
-    const rejected = this.#pass.header();
-    const response = await send(origin, { ...request, authorization: rejected });
-    if (response.statusCode !== 401) return response;
-    this.#renewal ??= this.#pass.renew().finally(() => {
-      this.#renewal = null;
-    });
-    const isRenewed = await this.#renewal;
-    const authorization = this.#pass.header();
-    const hasNewToken = isRenewed || (authorization !== undefined && authorization !== rejected);
-    if (!hasNewToken || request.stream) return response;
-    response.resume();
-    return send(origin, { ...request, authorization, signal: retrySignal() });
-  }
 }

@@ -1,4 +1,4 @@
 /** For agents of a cluster without auth. */
-import type { PassHolder } from "../../src/units/shell/ports.ts";
+import type { PassHolder } from "../../src/host/agent-client.ts";
 
 export const noPass: PassHolder = { header: () => undefined, renew: async () => false };

@@ -1,7 +1,5 @@
-/** The proxy's /metrics is that of a server behind it, as in etcd. Its own metrics are at /proxy/metrics. */
-import type { IncomingMessage } from "node:http";
 import { messageOf } from "../../base/errors.ts";
-import { startRequest } from "../../host/http-request.ts";
+import { callAgent } from "../../host/agent-client.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 
 /** For each server; Prometheus waits 10 s by default. */
@@ -15,7 +13,13 @@ export function serverMetrics(endpoints: readonly string[], tls: Dialing): () =>
     const problems: string[] = [];
     for (const at of endpoints.map((_, step) => (current + step) % endpoints.length)) {
       try {
-        const text = await scrape(endpoints[at]!, tls);
+        const text = await callAgent(endpoints[at]!, {
+          method: "GET",
+          path: "/metrics",
+          tls,
+          timeoutMs,
+          bytesMax,
+        });
         current = at;
         return text;
       } catch (error) {
@@ -24,18 +28,4 @@ export function serverMetrics(endpoints: readonly string[], tls: Dialing): () =>
     }
     throw new Error(`cannot read the metrics of any server (${problems.join("; ")})`);
   };
-}
-
-async function scrape(endpoint: string, tls: Dialing): Promise<string> {
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const options = { path: "/metrics", tls, agent: false, signal: AbortSignal.timeout(timeoutMs) };
-    startRequest(endpoint, options, resolve).on("error", reject).end();
-  });
-  let text = "";
-  for await (const chunk of response.setEncoding("utf8")) {
-    text += chunk;
-    if (text.length > bytesMax) throw new Error(`the response exceeds ${bytesMax} bytes`);
-  }
-  if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
-  return text;
 }

@@ -39,6 +39,7 @@ export class StorePass {
   /** Another try is of no use before. */
   #againAt = Instant(Number.NEGATIVE_INFINITY);
   #failures = 0;
+  #renewal: Promise<boolean> | null = null;
   #written = false;
   #problem: string | null = null;
 
@@ -58,8 +59,15 @@ export class StorePass {
     return this.#written ? `${scheme}${this.#machineId} ${this.#secret}` : undefined;
   }
 
-  /** Somebody wants to know who asks: makes the pass valid. Whether it is worth another try. */
-  async renew(): Promise<boolean> {
+  /** Stores the token, and resolves with true if a rejected request is worth repeating. Concurrent calls share one attempt. */
+  renew(): Promise<boolean> {
+    this.#renewal ??= this.#store().finally(() => {
+      this.#renewal = null;
+    });
+    return this.#renewal;
+  }
+
+  async #store(): Promise<boolean> {
     const { kv, clock, logger } = this.#modules;
     const now = clock.now();
     if (now < this.#againAt) return false;

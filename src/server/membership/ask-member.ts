@@ -1,6 +1,6 @@
 /** Asks a member on its peer port who is in its cluster. */
 import type { Logger } from "../../base/ports.ts";
-import { startRequest } from "../../host/http-request.ts";
+import { callAgent, StatusError, TransportError } from "../../host/agent-client.ts";
 import { type Dialing, dialing } from "../../host/tls/dialing.ts";
 import type { PeerTls } from "../../host/tls/port-tls.ts";
 import { type ClusterView, clusterViewPath, confirmedViewPath, parseClusterView } from "./cluster-view.ts";
@@ -15,26 +15,20 @@ const viewBytesMax = 1 << 20;
  * What the member at this peer URL says, at one of the paths of cluster-view.ts; null if it is no answer of a member. Rejects if nobody
  * answers there.
  */
-export function askMember(
+export async function askMember(
   url: string,
   path: string = clusterViewPath,
   tls?: Dialing,
 ): Promise<ClusterView | null> {
-  return new Promise((resolve, reject) => {
-    const limitMs = path === confirmedViewPath ? askConfirmedMs : askMs;
-    const options = { path, tls, signal: AbortSignal.timeout(limitMs), agent: false };
-    const request = startRequest(url, options, (response) => {
-      let text = "";
-      response.setEncoding("utf8");
-      response.on("data", (chunk: string) => {
-        text += chunk;
-        if (text.length > viewBytesMax) request.destroy(new Error("response is too large"));
-      });
-      response.on("end", () => resolve(parseClusterView(text)));
-      response.on("error", reject);
-    });
-    request.on("error", reject).end();
-  });
+  const timeoutMs = path === confirmedViewPath ? askConfirmedMs : askMs;
+  try {
+    return parseClusterView(
+      await callAgent(url, { method: "GET", path, tls, timeoutMs, bytesMax: viewBytesMax }),
+    );
+  } catch (error) {
+    if (error instanceof StatusError) return null;
+    throw error instanceof TransportError ? error.cause : error;
+  }
 }
 
 /** `askMember` with this server's certificate, where its peers speak TLS. */

@@ -1,12 +1,14 @@
 /** One JSON request to another host of the cluster. */
 import type { Agent } from "node:http";
-import { errnoOf, messageOf } from "../../base/errors.ts";
-import { readText, send, TransportError } from "../../host/agent-client.ts";
+import { errnoOf } from "../../base/errors.ts";
+import { isObject, jsonOrNull } from "../../base/json.ts";
+import { callAgent, StatusError, TransportError } from "../../host/agent-client.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
-import { httpStatusOf, TrustError, type TrustErrorCode } from "../core/errors.ts";
+import { httpStatusOf, TrustError } from "../core/errors.ts";
 
 /** The largest response is a stored file of 1 MiB, in base64. */
-const responseBytesMax = 2 << 20;
+const bytesMax = 2 << 20;
+const notAServer = "it is not a server of a cluster created by agent init";
 
 export interface Call {
   readonly method: "GET" | "POST" | "DELETE";
@@ -20,24 +22,27 @@ export interface Call {
 }
 
 /** Rejects with the TrustError that the host responded with, or with `trust.unavailable`. */
-export async function callHost<Response>(
-  url: string,
-  { method, path, body, tls, timeoutMs, pool }: Call,
-): Promise<Response> {
-  const signal = AbortSignal.timeout(timeoutMs);
-  const unreachable = (cause: unknown): TrustError => {
-    const reason = signal.aborted ? `no response within ${timeoutMs / 1000} s` : reasonOf(cause);
-    return new TrustError("trust.unavailable", `cannot reach ${url} (${reason})`, cause);
-  };
+export async function callHost<Response>(url: string, { path, body, ...call }: Call): Promise<Response> {
+  const unreachable = (reason: string, cause?: unknown): TrustError =>
+    new TrustError("trust.unavailable", `cannot reach ${url} (${reason})`, cause);
   try {
-    const response = await send(url, { method, path: `/argosy/v1${path}`, json: body, tls, signal, pool });
-    const parsed = parseObject(await readText(response, responseBytesMax));
-    if (parsed === null)
-      throw unreachable(new Error("it is not a server of a cluster created by agent init"));
-    if (response.statusCode === 200) return parsed as Response;
-    throw errorOf(parsed, `${url} responded with status ${response.statusCode}`);
+    const response = jsonOrNull(
+      await callAgent(url, { ...call, path: `/argosy/v1${path}`, json: body, bytesMax }),
+    );
+    if (response === null || typeof response !== "object") throw unreachable(notAServer);
+    return response;
   } catch (error) {
-    throw error instanceof TransportError ? unreachable(error.cause) : error;
+    if (error instanceof TransportError) {
+      const reason = reasons[error.reason] ?? error.message;
+      throw unreachable(
+        error.isAborted ? `no response within ${call.timeoutMs / 1000} s` : reason,
+        error.cause,
+      );
+    }
+    if (!(error instanceof StatusError)) throw error;
+    if (!isObject(error.body)) throw unreachable(notAServer);
+    const message = error.remoteMessage ?? `${url} responded with status ${error.status}`;
+    throw new TrustError(error.remoteCode(httpStatusOf) ?? "trust.unavailable", message);
   }
 }
 
@@ -67,22 +72,3 @@ const reasons: Readonly<Record<string, string>> = {
   ENETUNREACH: "network is unreachable",
   EPROTO: "it does not speak TLS",
 };
-
-function reasonOf(cause: unknown): string {
-  return reasons[errnoOf(cause) ?? ""] ?? messageOf(cause);
-}
-
-function parseObject(text: string): object | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" ? value : null;
-  } catch {
-    return null;
-  }
-}
-
-function errorOf({ error }: { error?: { code?: unknown; message?: unknown } }, fallback: string): TrustError {
-  const code = String(error?.code);
-  const known = Object.hasOwn(httpStatusOf, code) ? (code as TrustErrorCode) : "trust.unavailable";
-  return new TrustError(known, typeof error?.message === "string" ? error.message : fallback);
-}

@@ -3,10 +3,10 @@ import { Agent } from "node:http";
 import { connect } from "node:net";
 import { urlToHttpOptions } from "node:url";
 import { AgentError, errnoOf } from "../../base/errors.ts";
-import { readText, TokenClient, TransportError } from "../../host/agent-client.ts";
+import { callAgent, type PassHolder, StatusError, TransportError } from "../../host/agent-client.ts";
 import { securePool } from "../../host/http-request.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
-import type { PassHolder, PeerHttp } from "./ports.ts";
+import type { PeerHttp } from "./ports.ts";
 
 /** Another agent did not answer, or answered with a refusal. */
 export class PeerHttpError extends AgentError<{
@@ -20,7 +20,7 @@ export class PeerHttpError extends AgentError<{
 
 type RequestOptions = Parameters<PeerHttp["request"]>[1];
 
-const answerBytesMax = 64 * 1024 * 1024;
+const bytesMax = 64 * 1024 * 1024;
 
 /** For one method. */
 class Connections {
@@ -36,28 +36,19 @@ class Connections {
 export class NodePeerHttp implements PeerHttp {
   /** A new leader holds questions back until it has reports, so these must not queue behind questions. */
   readonly #connections = { GET: new Connections(), POST: new Connections(), longPoll: new Connections(256) };
-  readonly #tls: Dialing | undefined;
-  readonly #client: TokenClient;
+  readonly #modules: { readonly pass: PassHolder; readonly tls?: Dialing };
 
   constructor(modules: { pass: PassHolder; tls?: Dialing }) {
-    this.#tls = modules.tls;
-    this.#client = new TokenClient(modules.pass);
+    this.#modules = modules;
   }
 
   async request(url: string, options: RequestOptions): Promise<unknown> {
     const { method, body, timeoutMs, atMostOnce = false } = options;
+    const { pass, tls } = this.#modules;
     const { origin, pathname, search, protocol } = new URL(url);
     const pool =
       this.#connections[options.isLongPoll ? "longPoll" : method][protocol === "https:" ? "secure" : "plain"];
-    // The timer of AbortSignal.timeout cannot be cancelled, and would wake an idle agent once more for each report.
-    let timer: NodeJS.Timeout | undefined;
-    let abort!: AbortController;
-    const newSignal = (): AbortSignal => {
-      abort = new AbortController();
-      clearTimeout(timer);
-      timer = setTimeout(() => abort.abort(), timeoutMs).unref();
-      return abort.signal;
-    };
+    const abort = new AbortController();
     let isUnsent = atMostOnce;
     const onConnect = (): void => {
       isUnsent = false;
@@ -65,33 +56,22 @@ export class NodePeerHttp implements PeerHttp {
     options.signal?.addEventListener("abort", () => {
       if (isUnsent || !atMostOnce) abort.abort();
     });
-    let status: number | null = null;
-    const failure = (problem: string, cause?: unknown): PeerHttpError =>
+    const failure = (problem: string, status: number | null, cause?: unknown): PeerHttpError =>
       new PeerHttpError(
         `${method} ${url}: ${problem}`,
         { code: "peer.failed", url, status, isUnsent },
         { cause },
       );
+    const request = { method, path: pathname + search, json: body, tls, pass, timeoutMs, bytesMax };
+    const connection = atMostOnce ? { onConnect } : { pool };
+    const signal = options.signal && abort.signal;
     try {
-      const request = {
-        method,
-        path: pathname + search,
-        json: body,
-        tls: this.#tls,
-        signal: newSignal(),
-        ...(atMostOnce ? { onConnect } : { pool }),
-      };
-      const response = await this.#client.send(origin, request, newSignal);
-      const text = await readText(response, answerBytesMax);
-      status = response.statusCode ?? 0;
-      if (status < 200 || status > 299) throw failure(`status ${status}`);
-      return JSON.parse(text);
+      return JSON.parse(await callAgent(origin, { ...request, ...connection, signal }));
     } catch (error) {
-      if (error instanceof SyntaxError) throw failure("response is not valid JSON", error);
+      if (error instanceof StatusError) throw failure(error.message, error.status);
+      if (error instanceof SyntaxError) throw failure("response is not valid JSON", 200, error);
       if (!(error instanceof TransportError)) throw error;
-      throw failure(abort.signal.aborted ? "request timed out" : error.message, error.cause);
-    } finally {
-      clearTimeout(timer);
+      throw failure(error.isAborted ? "request timed out" : error.message, null, error.cause);
     }
   }
 

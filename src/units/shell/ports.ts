@@ -2,8 +2,6 @@
 import type { JoinedHosts } from "../core/machine-table.ts";
 import type { HostIdentity } from "../core/report-validation.ts";
 
-export type { PassHolder } from "../../host/agent-client.ts";
-
 /** The host that joined with a machine ID, or null. Rejects with AgentError. */
 export type FindHost = (machineId: string) => Promise<HostIdentity | null>;
 

@@ -1,7 +1,5 @@
-/** Fetches an executable from the server that the admin uploaded it to. */
-import type { IncomingMessage } from "node:http";
 import { messageOf } from "../../base/errors.ts";
-import { send } from "../../host/agent-client.ts";
+import { streamFromAgent } from "../../host/agent-client.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 import { UpgradeError } from "../core/errors.ts";
 
@@ -16,13 +14,8 @@ export async function* download(
   const timer = setTimeout(() => done.abort(), silenceMs);
   const path = `/argosy/v1/upgrade/files/${sha256}`;
   const request = { method: "GET", path, tls, signal: AbortSignal.any([signal, done.signal]) } as const;
-  const ask = async (url: string): Promise<IncomingMessage> => {
-    const response = await send(url, request);
-    if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
-    return response;
-  };
   try {
-    const response = await Promise.any(servers.map(ask)).catch(() => {
+    const response = await Promise.any(servers.map((url) => streamFromAgent(url, request))).catch(() => {
       throw new Error("no reachable server has the file");
     });
     for await (const chunk of response) {

@@ -3,7 +3,7 @@ import { AgentError } from "../../base/errors.ts";
 import { MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
-import { readText, send } from "../../host/agent-client.ts";
+import { callAgent, StatusError } from "../../host/agent-client.ts";
 import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
 import { hostDownMs } from "../../trust/core/messages.ts";
@@ -96,12 +96,11 @@ async function forEach(
 async function call({ url, tls }: HostAddress, withinMs: number, action?: Action): Promise<Response> {
   const path = `/argosy/v1/host-upgrade${action ? `/${action}` : ""}`;
   try {
-    const signal = AbortSignal.timeout(withinMs);
-    const response = await send(url, { method: action ? "POST" : "GET", path, tls, signal });
-    const text = await readText(response, reportBytesMax);
-    if (response.statusCode === 404) return "unsupported";
+    const method = action ? "POST" : "GET";
+    const text = await callAgent(url, { method, path, tls, timeoutMs: withinMs, bytesMax: reportBytesMax });
     return parseReport(JSON.parse(text)) ?? "unreachable";
   } catch (error) {
+    if (error instanceof StatusError && error.status === 404) return "unsupported";
     if (error instanceof AgentError || error instanceof SyntaxError) return "unreachable";
     throw error;
   }

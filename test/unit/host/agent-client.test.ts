@@ -2,8 +2,9 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { PassThrough } from "node:stream";
+import { setTimeout } from "node:timers/promises";
 import { type Test, test } from "tap";
-import { readText, send, TokenClient } from "../../../src/host/agent-client.ts";
+import { callAgent, type StatusError, streamFromAgent } from "../../../src/host/agent-client.ts";
 
 const request = { method: "POST", path: "/", tls: undefined, signal: new AbortController().signal } as const;
 
@@ -17,7 +18,9 @@ async function serve(t: Test, listener: RequestListener): Promise<string> {
 test("the response streams while the request is still open", async (t) => {
   const origin = await serve(t, (incoming, response) => incoming.pipe(response).flushHeaders());
   const stream = new PassThrough();
-  const chunks = (await send(origin, { ...request, stream })).setEncoding("utf8")[Symbol.asyncIterator]();
+  const chunks = (await streamFromAgent(origin, { ...request, stream }))
+    .setEncoding("utf8")
+    [Symbol.asyncIterator]();
   for (const word of ["one", "two"]) {
     stream.write(word);
     t.equal((await chunks.next()).value, word);
@@ -31,9 +34,12 @@ test("a failing request stream and an oversized response are transport errors", 
     incoming.resume().on("end", () => response.end("12345")),
   );
   const stream = new PassThrough().destroy(new Error("disk failed"));
-  await t.rejects(send(origin, { ...request, stream }), { code: "http.transport", message: "disk failed" });
-  t.equal(await readText(await send(origin, request), 5), "12345");
-  await t.rejects(readText(await send(origin, request), 4), { code: "http.transport" });
+  await t.rejects(streamFromAgent(origin, { ...request, stream }), {
+    code: "http.transport",
+    message: "disk failed",
+  });
+  t.equal(await callAgent(origin, { ...request, bytesMax: 5 }), "12345");
+  await t.rejects(callAgent(origin, { ...request, bytesMax: 4 }), { code: "http.transport" });
 });
 
 test("a rejected stream is not sent again, and the next request has the token", async (t) => {
@@ -45,10 +51,38 @@ test("a rejected stream is not sent again, and the next request has the token", 
     token = "new";
     return true;
   };
-  const client = new TokenClient({ header: () => token, renew });
-  for (const status of [401, 200])
-    t.equal(
-      (await client.send(origin, { ...request, stream: new PassThrough().end("a") })).statusCode,
-      status,
-    );
+  const pass = { header: () => token, renew };
+  const upload = () => callAgent(origin, { ...request, pass, stream: new PassThrough().end("a") });
+  await t.rejects(upload(), { status: 401 });
+  t.equal(await upload(), "");
+});
+
+test("the attempt after a token renewal has its own timeout", async (t) => {
+  const origin = await serve(t, ({ headers }, response) =>
+    response.writeHead(headers.authorization ? 200 : 401).end("ok"),
+  );
+  const timeoutMs = 1000;
+  let token: string | undefined;
+  const renew = async (): Promise<boolean> => {
+    token = await setTimeout(timeoutMs + 1, "new");
+    return true;
+  };
+  t.equal(await callAgent(origin, { ...request, timeoutMs, pass: { header: () => token, renew } }), "ok");
+});
+
+test("the timeout of a call includes its body", async (t) => {
+  const origin = await serve(t, (_, response) => response.write("partial"));
+  await t.rejects(callAgent(origin, { ...request, timeoutMs: 50 }), { isAborted: true, reason: "timed out" });
+});
+
+test("an error response is decoded, and only known codes are accepted", async (t) => {
+  const body = JSON.stringify({ error: { code: "a.busy", message: "try again" } });
+  const origin = await serve(t, ({ url }, response) =>
+    response.writeHead(409).end(url === "/" ? body : "<html>"),
+  );
+  const error: StatusError = await callAgent(origin, request).catch((cause) => cause);
+  t.match(error, { status: 409, remoteMessage: "try again" });
+  t.equal(error.remoteCode({ "a.busy": 409 }), "a.busy");
+  t.equal(error.remoteCode({ "b.busy": 409 }), undefined);
+  await t.rejects(callAgent(origin, { ...request, path: "/other" }), { status: 409, body: null });
 });

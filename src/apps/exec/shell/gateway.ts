@@ -4,8 +4,7 @@ import type { Grant } from "../../../api/core/access.ts";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
-import type { PassHolder } from "../../../host/agent-client.ts";
-import type { Dialing } from "../../../host/tls/dialing.ts";
+import type { AgentHost, PassHolder } from "../../../host/agent-client.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { Catalog } from "../../services/core/catalog.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
@@ -15,17 +14,10 @@ import { type Target, targetOf } from "../core/target.ts";
 import { dial, type Rejection } from "./dial.ts";
 import { Link, relay } from "./link.ts";
 
-interface Host {
-  readonly name: string;
-  readonly machineId: string;
-  readonly url: string | undefined;
-  readonly tls: Dialing;
-}
-
 export interface GatewayModules {
   readonly machineId: string;
   readonly registry: () => Promise<Registry>;
-  readonly hosts: () => Promise<readonly Host[]>;
+  readonly hosts: () => Promise<readonly AgentHost[]>;
   readonly leader: Pick<LeaderAccess, "call" | "within">;
   readonly pass: PassHolder;
   readonly serveHere: (link: Link, start: Start, unit: string) => Promise<void>;
@@ -86,7 +78,7 @@ async function passOn(link: Link, start: Start, target: Target, modules: Gateway
   await new Promise((resolve) => link.onEnd(resolve));
 }
 
-async function dialHost(host: Host, unit: string, pass: PassHolder): Promise<Link> {
+async function dialHost(host: AgentHost, unit: string, pass: PassHolder): Promise<Link> {
   const failure = (problem: string): ServiceError =>
     unavailable(`${unit} is on ${host.name}, which ${problem}`);
   if (!/^https?:\/\//.test(host.url ?? "")) throw failure("advertises no http or https client URL");

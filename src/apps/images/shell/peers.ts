@@ -1,18 +1,19 @@
 /** Calls the image routes of other agents (api/host-routes.ts). */
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
-import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { messageOf } from "../../../base/errors.ts";
 import { jsonOrNull } from "../../../base/json.ts";
 import { printable } from "../../../base/printable.ts";
 import {
   type AgentRequest,
   type PassHolder,
   readText,
-  TokenClient,
+  StatusError,
+  streamFromAgent,
   TransportError,
 } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
-import { hasCode, ImageError, type ImageErrorCode, statusOfImageError } from "../core/errors.ts";
+import { hasCode, ImageError, statusOfImageError } from "../core/errors.ts";
 import type { ContentStore } from "./content-store.ts";
 import { bodyOf, type Source, stalled, stallMs } from "./transfer.ts";
 
@@ -45,29 +46,27 @@ export interface HostRequests {
   prune(_: null): Promise<unknown>;
 }
 
-const responseBytesMax = 2 ** 20;
+const bytesMax = 2 ** 20;
 const lookupMs = 30_000;
 export const queryMs = 4000;
 
 /** Methods reject with ImageError. */
 export class Peers {
-  readonly #client: TokenClient;
+  readonly #pass: PassHolder;
 
   constructor(pass: PassHolder) {
-    this.#client = new TokenClient(pass);
+    this.#pass = pass;
   }
 
   /** The result comes from another host, and is not validated. */
-  async call<Name extends keyof HostRequests>(
+  call<Name extends keyof HostRequests>(
     peer: Peer,
     operation: Name,
     argument: Parameters<HostRequests[Name]>[0],
     timeoutMs = queryMs,
   ): Promise<unknown> {
     const signal = AbortSignal.timeout(timeoutMs);
-    const path = `/argosy/v1/host-images/${operation}`;
-    const response = await this.#send(peer, { method: "POST", path, json: { argument }, signal });
-    return (await jsonOf(response))?.result;
+    return this.#post(peer, { path: `/argosy/v1/host-images/${operation}`, json: { argument }, signal });
   }
 
   /** Those of the digests that the peer stores. It leases them. */
@@ -79,13 +78,7 @@ export class Peers {
   /** Returns the revision of the tool's record. */
   async pinTool(leader: Peer, json: { tool: string; name: string }, cancel: AbortSignal): Promise<number> {
     const signal = AbortSignal.any([cancel, AbortSignal.timeout(lookupMs)]);
-    const response = await this.#send(leader, {
-      method: "POST",
-      path: "/argosy/v1/tool-images",
-      json,
-      signal,
-    });
-    return Number((await jsonOf(response))?.result) || 0;
+    return Number(await this.#post(leader, { path: "/argosy/v1/tool-images", json, signal })) || 0;
   }
 
   storedContent(peer: Peer, digest: string): Source {
@@ -138,45 +131,41 @@ export class Peers {
       throw new ImageError("images.unreachable", `${peer.name} has deleted a layer meanwhile; try again`);
   }
 
-  #source(peer: Peer, path: string): Source {
+  #source({ name, url, tls }: Peer, path: string): Source {
+    const request = { method: "GET", tls, pass: this.#pass, timeoutMs: stallMs.agent } as const;
     return async (offset, signal) => {
-      const silence = new AbortController();
-      const timer = setTimeout(() => silence.abort(), stallMs.agent);
-      const request = {
-        method: "GET",
-        path: `${path}offset=${offset}`,
-        signal: AbortSignal.any([signal, silence.signal]),
-      } as const;
       try {
-        return bodyOf(await this.#send(peer, request), peer.name, stallMs.agent);
+        const response = await streamFromAgent(url, { ...request, path: `${path}offset=${offset}`, signal });
+        return bodyOf(response, name, stallMs.agent);
       } catch (error) {
-        throw silence.signal.aborted ? stalled(peer.name) : error;
-      } finally {
-        clearTimeout(timer);
+        const isSilent = error instanceof TransportError && error.isAborted && !signal.aborted;
+        throw isSilent ? stalled(name) : imageError(name, error);
       }
     };
   }
 
-  async #send({ name, url, tls }: Peer, request: Omit<AgentRequest, "tls">): Promise<IncomingMessage> {
-    const response = await this.#client.send(url, { ...request, tls }).catch((error: unknown) => {
-      if (!(error instanceof TransportError)) throw error;
-      const reason = request.signal.aborted ? "timed out" : (errnoOf(error.cause) ?? "no response");
-      throw new ImageError("images.unreachable", `cannot reach ${name} (${reason})`);
+  /** The `result` of the response, or undefined if its body cannot be read. */
+  async #post(peer: Peer, request: Pick<AgentRequest, "path" | "json" | "signal">): Promise<unknown> {
+    const response = await this.#send(peer, { ...request, method: "POST" });
+    return jsonOrNull(await readText(response, bytesMax).catch(() => null))?.result;
+  }
+
+  #send({ name, url, tls }: Peer, request: Omit<AgentRequest, "tls">): Promise<IncomingMessage> {
+    return streamFromAgent(url, { ...request, tls, pass: this.#pass }).catch((error: unknown) => {
+      throw imageError(name, error);
     });
-    if (response.statusCode === 200 || response.statusCode === 206) return response;
-    const { code, message } = (await jsonOf(response))?.error ?? {};
-    if (typeof code === "string" && Object.hasOwn(statusOfImageError, code) && typeof message === "string")
-      throw new ImageError(code as ImageErrorCode, printable(message.slice(0, 400)));
-    const problem =
-      response.statusCode === 404
-        ? "runs a release without images; upgrade it"
-        : `responded with status ${response.statusCode}`;
-    throw new ImageError("images.unreachable", `${name} ${problem}`);
   }
 }
 
-async function jsonOf(
-  response: IncomingMessage,
-): Promise<{ result?: unknown; error?: Record<string, unknown> } | null> {
-  return readText(response, responseBytesMax).then(jsonOrNull, () => null);
+function imageError(peer: string, error: unknown): unknown {
+  if (error instanceof TransportError)
+    return new ImageError("images.unreachable", `cannot reach ${peer} (${error.reason})`);
+  if (!(error instanceof StatusError)) return error;
+  const { status, remoteMessage } = error;
+  const code = error.remoteCode(statusOfImageError);
+  if (code && remoteMessage !== undefined)
+    return new ImageError(code, printable(remoteMessage.slice(0, 400)));
+  const problem =
+    status === 404 ? "runs a release without images; upgrade it" : `responded with status ${status}`;
+  return new ImageError("images.unreachable", `${peer} ${problem}`);
 }

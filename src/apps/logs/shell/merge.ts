@@ -3,19 +3,20 @@ import { AgentError } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
+import type { AgentHost } from "../../../host/agent-client.ts";
 import { unavailable } from "../../spec/errors.ts";
 import { type HostRecord, type LogLine, type LogQuery, type LogRecord, logLimits } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers, type LogTarget } from "../core/target.ts";
 import { backlogCutWarning } from "./host-logs.ts";
-import type { Emit, LogHost } from "./ports.ts";
+import type { Emit } from "./ports.ts";
 
 export interface MergeModules {
   /** With `problem`, the list is incomplete. */
-  readonly hosts: () => Promise<{ readonly hosts: readonly LogHost[]; readonly problem: string | null }>;
+  readonly hosts: () => Promise<{ readonly hosts: readonly AgentHost[]; readonly problem: string | null }>;
   /** Rejects with AgentError, and ends when its signal is aborted. */
   readonly streamOf: (
-    host: LogHost,
+    host: AgentHost,
     query: LogQuery,
     signal: AbortSignal,
     emit: Emit<HostRecord>,
@@ -90,7 +91,7 @@ export class LogMerge {
     this.#backlogSent.resolve();
   }
 
-  async #connectAll(hosts: readonly LogHost[], queryOf: (state: HostState) => LogQuery): Promise<void> {
+  async #connectAll(hosts: readonly AgentHost[], queryOf: (state: HostState) => LogQuery): Promise<void> {
     const queue = hosts.values();
     const work = async (): Promise<void> => {
       for (const host of queue) {
@@ -111,7 +112,7 @@ export class LogMerge {
   }
 
   /** Calls `caughtUp` when the host has sent its earlier lines, or has failed. */
-  async #pump(host: LogHost, state: HostState, query: LogQuery, caughtUp: () => void): Promise<void> {
+  async #pump(host: AgentHost, state: HostState, query: LogQuery, caughtUp: () => void): Promise<void> {
     const { target, signal } = this.#request;
     const { clock } = this.#modules;
     let isLive = false;

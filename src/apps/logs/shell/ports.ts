@@ -1,5 +1,3 @@
-/** What the log routes need from the rest of the agent. */
-import type { Dialing } from "../../../host/tls/dialing.ts";
 import type { LogLine, LogQuery } from "../core/records.ts";
 import type { LogTarget } from "../core/target.ts";
 
@@ -30,14 +28,6 @@ export interface LogReader {
 }
 
 export type OpenLogReader = (target: LogTarget, since: number, system: boolean) => LogReader;
-
-export interface LogHost {
-  readonly name: string;
-  readonly machineId: string;
-  /** Its client URL. Older releases do not report one. */
-  readonly url: string | undefined;
-  readonly tls: Dialing;
-}
 
 /** Resolves when the receiver is ready for more. */
 export type Emit<Record> = (record: Record) => Promise<void>;

@@ -1,11 +1,16 @@
 /** The log stream of another host. */
 import { errnoOf, messageOf } from "../../../base/errors.ts";
-import { type PassHolder, TokenClient, TransportError } from "../../../host/agent-client.ts";
+import {
+  type AgentHost,
+  type PassHolder,
+  StatusError,
+  streamFromAgent,
+  TransportError,
+} from "../../../host/agent-client.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import {
   type HostRecord,
   isSearch,
-  jsonObjectOf,
   LineSplitter,
   type LogQuery,
   logLimits,
@@ -13,7 +18,6 @@ import {
   queryText,
   searchHeader,
 } from "../core/records.ts";
-import type { LogHost } from "./ports.ts";
 
 /** Longer than two heartbeats. */
 const silenceMs = 5000;
@@ -21,63 +25,54 @@ const tooOld = "its agent is too old to serve logs; upgrade it";
 const cannotSearch = `its agent searches only the last lines, at most ${logLimits.lines}; upgrade it`;
 
 export interface RemoteRequest {
-  readonly host: LogHost;
+  readonly host: AgentHost;
   readonly name: string;
   readonly query: LogQuery;
   readonly signal: AbortSignal;
 }
 
-export class RemoteLogs {
-  readonly #client: TokenClient;
-
-  constructor(modules: { readonly pass: PassHolder }) {
-    this.#client = new TokenClient(modules.pass);
-  }
-
-  /** Ends when the host ends the stream. Rejects with a ServiceError that says why it failed. */
-  async *records(request: RemoteRequest): AsyncGenerator<readonly HostRecord[]> {
-    const { host, name, query } = request;
-    const { url, tls, machineId } = host;
-    if (url === undefined) throw unavailable(tooOld);
-    if (!/^https?:\/\//.test(url)) throw unavailable("it advertises no http or https client URL");
-    const silence = new AbortController();
-    const signal = AbortSignal.any([request.signal, silence.signal]);
-    const expectData = (): NodeJS.Timeout => setTimeout(() => silence.abort(), silenceMs);
-    let timer = expectData();
-    try {
-      const path = `/argosy/v1/host-logs/${encodeURIComponent(name)}?${queryText(query)}&machine=${encodeURIComponent(machineId)}`;
-      const response = await this.#client.send(url, { method: "GET", path, tls, signal });
-      const splitter = new LineSplitter();
-      for await (const chunk of response.setEncoding("utf8")) {
-        if (response.statusCode !== 200) throw rejection(response.statusCode, chunk);
-        // While this agent's own client is slow, the host is not silent.
-        clearTimeout(timer);
-        yield splitter.push(chunk).flatMap((line) => {
-          const record = parseHostRecord(line) ?? [];
-          // A truncated field is a slice that would keep the whole line in memory.
-          return line.length > 1024 ? structuredClone(record) : record;
-        });
-        timer = expectData();
-      }
-      if (response.statusCode !== 200) throw rejection(response.statusCode, "");
-      if (isSearch(query) && !response.headers[searchHeader]) yield [{ warning: cannotSearch }];
-    } catch (error) {
-      if (error instanceof ServiceError) throw error;
-      const cause = error instanceof TransportError ? error.cause : error;
-      const reason = silence.signal.aborted
-        ? `no response within ${silenceMs / 1000} s`
-        : (errnoOf(cause) ?? messageOf(cause));
-      throw unavailable(`cannot reach ${url} (${reason})`);
-    } finally {
+/** Ends when the host ends the stream. Rejects with a ServiceError that says why it failed. */
+export async function* remoteRecords(
+  request: RemoteRequest,
+  pass: PassHolder,
+): AsyncGenerator<readonly HostRecord[]> {
+  const { host, name, query } = request;
+  const { url, tls, machineId } = host;
+  if (url === undefined) throw unavailable(tooOld);
+  if (!/^https?:\/\//.test(url)) throw unavailable("it advertises no http or https client URL");
+  const silence = new AbortController();
+  const signal = AbortSignal.any([request.signal, silence.signal]);
+  const expectData = (): NodeJS.Timeout => setTimeout(() => silence.abort(), silenceMs);
+  let timer = expectData();
+  try {
+    const path = `/argosy/v1/host-logs/${encodeURIComponent(name)}?${queryText(query)}&machine=${encodeURIComponent(machineId)}`;
+    const response = await streamFromAgent(url, { method: "GET", path, tls, pass, signal });
+    const splitter = new LineSplitter();
+    for await (const chunk of response.setEncoding("utf8")) {
+      // While this agent's own client is slow, the host is not silent.
       clearTimeout(timer);
+      yield splitter.push(chunk).flatMap((line) => {
+        const record = parseHostRecord(line) ?? [];
+        // A truncated field is a slice that would keep the whole line in memory.
+        return line.length > 1024 ? structuredClone(record) : record;
+      });
+      timer = expectData();
     }
+    if (isSearch(query) && !response.headers[searchHeader]) yield [{ warning: cannotSearch }];
+  } catch (error) {
+    if (error instanceof ServiceError) throw error;
+    if (error instanceof StatusError) throw rejection(error);
+    const cause = error instanceof TransportError ? error.cause : error;
+    const reason = silence.signal.aborted
+      ? `no response within ${silenceMs / 1000} s`
+      : (errnoOf(cause) ?? messageOf(cause));
+    throw unavailable(`cannot reach ${url} (${reason})`);
+  } finally {
+    clearTimeout(timer);
   }
 }
 
-function rejection(status: number | undefined, body: string): ServiceError {
-  const { code, message } = (jsonObjectOf(body).error ?? {}) as { code?: unknown; message?: unknown };
-  if (status === 404 && code !== "services.not-found") return unavailable(tooOld);
-  return unavailable(
-    typeof message === "string" ? message.slice(0, 512) : `it responded with status ${status}`,
-  );
+function rejection({ status, body, remoteMessage }: StatusError): ServiceError {
+  if (status === 404 && body?.error?.code !== "services.not-found") return unavailable(tooOld);
+  return unavailable(remoteMessage?.slice(0, 512) ?? `it responded with status ${status}`);
 }

@@ -1,16 +1,17 @@
 /** Searches a period of the logs. Each host filters its own, and reads on only as fast as the client does. */
 import { AgentError } from "../../../base/errors.ts";
+import type { AgentHost } from "../../../host/agent-client.ts";
 import { type HostRecord, type LogLine, type LogQuery, type LogRecord, matcherOf } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers } from "../core/target.ts";
 import { mergeByTime } from "./by-time.ts";
 import { backlogCutWarning } from "./host-logs.ts";
 import type { MergeModules, MergeRequest } from "./merge.ts";
-import type { LogHost, OpenLogReader } from "./ports.ts";
+import type { OpenLogReader } from "./ports.ts";
 
 export interface SearchModules extends Pick<MergeModules, "hosts"> {
   /** Rejects with AgentError. */
-  readonly recordsOf: (host: LogHost) => AsyncIterable<readonly HostRecord[]>;
+  readonly recordsOf: (host: AgentHost) => AsyncIterable<readonly HostRecord[]>;
 }
 
 /** Of one host. The lines that it did send may still be of use. */
@@ -38,7 +39,7 @@ export async function* searchCluster(
 ): AsyncGenerator<readonly LogRecord[]> {
   const known = await hosts();
   const warnings = known.problem === null ? [] : [{ warning: known.problem }];
-  async function* linesOf(host: LogHost): AsyncGenerator<(LogLine & { host: string })[]> {
+  async function* linesOf(host: AgentHost): AsyncGenerator<(LogLine & { host: string })[]> {
     let [warned, isComplete] = [0, false];
     try {
       for await (const records of recordsOf(host)) {

@@ -4,7 +4,7 @@ import { setMaxListeners } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
 import type { Grant } from "../../../api/core/access.ts";
 import { repeat } from "../../../base/repeat.ts";
-import type { PassHolder } from "../../../units/shell/ports.ts";
+import type { AgentHost, PassHolder } from "../../../host/agent-client.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { grantKey, isWithinShare, visibleServices } from "../../spec/grant.ts";
 import { ingressUnits } from "../../spec/ingress.ts";
@@ -14,8 +14,8 @@ import { isSearch, type LogQuery, logLimits, parseLogQuery } from "../core/recor
 import { candidatesOf, type LogTarget } from "../core/target.ts";
 import { type HostLogsModules, streamHostLogs } from "./host-logs.ts";
 import { LogMerge, type MergeModules } from "./merge.ts";
-import type { Emit, LogHost } from "./ports.ts";
-import { RemoteLogs } from "./remote-logs.ts";
+import type { Emit } from "./ports.ts";
+import { remoteRecords } from "./remote-logs.ts";
 import { searchCluster, searchHost } from "./search.ts";
 
 export interface LogStreamsModules extends HostLogsModules, Pick<MergeModules, "hosts"> {
@@ -36,33 +36,33 @@ const heartbeatMs = 2000;
 export class LogStreams {
   readonly #machineId: string;
   readonly #modules: LogStreamsModules;
-  readonly #remote: RemoteLogs;
+  readonly #pass: PassHolder;
   /** The holder of each open stream. */
   readonly #open: Record<"cluster" | "host", (string | undefined)[]> = { cluster: [], host: [] };
 
   constructor(options: { readonly machineId: string }, modules: LogStreamsModules) {
     this.#machineId = options.machineId;
     this.#modules = modules;
-    this.#remote = new RemoteLogs(modules);
+    this.#pass = modules.pass;
   }
 
   async ofCluster(typed: string, given: Query, grant?: Grant): Promise<Readable> {
     const holder = grant && grantKey(grant);
     const { name, target, ...found } = await this.#find(typed, grant);
     const query = { ...parseLogQuery(given), ...found, holder };
-    const isOwn = ({ machineId }: LogHost): boolean => machineId === this.#machineId;
+    const isOwn = ({ machineId }: AgentHost): boolean => machineId === this.#machineId;
     const streamOf: MergeModules["streamOf"] = async (host, own, signal, emit) => {
       if (isOwn(host)) return streamHostLogs({ target, query: own, signal }, emit, this.#modules);
-      for await (const records of this.#remote.records({ host, name, query: own, signal }))
+      for await (const records of remoteRecords({ host, name, query: own, signal }, this.#pass))
         for (const record of records) await emit(record);
     };
     return this.#serve("cluster", holder, async (emit, signal) => {
       const request = { target, query, signal };
       if (!isSearch(query)) return new LogMerge(request, emit, { ...this.#modules, streamOf }).run();
-      const recordsOf = (host: LogHost) =>
+      const recordsOf = (host: AgentHost) =>
         isOwn(host)
           ? searchHost(request, this.#modules.openReader)
-          : this.#remote.records({ ...request, host, name });
+          : remoteRecords({ ...request, host, name }, this.#pass);
       await emitAll(searchCluster(request, { ...this.#modules, recordsOf }), emit, signal);
     });
   }

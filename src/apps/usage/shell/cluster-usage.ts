@@ -2,8 +2,13 @@
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
-import { type PassHolder, readText, TokenClient, TransportError } from "../../../host/agent-client.ts";
-import type { LogHost } from "../../logs/shell/ports.ts";
+import {
+  type AgentHost,
+  callAgent,
+  type PassHolder,
+  StatusError,
+  TransportError,
+} from "../../../host/agent-client.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type HostResponse, readHostReport, usageOf } from "../core/cluster.ts";
@@ -22,7 +27,7 @@ export interface ClusterUsageModules {
   readonly machineId: string;
   readonly own: HostUsageSource;
   /** Rejects with AgentError. */
-  readonly hosts: () => Promise<readonly LogHost[]>;
+  readonly hosts: () => Promise<readonly AgentHost[]>;
   readonly catalog: () => Catalog;
   readonly pass: PassHolder;
   readonly clock: Clock;
@@ -30,17 +35,15 @@ export interface ClusterUsageModules {
 
 const requestsMax = 64;
 const timeoutMs = { host: 3000, all: 8000 } as const;
-const responseBytesMax = 2 << 20;
+const bytesMax = 2 << 20;
 const tooOld = "its agent is too old to report usage; upgrade it";
 
 export class ClusterUsage {
   readonly #modules: ClusterUsageModules;
-  readonly #client: TokenClient;
   readonly #gathering = new SharedRun(() => this.#gather());
 
   constructor(modules: ClusterUsageModules) {
     this.#modules = modules;
-    this.#client = new TokenClient(modules.pass);
   }
 
   current(): Promise<Usage> {
@@ -84,7 +87,7 @@ export class ClusterUsage {
   }
 
   async #ask<Value>(
-    hosts: readonly LogHost[],
+    hosts: readonly AgentHost[],
     call: { path: string; query: object; locally(): Promise<unknown>; read(json: unknown): Value },
   ): Promise<{ responses: HostResponse<Value>[]; unreachable: UnreachableHost[] }> {
     const responses: HostResponse<Value>[] = [];
@@ -110,30 +113,31 @@ export class ClusterUsage {
   }
 
   async #get(
-    { url, tls }: LogHost,
+    { url, tls }: AgentHost,
     path: string,
     deadline: AbortSignal,
   ): Promise<{ json: unknown } | { problem: string }> {
     if (url === undefined) return { problem: tooOld };
     if (!/^https?:\/\//.test(url)) return { problem: "it advertises no http or https client URL" };
-    const timeout = AbortSignal.timeout(timeoutMs.host);
-    const signal = AbortSignal.any([deadline, timeout]);
+    const request = { method: "GET", path, tls, pass: this.#modules.pass, bytesMax } as const;
     try {
-      const response = await this.#client.send(url, { method: "GET", path, tls, signal });
-      const text = await readText(response, responseBytesMax);
-      if (response.statusCode === 200) return { json: JSON.parse(text) };
-      // A worker rejects a route that it does not know before it looks for a handler.
-      if (response.statusCode === 404 || response.statusCode === 403) return { problem: tooOld };
-      if (response.statusCode === 400)
-        return { problem: "its agent keeps only a day of history; upgrade it" };
-      if (response.statusCode === 409) return { problem: `another host responds at ${url}` };
-      return { problem: `it responded with status ${response.statusCode}` };
-    } catch (error) {
-      const cause = error instanceof TransportError ? error.cause : error;
-      const isLate = timeout.aborted || deadline.aborted;
       return {
-        problem: `cannot reach ${url} (${isLate ? "no response in time" : (errnoOf(cause) ?? messageOf(cause).slice(0, 200))})`,
+        json: JSON.parse(await callAgent(url, { ...request, timeoutMs: timeoutMs.host, signal: deadline })),
       };
+    } catch (error) {
+      return { problem: problemOf(url, error) };
     }
   }
+}
+
+function problemOf(url: string, error: unknown): string {
+  if (error instanceof TransportError)
+    return `cannot reach ${url} (${error.isAborted ? "no response in time" : error.reason.slice(0, 200)})`;
+  if (!(error instanceof StatusError))
+    return `cannot reach ${url} (${errnoOf(error) ?? messageOf(error).slice(0, 200)})`;
+  // A worker rejects a route that it does not know before it looks for a handler.
+  if (error.status === 404 || error.status === 403) return tooOld;
+  if (error.status === 400) return "its agent keeps only a day of history; upgrade it";
+  if (error.status === 409) return `another host responds at ${url}`;
+  return `it responded with status ${error.status}`;
 }

@@ -1,10 +1,14 @@
 /** Runs volume commands on the leader, whichever agent received them. The leader's side is loaded with the first volume. */
 
-import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { messageOf } from "../../../base/errors.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { type AgentRequest, type PassHolder, readText, TokenClient } from "../../../host/agent-client.ts";
+import {
+  type AgentRequest,
+  type PassHolder,
+  StatusError,
+  streamFromAgent,
+} from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
@@ -14,7 +18,7 @@ import { recordKeys } from "../../services/core/records.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
-import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, statusOfServiceError, unavailable } from "../../spec/errors.ts";
 import { handoverMs } from "../../spec/standby.ts";
 import { type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";
@@ -30,7 +34,6 @@ export interface VolumeAccessModules {
 }
 
 const handoverPollMs = 250;
-const errorBytesMax = 4096;
 const statePrefix = recordKeys.state("");
 
 export function leadVolumes(
@@ -110,17 +113,10 @@ export class VolumeAccess {
   ): Promise<Readable> {
     const { services, pass, tls, signal } = this.#modules;
     const { leader, clock } = services.modules;
-    const remotely = async (url: string): Promise<Readable> => {
-      const response = await new TokenClient(pass)
-        .send(new URL(url).origin, { ...request, tls, signal })
-        .catch((error: unknown) => {
-          throw unavailable(
-            `the connection to the leader failed (${messageOf(error)}); see agent volume list`,
-          );
-        });
-      if (response.statusCode! >= 300) throw await errorOf(response);
-      return response;
-    };
+    const remotely = (url: string): Promise<Readable> =>
+      streamFromAgent(new URL(url).origin, { ...request, tls, pass, signal }).catch((error: unknown) => {
+        throw leaderError(error);
+      });
     const stream = await callLeader(leader, {
       locally: async () => {
         const operations = await this.leader.local();
@@ -140,13 +136,10 @@ export class VolumeAccess {
   }
 }
 
-async function errorOf(response: IncomingMessage): Promise<ServiceError> {
-  const body = await readText(response, errorBytesMax)
-    .then(JSON.parse)
-    .catch(() => null);
-  const { code, message } = (body?.error ?? {}) as { code?: ServiceErrorCode; message?: unknown };
-  if (code && Object.hasOwn(statusOfServiceError, code)) return new ServiceError(code, `${message}`);
-  return unavailable(
-    `the leader responded with status ${response.statusCode}; upgrade all servers, or try again`,
-  );
+function leaderError(error: unknown): ServiceError {
+  if (!(error instanceof StatusError))
+    return unavailable(`the connection to the leader failed (${messageOf(error)}); see agent volume list`);
+  const code = error.remoteCode(statusOfServiceError);
+  if (code) return new ServiceError(code, `${error.remoteMessage}`);
+  return unavailable(`the leader responded with status ${error.status}; upgrade all servers, or try again`);
 }

@@ -1,23 +1,20 @@
 /** Calls the long-running internal routes of other agents. The serving side is host/respond.ts. */
 import type { IncomingMessage } from "node:http";
 import { addAbortSignal } from "node:stream";
-import { errnoOf } from "../../../base/errors.ts";
 import { printable } from "../../../base/printable.ts";
-import { type PassHolder, readText, TokenClient, TransportError } from "../../../host/agent-client.ts";
-import type { Dialing } from "../../../host/tls/dialing.ts";
+import {
+  type AgentHost,
+  type PassHolder,
+  StatusError,
+  streamFromAgent,
+  TransportError,
+} from "../../../host/agent-client.ts";
 import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
 import { defaultTiming, FrameWriter, malformed, readFrames, type Timing } from "../host/frames.ts";
 import type { Call } from "../host/respond.ts";
 
-export interface CalledHost {
-  readonly name: string;
-  readonly machineId: string;
-  readonly url: string | undefined;
-  readonly tls: Dialing;
-}
-
 export interface HostCallsModules {
-  readonly hosts: () => Promise<readonly CalledHost[]>;
+  readonly hosts: () => Promise<readonly AgentHost[]>;
   /** Names a machine that `hosts` lacks. */
   readonly nameOf?: (machine: string) => string;
   readonly pass: PassHolder;
@@ -25,19 +22,18 @@ export interface HostCallsModules {
 }
 
 const messageLengthMax = 500;
-const errorBytesMax = 64 * 1024;
 const tooOld = "its agent is too old for this operation; upgrade it";
 
 export class HostCalls {
   readonly #hosts: HostCallsModules["hosts"];
   readonly #nameOf: (machine: string) => string;
-  readonly #client: TokenClient;
+  readonly #pass: PassHolder;
   readonly #timing: Timing;
 
   constructor({ hosts, nameOf = (machine) => machine, pass, timing = defaultTiming }: HostCallsModules) {
     this.#hosts = hosts;
     this.#nameOf = nameOf;
-    this.#client = new TokenClient(pass);
+    this.#pass = pass;
     this.#timing = timing;
   }
 
@@ -84,31 +80,31 @@ export class HostCalls {
 
   /** No input is read before the host has accepted the request, so it can be repeated with a new token. */
   async #connect(
-    { url, tls }: CalledHost,
+    { url, tls }: AgentHost,
     { path, json, hasInput, signal }: { path: string; json: unknown; hasInput: boolean; signal: AbortSignal },
   ): Promise<{ response: IncomingMessage; upload: FrameWriter | null }> {
     if (url === undefined) throw unavailable(tooOld);
     if (!/^https?:\/\//.test(url)) throw unavailable("it advertises no http or https client URL");
-    const silence = new AbortController();
-    const timer = setTimeout(() => silence.abort(), this.#timing.silenceMs);
-    try {
-      for (let attempt = 1; ; attempt++) {
-        const upload = hasInput ? new FrameWriter(this.#timing) : null;
-        const either = AbortSignal.any([signal, silence.signal]);
-        if (upload) addAbortSignal(either, upload.stream);
-        const body = upload ? { stream: upload.stream } : { json };
-        const response = await this.#client.send(url, { method: "POST", path, ...body, tls, signal: either });
-        if (response.statusCode === 200) return { response, upload };
-        const text = await readText(response, errorBytesMax).catch(() => "");
+    const request = {
+      method: "POST",
+      path,
+      tls,
+      pass: this.#pass,
+      timeoutMs: this.#timing.silenceMs,
+      signal,
+    } as const;
+    for (let attempt = 1; ; attempt++) {
+      const upload = hasInput ? new FrameWriter(this.#timing) : null;
+      const body = upload ? { stream: addAbortSignal(signal, upload.stream) } : { json };
+      try {
+        return { response: await streamFromAgent(url, { ...request, ...body }), upload };
+      } catch (error) {
         upload?.stream.destroy();
-        if (response.statusCode !== 401 || attempt > 1) throw rejection(response.statusCode, text);
+        if (error instanceof TransportError)
+          throw unavailable(`cannot reach ${url} (${error.reason}); check the host with agent status`);
+        if (!(error instanceof StatusError)) throw error;
+        if (error.status !== 401 || attempt > 1) throw rejection(error);
       }
-    } catch (error) {
-      if (!(error instanceof TransportError)) throw error;
-      const reason = silence.signal.aborted ? "timed out" : (errnoOf(error.cause) ?? error.message);
-      throw unavailable(`cannot reach ${url} (${reason}); check the host with agent status`);
-    } finally {
-      clearTimeout(timer);
     }
   }
 }
@@ -135,11 +131,7 @@ function remoteError(value: unknown): ServiceError {
   );
 }
 
-function rejection(status: number | undefined, text: string): ServiceError {
+function rejection({ status, body }: StatusError): ServiceError {
   if (status === 404) return unavailable(tooOld);
-  try {
-    return remoteError(JSON.parse(text).error);
-  } catch {
-    return unavailable(`it responded with status ${status}`);
-  }
+  return body === null ? unavailable(`it responded with status ${status}`) : remoteError(body.error);
 }

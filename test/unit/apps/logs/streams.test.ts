@@ -16,11 +16,11 @@ import {
 import { Tail } from "../../../../src/apps/logs/core/tail.ts";
 import { candidatesOf } from "../../../../src/apps/logs/core/target.ts";
 import { logRoutes } from "../../../../src/apps/logs/routes.ts";
-import type { LogHost } from "../../../../src/apps/logs/shell/ports.ts";
 import { LogStreams } from "../../../../src/apps/logs/shell/streams.ts";
 import type { Clock } from "../../../../src/base/ports.ts";
 import { Arguments } from "../../../../src/cli/command.ts";
 import { queryOf } from "../../../../src/cli/logs/handler.ts";
+import type { AgentHost } from "../../../../src/host/agent-client.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { until } from "../../../support/until.ts";
 
@@ -32,12 +32,12 @@ const fastClock = {
 } as unknown as Clock;
 
 const line = (time: number, unit = "web@1.service"): LogLine => ({ time, unit, text: `${time}` });
-const hostAt = (name: string, url?: string): LogHost => ({ name, machineId: name, url, tls: () => ({}) });
+const hostAt = (name: string, url?: string): AgentHost => ({ name, machineId: name, url, tls: () => ({}) });
 
 async function startAgent(
   t: Test,
   name: string,
-  hosts: readonly LogHost[],
+  hosts: readonly AgentHost[],
   log: LogLine[],
   clock = fastClock,
 ) {
@@ -95,7 +95,7 @@ function summary(body: string): string[] {
 }
 
 test("hosts are merged by time, and a failing host gives a warning", async (t) => {
-  const hosts: LogHost[] = [];
+  const hosts: AgentHost[] = [];
   const a = await startAgent(t, "a", hosts, [line(1), line(4)]);
   const b = await startAgent(t, "b", hosts, [line(2), line(3), line(5), line(6, "ssh.service")]);
   const down = await startAgent(t, "down", hosts, []);
@@ -112,7 +112,7 @@ test("hosts are merged by time, and a failing host gives a warning", async (t) =
 });
 
 test("a search merges any number of lines, and waits for its client", async (t) => {
-  const hosts: LogHost[] = [];
+  const hosts: AgentHost[] = [];
   const long = (first) => Array.from({ length: 60_000 }, (_, index) => line(first + 2 * index));
   const a = await startAgent(t, "a", hosts, long(0), systemClock);
   const b = await startAgent(t, "b", hosts, [...long(1), line(2e5, "ssh.service")], systemClock);
@@ -132,7 +132,7 @@ test("a search merges any number of lines, and waits for its client", async (t) 
 });
 
 test("a removed service has its logs, within a deployer's projects", async (t) => {
-  const hosts: LogHost[] = [];
+  const hosts: AgentHost[] = [];
   const a = await startAgent(t, "a", hosts, []);
   hosts.push(a.host, (await startAgent(t, "b", hosts, [line(1, "old.shop@1.service")])).host);
   for (const name of ["old", "old.shop@1", "project:shop"])
@@ -143,7 +143,7 @@ test("a removed service has its logs, within a deployer's projects", async (t) =
 });
 
 test("following finds new hosts, and warns once about a lost one", async (t) => {
-  const hosts: LogHost[] = [];
+  const hosts: AgentHost[] = [];
   const log = [line(1)];
   const a = await startAgent(t, "a", hosts, log);
   hosts.push(a.host);
@@ -221,7 +221,7 @@ test("names, records and flags", async (t) => {
 });
 
 test("a host that sends more than a request may return is cut off", async (t) => {
-  const hosts: LogHost[] = [];
+  const hosts: AgentHost[] = [];
   const flood = Array.from({ length: 3 * logLimits.lines }, () => line(1));
   // With the fast clock, b would have only two seconds to send them.
   const a = await startAgent(t, "a", hosts, [line(2)], systemClock);

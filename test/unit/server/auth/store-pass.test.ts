@@ -38,6 +38,11 @@ test("nothing is written before somebody asks, and then only a digest", async (t
   t.notOk(await pass.renew(), "it would be refused again for the same reason");
 });
 
+test("concurrent renewals share one attempt", async (t) => {
+  const pass = world().passOf("m1");
+  t.same(await Promise.all([pass.renew(), pass.renew()]), [true, true]);
+});
+
 test("a pass is good for its machine, until that has another", async (t) => {
   const { clock, passOf, check } = world();
   const [former, other] = [passOf("m1"), passOf("m2")];

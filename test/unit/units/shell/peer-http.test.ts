@@ -1,7 +1,6 @@
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "tap";
-import { TokenClient } from "../../../../src/host/agent-client.ts";
 import { NodePeerHttp } from "../../../../src/units/shell/peer-http.ts";
 import { noPass } from "../../../support/no-pass.ts";
 import { until } from "../../../support/until.ts";
@@ -87,27 +86,6 @@ test("reports do not wait for questions that the other agent holds back until it
   await until(() => held.length >= questions.length);
   t.same(await http.request(url, { method: "POST", timeoutMs: 60_000, body: {} }), {});
   t.same(await Promise.all(questions), [{}, {}, {}, {}]);
-});
-
-test("the attempt after a token renewal has its own timeout", async (t) => {
-  const server = createServer((request, response) => {
-    response.statusCode = request.headers.authorization ? 200 : 401;
-    response.end("{}");
-  });
-  await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
-  t.teardown(() => void server.close());
-  const first = new AbortController();
-  let token: string | undefined;
-  const renew = async (): Promise<boolean> => {
-    first.abort();
-    token = "good";
-    return true;
-  };
-  const client = new TokenClient({ header: () => token, renew });
-  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const request = { method: "GET", path: "/", tls: undefined, signal: first.signal } as const;
-  const response = await client.send(origin, request, () => new AbortController().signal);
-  t.equal(response.resume().statusCode, 200);
 });
 
 test("a request counts as unsent only until its connection is established", async (t) => {
