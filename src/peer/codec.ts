@@ -7,7 +7,7 @@ import { Index, MemberId, Term } from "../base/ids.ts";
 import { Entries } from "../raft/entries.ts";
 import type { Message, Proposal } from "../raft/message.ts";
 import { ByteReader, ByteReaderError } from "../storage/codec/byte-reader.ts";
-import { ByteWriter } from "../storage/codec/byte-writer.ts";
+import type { ByteWriter } from "../storage/codec/byte-writer.ts";
 import { readSnapshotMeta, writeSnapshotMeta } from "../storage/codec/raft-values.ts";
 import { PeerCodecError } from "./errors.ts";
 
@@ -88,12 +88,6 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
     default:
       assertNever(message);
   }
-}
-
-export function encodeMessage(message: Message): Buffer {
-  const writer = new ByteWriter(messageBytes(message));
-  writeMessage(writer, message);
-  return writer.view();
 }
 
 /** Throws PeerCodecError, and nothing else, for bytes that are not one message. The entries of an append stay in `bytes`. */

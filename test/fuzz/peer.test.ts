@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createConnection } from "node:net";
 import { test } from "tap";
 import { ClusterId, Index, MemberId, Term } from "../../src/base/ids.ts";
-import { decodeMessage, encodeMessage } from "../../src/peer/codec.ts";
+import { decodeMessage } from "../../src/peer/codec.ts";
 import { PeerCodecError } from "../../src/peer/errors.ts";
 import { encodeFrame, FrameSplitter, frameTypes } from "../../src/peer/frame.ts";
 import { decodeHello, encodeHello } from "../../src/peer/handshake.ts";
@@ -14,6 +14,7 @@ import { decodeOffer, decodePiece, encodeOffer, encodePiece } from "../../src/pe
 import { Entries } from "../../src/raft/entries.ts";
 import type { Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
+import { encodeMessage } from "../support/peer-message.ts";
 import type { SeededRandom } from "../support/random.ts";
 import { until } from "../support/until.ts";
 import { clusterId, introduce, startMember } from "../unit/peer/support.ts";

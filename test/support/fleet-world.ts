@@ -8,10 +8,11 @@ import { join as joinPath } from "node:path";
 import { silent } from "../../src/base/ports.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { NodePeerHttp } from "../../src/units/shell/peer-http.ts";
-import { startUnits, type UnitsModule } from "../../src/units/shell/units.ts";
+import type { UnitsModule } from "../../src/units/shell/units.ts";
 import { startCluster, type TestCluster } from "./agents.ts";
 import { FakeUnitHost } from "./fake-unit-host.ts";
 import { noPass } from "./no-pass.ts";
+import { startUnits } from "./start-units.ts";
 import { until } from "./until.ts";
 
 export interface FleetMachine {

@@ -15,11 +15,12 @@ import type { LostMode } from "../../src/units/core/state.ts";
 import type { UnitOption } from "../../src/units/core/unit-file.ts";
 import type { LeaderLocator, PeerHttp } from "../../src/units/shell/ports.ts";
 import { RegistryView } from "../../src/units/shell/registry-view.ts";
-import { startUnits, type UnitsModule } from "../../src/units/shell/units.ts";
+import type { UnitsModule } from "../../src/units/shell/units.ts";
 import { askEngine } from "./ask-engine.ts";
 import { FakeUnitHost } from "./fake-unit-host.ts";
 import { MemoryKv } from "./memory-kv.ts";
 import type { SeededRandom } from "./random.ts";
+import { startUnits } from "./start-units.ts";
 import { HostClock, ProcessClock, rest, VirtualClock } from "./virtual-clock.ts";
 
 export interface UnitsWorldOptions {

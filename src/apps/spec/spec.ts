@@ -307,7 +307,6 @@ const service = object(
 export type ServiceSpec = ValueOf<typeof service>;
 export type ContainerSpec = ValueOf<typeof container>;
 export type HealthCheck = ValueOf<typeof health>;
-export type ImageHealth = ValueOf<typeof imageHealth>;
 export type HealthProbe = ValueOf<typeof probe>;
 export type RolloutPolicy = ValueOf<typeof rollout>;
 export type VolumeSpec = ValueOf<typeof volume>;

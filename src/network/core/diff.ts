@@ -4,7 +4,7 @@
  * missing: a route goes last, when the entries that it leads to are there (flannel.md 4.1). Applied to the actual state
  * the changes give the desired one; on equal states the list is empty, which ends every repair.
  */
-import { finish, type Steps } from "../../base/steps.ts";
+import type { Steps } from "../../base/steps.ts";
 import { isWithin } from "./address.ts";
 import { entryLists, rulesOf } from "./entries.ts";
 import type {
@@ -22,12 +22,7 @@ import type {
 /** Entries compared in between two pauses: half a millisecond's work. */
 const entriesPerStep = 500;
 
-/** The changes that make `desired` of `actual`. */
-export function diff(actual: ActualState, desired: KernelState): Change[] {
-  return finish(diffSteps(actual, desired));
-}
-
-/** The same with pauses. */
+/** The changes that turn `actual` into `desired`, computed with pauses. */
 export function* diffSteps(actual: ActualState, desired: KernelState): Steps<Change[]> {
   const removals: Change[] = [];
   const creations: Change[] = [];

@@ -91,10 +91,6 @@ export class DiskSpace {
     this.#logger = modules.logger;
   }
 
-  get reserveBytes(): number {
-    return this.#reserveBytes;
-  }
-
   /** The log, or the installation of a snapshot, waits in `full`. */
   get isBlocking(): boolean {
     return this.#blockedWriters > 0;

@@ -25,11 +25,6 @@ const depthMax = 32;
 /** Bytes of the file from `offset`; fewer than `length` at its end. */
 export type FileBytes = (offset: number, length: number) => Buffer;
 
-/** A file that is wholly in memory. */
-export function bytesOf(file: Buffer): FileBytes {
-  return (offset, length) => file.subarray(offset, offset + length);
-}
-
 export class BboltFile {
   readonly #bytes: FileBytes;
   readonly #pageSize: number;

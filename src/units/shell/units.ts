@@ -84,18 +84,6 @@ const leaderLookMs = 250;
 /** Time between attempts to open a lost driver again. */
 const reopenMs = 500;
 
-/** Starts the module. Rejects if the driver cannot say what runs on this host; then everything is closed again. */
-export async function startUnits(options: UnitsOptions, modules: UnitsModules): Promise<UnitsModule> {
-  const units = new UnitsModule(options, modules);
-  try {
-    await units.start();
-    return units;
-  } catch (error) {
-    await units.close();
-    throw error;
-  }
-}
-
 export class UnitsModule implements UnitsService {
   #options: UnitsOptions;
   readonly #modules: UnitsModules;

@@ -6,11 +6,12 @@
 import type { CancelSignal } from "../../../src/base/cancel.ts";
 import { Instant, type MemberId } from "../../../src/base/ids.ts";
 import type { Timer } from "../../../src/base/ports.ts";
-import { decodeMessage, encodeMessage } from "../../../src/peer/codec.ts";
+import { decodeMessage } from "../../../src/peer/codec.ts";
 import { PeerError } from "../../../src/peer/errors.ts";
 import { type SnapshotDelivery, type SnapshotSource, stallMs } from "../../../src/peer/snapshot-offer.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import type { PeerNetwork, PeerNetworkHandlers } from "../../../src/server/server-parts.ts";
+import { encodeMessage } from "../../support/peer-message.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import type { SimProcess, Turns } from "./turns.ts";
 

@@ -1,11 +1,12 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { Index, MemberId, Term } from "../../../src/base/ids.ts";
-import { decodeMessage, encodeMessage, messageBytes } from "../../../src/peer/codec.ts";
+import { decodeMessage, messageBytes } from "../../../src/peer/codec.ts";
 import { PeerCodecError } from "../../../src/peer/errors.ts";
 import { encodeFrame, FrameSplitter, frameTypes } from "../../../src/peer/frame.ts";
 import { Entries } from "../../../src/raft/entries.ts";
 import type { Message } from "../../../src/raft/message.ts";
+import { encodeMessage } from "../../support/peer-message.ts";
 
 /** Records with the ordinary prototype, to be compared with decoded objects. */
 const record = <Value extends object>(

@@ -3,9 +3,9 @@ import { test } from "tap";
 import { finish } from "../../../../src/base/steps.ts";
 import { describeChange } from "../../../../src/network/core/describe.ts";
 import { Desired } from "../../../../src/network/core/desired.ts";
-import { diff } from "../../../../src/network/core/diff.ts";
 import type { ActualState, KernelState } from "../../../../src/network/core/kernel-state.ts";
 import type { SubnetLease } from "../../../../src/network/core/lease.ts";
+import { diff } from "../../../support/kernel-diff.ts";
 import { applied, emptyState } from "../shell/memory-kernel.ts";
 import { backendConfig, desiredOf, lease, self } from "./backends/host.ts";
 

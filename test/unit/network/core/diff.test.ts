@@ -2,7 +2,6 @@ import fc from "fast-check";
 import { test } from "tap";
 import { hostPrefix } from "../../../../src/network/core/address.ts";
 import { describeChange } from "../../../../src/network/core/describe.ts";
-import { diff } from "../../../../src/network/core/diff.ts";
 import {
   type ActualDevice,
   type ActualState,
@@ -11,6 +10,7 @@ import {
   type VxlanDevice,
 } from "../../../../src/network/core/kernel-state.ts";
 import { type Mac, parseMac } from "../../../../src/network/core/mac.ts";
+import { diff } from "../../../support/kernel-diff.ts";
 import { actual, applied, emptyState } from "../shell/memory-kernel.ts";
 
 const names = ["flannel.1", "flannel-v6.1"];

@@ -3,8 +3,9 @@ import fc from "fast-check";
 import { test } from "tap";
 import { BboltError } from "../../../../src/storage/bbolt/errors.ts";
 import { type Entry, elementBytes, pageBytes } from "../../../../src/storage/bbolt/page.ts";
-import { BboltFile, bytesOf } from "../../../../src/storage/bbolt/read.ts";
+import { BboltFile } from "../../../../src/storage/bbolt/read.ts";
 import { type BucketSource, planFile, writeFile } from "../../../../src/storage/bbolt/write.ts";
+import { bytesOf } from "../../../support/bbolt-bytes.ts";
 
 /** Of any bucket here. */
 const keyBytesMax = 20_000;

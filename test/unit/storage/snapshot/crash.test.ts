@@ -5,10 +5,10 @@
 import { test } from "tap";
 import { MemberId } from "../../../../src/base/ids.ts";
 import { silent } from "../../../../src/base/ports.ts";
-import { snapshotDiskOn } from "../../../../src/storage/snapshot/disk.ts";
 import { SnapshotFiles } from "../../../../src/storage/snapshot/snapshot-files.ts";
 import { type SeededRandom, seededRandom } from "../../../support/random.ts";
 import { SimDisk } from "../../../support/sim-files.ts";
+import { snapshotDiskOn } from "../../../support/snapshot-disk.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { bytesOf, clusterId, metaAt, openFiles, rowsIn, streamOf } from "./support.ts";
 

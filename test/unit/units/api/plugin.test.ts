@@ -10,8 +10,9 @@ import { Listings } from "../../../../src/units/api/listings.ts";
 import { engineRoutes } from "../../../../src/units/api/peer.ts";
 import { answerAsFleet, fleetApi, fleetRouter } from "../../../../src/units/api/plugin.ts";
 import { unitRoutes } from "../../../../src/units/api/routes.ts";
-import { startUnits, UnitsModule } from "../../../../src/units/shell/units.ts";
+import { UnitsModule } from "../../../../src/units/shell/units.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
+import { startUnits } from "../../../support/start-units.ts";
 import { rest, VirtualClock } from "../../../support/virtual-clock.ts";
 import { changesOf, reportOf } from "../core/build.ts";
 

@@ -2,9 +2,10 @@
 import { test } from "tap";
 import { silent } from "../../../../src/base/ports.ts";
 import type { UnitDriver } from "../../../../src/units/core/driver.ts";
-import { startUnits, type UnitsModule } from "../../../../src/units/shell/units.ts";
+import type { UnitsModule } from "../../../../src/units/shell/units.ts";
 import { FakeUnitHost } from "../../../support/fake-unit-host.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
+import { startUnits } from "../../../support/start-units.ts";
 import { rest, VirtualClock } from "../../../support/virtual-clock.ts";
 
 async function bench(

@@ -1,7 +1,7 @@
 import { test } from "tap";
 import { backendOf } from "../../../../../src/network/core/backends/table.ts";
 import { describeChange } from "../../../../../src/network/core/describe.ts";
-import { diff } from "../../../../../src/network/core/diff.ts";
+import { diff } from "../../../../support/kernel-diff.ts";
 import { emptyState } from "../../shell/memory-kernel.ts";
 import { backendConfig, desiredOf, dualStack, lease, self, withIpv6 } from "./host.ts";
 
