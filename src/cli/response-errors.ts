@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteKey } from "../api/core/request.ts";
 import type { SpecLocation } from "../apps/spec/errors.ts";
+import { jsonOrNull } from "../base/json.ts";
 import { agentVersion } from "../base/version.ts";
 import type { Access } from "./cluster-kind.ts";
 import { CliError, failure } from "./errors.ts";
@@ -73,12 +74,9 @@ export function errorOf(
       `the agent at ${endpoint} has no route ${key}; it is a worker, or older than this client (${agentVersion}). Use a server, or run agent upgrade`,
       { code: "cli.refused", status },
     );
-  let error: string | ErrorBody | null | undefined;
-  try {
-    error = JSON.parse(text).error;
-  } catch {
-    return notAnAgent(endpoint);
-  }
+  const body = jsonOrNull(text);
+  if (body === null) return notAnAgent(endpoint);
+  const error: string | ErrorBody | null | undefined = body.error;
   // The peer port's form (peer/http-answer.ts).
   if (typeof error === "string" && (status === 404 || status === 400)) return notAClientPort(endpoint);
   const { code, message, reason, at }: ErrorBody = (typeof error === "object" && error) || {};

@@ -1,5 +1,4 @@
-/** How many files, sockets included, this process may have open. */
-import { readFileSync } from "node:fs";
+import { readOrEmpty } from "./read-file.ts";
 
 /** From the text of /proc/self/limits (proc(5)): the soft limit; infinity where there is none or it is not told. */
 export function openFilesMax(limits: string): number {
@@ -9,9 +8,5 @@ export function openFilesMax(limits: string): number {
 
 /** Of this process, now. Node has raised the soft limit to the hard one when it started. */
 export function ownOpenFilesMax(): number {
-  try {
-    return openFilesMax(readFileSync("/proc/self/limits", "latin1"));
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
+  return openFilesMax(readOrEmpty("/proc/self/limits"));
 }

@@ -7,6 +7,7 @@ import { readFileSync, readlinkSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { garbageCollector } from "./collect-garbage.ts";
 import type { MemoryHost } from "./memory-keeper.ts";
+import { readOrEmpty } from "./read-file.ts";
 
 /** madvise(2). */
 const MADV_DONTNEED = 4;
@@ -40,13 +41,7 @@ export class ProcessMemory implements MemoryHost {
 
   /** 0 where /proc is not mounted. */
   anonymousBytes(): number {
-    try {
-      return (
-        1024 * Number(/^RssAnon:\s+(\d+) kB$/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1] ?? 0)
-      );
-    } catch {
-      return 0;
-    }
+    return 1024 * Number(/^RssAnon:\s+(\d+) kB$/m.exec(readOrEmpty("/proc/self/status"))?.[1] ?? 0);
   }
 
   busyShare(): number {

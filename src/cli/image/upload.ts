@@ -7,6 +7,7 @@ import { createGzip } from "node:zlib";
 import { parseDocument } from "../../apps/images/core/manifest.ts";
 import { chunkBytes } from "../../apps/images/shell/content-store.ts";
 import { repositoriesPath } from "../../apps/images/shell/distribution.ts";
+import { jsonOrNull } from "../../base/json.ts";
 import type { ApiClient } from "../client.ts";
 import { CliError, failure } from "../errors.ts";
 
@@ -80,12 +81,8 @@ export class Upload {
 async function accepted(response: IncomingMessage): Promise<void> {
   const body = await text(response).catch(() => "");
   if (response.statusCode! < 300) return;
-  let message: unknown;
-  try {
-    const { errors, error } = JSON.parse(body);
-    message = errors?.[0]?.message ?? error?.message;
-  } catch {
-    // The response to a HEAD has no body.
-  }
+  // The response to a HEAD has no body.
+  const { errors, error } = jsonOrNull(body) ?? {};
+  const message: unknown = errors?.[0]?.message ?? error?.message;
   throw failure(`the push failed: ${message ?? `HTTP status ${response.statusCode}`}`);
 }

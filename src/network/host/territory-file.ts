@@ -2,8 +2,10 @@
  * What this host's overlay has in the kernel, in a file beside subnet.env: an agent that starts with another backend than the
  * last one had finds there what to take away. Both are gone after a reboot, as is what they tell of.
  */
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { jsonOrNull } from "../../base/json.ts";
+import { readOrEmpty } from "../../host/read-file.ts";
 import type { Territory } from "../core/kernel-state.ts";
 
 export class TerritoryFile {
@@ -17,12 +19,8 @@ export class TerritoryFile {
 
   /** Nothing if there is no file, or none that can be used. */
   read(): Territory[] {
-    try {
-      const territories = JSON.parse(readFileSync(this.#path, "utf8")) as unknown;
-      return Array.isArray(territories) ? territories.filter(isTerritory) : [];
-    } catch {
-      return [];
-    }
+    const territories: unknown = jsonOrNull(readOrEmpty(this.#path));
+    return Array.isArray(territories) ? territories.filter(isTerritory) : [];
   }
 
   /** Without the file only a change of the backend while no agent runs is harder, so a failure is not told. */

@@ -4,10 +4,11 @@
  *     {"formatVersion":1,"clusterId":"9f2c0a51b3d4e677","memberId":"41e5d3a90b1c2d3e","name":"h1",
  *      "start":{"joined":false,"members":[{"id":"41e5d3a90b1c2d3e","name":"h1","peerUrls":["http://10.0.0.1:2380"]}]}}
  */
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { ClusterId, hex, MemberId } from "../../base/ids.ts";
+import { jsonOrNull } from "../../base/json.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import { DataDirError } from "./errors.ts";
 
@@ -63,19 +64,13 @@ export async function writeMember(directory: string, member: MemberRecord): Prom
     name: member.name,
     ...(member.start ? { start: startJson(member.start) } : {}),
   });
-  const handle = await open(`${path}.tmp`, "w", 0o600);
-  try {
-    await handle.writeFile(`${text}\n`);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await writeFile(`${path}.tmp`, `${text}\n`, { mode: 0o600, flush: true });
   await rename(`${path}.tmp`, path);
   await syncDirectory(directory);
 }
 
 function parseMember(path: string, text: string): MemberRecord {
-  const found = parseObject(text);
+  const found: Record<string, unknown> | null = jsonOrNull(text);
   if (typeof found?.formatVersion === "number" && found.formatVersion > formatVersion) {
     throw new DataDirError(
       `${path} has format version ${found.formatVersion}, but this release supports version ${formatVersion}; use a newer release`,
@@ -84,21 +79,18 @@ function parseMember(path: string, text: string): MemberRecord {
   }
   const clusterId = parseId(found?.clusterId);
   const memberId = parseId(found?.memberId);
-  if (found?.formatVersion !== formatVersion || clusterId === null || memberId === null) {
-    throw new DataDirError(`${path} is damaged; restore it, or use a different --data-dir`, {
-      code: "data-dir.damaged",
-      path,
-    });
-  }
+  if (found?.formatVersion !== formatVersion || clusterId === null || memberId === null) throw damaged(path);
   const name = typeof found.name === "string" ? found.name : "";
   const record = { clusterId: ClusterId(clusterId), memberId: MemberId(memberId), name };
   if (found.start === undefined) return record;
   const start = parseStart(found.start);
   if (start) return { ...record, start };
-  throw new DataDirError(`${path} is damaged; restore it, or use a different --data-dir`, {
-    code: "data-dir.damaged",
-    path,
-  });
+  throw damaged(path);
+}
+
+function damaged(path: string): DataDirError {
+  const message = `${path} is damaged; restore it, or use a different --data-dir`;
+  return new DataDirError(message, { code: "data-dir.damaged", path });
 }
 
 function startJson({ joined, members }: StartRecord): object {
@@ -120,15 +112,6 @@ function parseStart(value: unknown): StartRecord | null {
     };
   });
   return members.every((member) => member !== null) ? { joined: start.joined, members } : null;
-}
-
-function parseObject(text: string): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : null;
-  } catch {
-    return null;
-  }
 }
 
 function parseId(value: unknown): bigint | null {

@@ -2,7 +2,7 @@
  * DATA/member/registered: the id under which a member has registered at a discovery service. A member that is stopped before its cluster is
  * complete has no other data, and goes on by this file; one that lost its data has lost this file, too.
  */
-import { open, readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "../../host/sync-directory.ts";
 import { makeDirectory, memberDirectory, unusable } from "./data-directory.ts";
@@ -29,12 +29,6 @@ export function registeredFile(dataDir: string): RegisteredFile {
 }
 
 async function writeDurably(path: string, text: string): Promise<void> {
-  const file = await open(path, "w", 0o600);
-  try {
-    await file.writeFile(text);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await writeFile(path, text, { mode: 0o600, flush: true });
   await syncDirectory(dirname(path));
 }

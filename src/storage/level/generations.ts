@@ -5,7 +5,7 @@
  *
  *     DB/1, CURRENT=1 -> receive into DB/2 -> sync -> CURRENT.tmp=2 -> sync -> rename -> sync DB -> remove DB/1
  */
-import { mkdir, open, readdir, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errnoOf, unlessMissing } from "../../base/errors.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
@@ -96,13 +96,7 @@ export class Generations {
 
   async #point(generation: number): Promise<void> {
     const temporary = join(this.#directory, "CURRENT.tmp");
-    const handle = await open(temporary, "w", 0o600);
-    try {
-      await handle.writeFile(`${generation}\n`);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await writeFile(temporary, `${generation}\n`, { mode: 0o600, flush: true });
     await rename(temporary, join(this.#directory, "CURRENT"));
     await syncDirectory(this.#directory);
   }

@@ -7,7 +7,7 @@
  *     receive: TERM-INDEX-BYTES-CHECKSUM.part, over many connections -> sync -> read back -> installed -> the same
  */
 import { join } from "node:path";
-import { errnoOf } from "../../base/errors.ts";
+import { unlessMissing } from "../../base/errors.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { GarbageMeter } from "../../host/garbage-meter.ts";
@@ -96,13 +96,13 @@ export class SnapshotFiles {
     };
     try {
       await this.#assertRoom(bytes);
-      await remove(disk, path);
+      await unlessMissing(disk.unlink(path));
       await this.#write({ path, meta, pace: () => pace }, paced(chunks));
       const file = await SnapshotFile.open(path, disk);
       await file.compare(paced);
       return await this.adopt(file);
     } catch (error) {
-      await remove(disk, path).catch(() => {});
+      await disk.unlink(path).catch(() => {});
       throw diskRefused(path, error);
     }
   }
@@ -142,7 +142,7 @@ export class SnapshotFiles {
   async #removeIncoming(except: string | null): Promise<void> {
     const { disk } = this.#modules;
     for (const name of await disk.list(this.#options.directory)) {
-      if (isIncomingName(name) && name !== except) await remove(disk, this.#path(name));
+      if (isIncomingName(name) && name !== except) await unlessMissing(disk.unlink(this.#path(name)));
     }
   }
 
@@ -156,7 +156,7 @@ export class SnapshotFiles {
       const former = this.#newest;
       this.#newest = await SnapshotFile.open(path, disk);
       if (former !== null && former.path !== path && !this.#inUse.has(former.path))
-        await remove(disk, former.path);
+        await unlessMissing(disk.unlink(former.path));
       return this.#newest;
     } catch (error) {
       throw diskRefused(path, error);
@@ -174,14 +174,14 @@ export class SnapshotFiles {
         return;
       }
       this.#inUse.delete(path);
-      if (this.#newest?.path !== path) await remove(this.#modules.disk, path);
+      if (this.#newest?.path !== path) await unlessMissing(this.#modules.disk.unlink(path));
     };
   }
 
   /** The file turned out to be no good, or stands for nothing any more. */
   async discard(file: SnapshotFile): Promise<void> {
     if (this.#newest === file) this.#newest = null;
-    await remove(this.#modules.disk, file.path);
+    await unlessMissing(this.#modules.disk.unlink(file.path));
   }
 
   async #write(
@@ -216,10 +216,10 @@ export class SnapshotFiles {
       if (this.#newest === null) this.#newest = await this.#openOwn(path);
       if (this.#newest?.path === path) continue;
       logger.warn({ path }, "snapshot file removed");
-      await remove(disk, path);
+      await unlessMissing(disk.unlink(path));
     }
     for (const name of names) {
-      if (name.endsWith(".part") && !isIncomingName(name)) await remove(disk, this.#path(name));
+      if (name.endsWith(".part") && !isIncomingName(name)) await unlessMissing(disk.unlink(this.#path(name)));
     }
   }
 
@@ -258,14 +258,5 @@ async function* metered<Chunk extends Uint8Array>(chunks: AsyncIterable<Chunk>):
   for await (const chunk of chunks) {
     yield chunk;
     garbage.add(chunk.length);
-  }
-}
-
-/** Removes a file that may not be there. */
-async function remove(disk: SnapshotDisk, path: string): Promise<void> {
-  try {
-    await disk.unlink(path);
-  } catch (error) {
-    if (errnoOf(error) !== "ENOENT") throw error;
   }
 }

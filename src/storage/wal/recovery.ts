@@ -4,7 +4,7 @@
  * acknowledged can lose a cluster's data.
  */
 import { join } from "node:path";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, unlessMissing } from "../../base/errors.ts";
 import { hex } from "../../base/ids.ts";
 import type { Entries } from "../../raft/entries.ts";
 import type { SnapshotMeta } from "../../raft/entry.ts";
@@ -143,12 +143,8 @@ export function* readBacklog(
 
 /** Whether there is a log to recover. Changes nothing; the directory need not exist. */
 export async function holdsLog(files: LogFiles, directory: string): Promise<boolean> {
-  try {
-    return (await listSegments(files, directory)).length > 0;
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return false;
-    throw error;
-  }
+  const segments = await unlessMissing(listSegments(files, directory));
+  return segments !== null && segments.length > 0;
 }
 
 /** The segments by sequence. */

@@ -7,6 +7,7 @@
  * `lease/engine-leader`: rewritten by each new engine; its mod revision is compared by every transaction of that engine, so that a former one is refused.
  */
 
+import { jsonOrNull } from "../../base/json.ts";
 import { drainingKey } from "./report.ts";
 import { commonRequirementsOf, type Requirements, requirementsOf } from "./requirements.ts";
 import { type DesiredState, desiredStateOf, type LostMode, lostModeDefault, lostModeOf } from "./state.ts";
@@ -446,10 +447,5 @@ export function readHash(value: string): string | null {
 }
 
 function field(json: string, name: string): unknown {
-  try {
-    const value: unknown = JSON.parse(json);
-    return typeof value === "object" && value !== null ? (value as Record<string, unknown>)[name] : undefined;
-  } catch {
-    return undefined;
-  }
+  return jsonOrNull(json)?.[name];
 }

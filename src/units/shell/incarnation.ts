@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { errnoOf } from "../../base/errors.ts";
+import { readOrNull } from "../../host/read-file.ts";
 import { syncPathBlocking } from "../../host/sync-directory.ts";
 
 const bootIdPath = "/proc/sys/kernel/random/boot_id";
@@ -35,13 +35,4 @@ export function incarnationOf(
 
 function named(incarnation: string, formerly: string | undefined): Incarnation {
   return formerly ? { incarnation, formerly } : { incarnation };
-}
-
-function readOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return null;
-    throw error;
-  }
 }

@@ -1,5 +1,6 @@
 /** The [Container] and [Pod] sections of Quadlet files (podman-systemd.unit(5)). */
 import { basename } from "node:path";
+import { jsonOrNull } from "../../../base/json.ts";
 import {
   containerOptions,
   readAlias,
@@ -337,12 +338,8 @@ function parseFlags(text: string): [flag: string, value: string][] {
 }
 
 function jsonWords(text: string): string[] | null {
-  try {
-    const list: unknown = JSON.parse(text);
-    return Array.isArray(list) && list.every((word) => typeof word === "string") ? list : null;
-  } catch {
-    return null;
-  }
+  const list: unknown = jsonOrNull(text);
+  return Array.isArray(list) && list.every((word) => typeof word === "string") ? list : null;
 }
 
 function healthCommand(text: string): string[] {

@@ -122,12 +122,8 @@ function isMemberData(version: Writer | undefined, mount: VolumeSpec): boolean {
 
 function versionOf({ options, settings }: Unit, { registry }: ClusterView): Writer | undefined {
   const stored = registry.records.get(`versions/${settings.service}/${replicaNeedsOf(options)?.version}`);
-  try {
-    const version = JSON.parse(stored?.value ?? "{}") as Writer;
-    return Array.isArray(version.spec?.volumes) ? version : undefined;
-  } catch {
-    return undefined;
-  }
+  const version: Writer | null = jsonOrNull(stored?.value);
+  return version && Array.isArray(version.spec?.volumes) ? version : undefined;
 }
 
 function usesToo({ settings }: Unit, service: string, mount: VolumeSpec): boolean {

@@ -1,5 +1,5 @@
 /** What the host remembers of its replicas across reboots, as JSON files in DATA/replicas. */
-import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { unlessMissing } from "../../../base/errors.ts";
 import { jsonOrNull } from "../../../base/json.ts";
@@ -67,13 +67,7 @@ export class Records<Value> {
   async #replace(unit: string, value: Value): Promise<void> {
     const path = join(this.#directory, unit);
     const created = await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-    const file = await open(`${path}.new`, "w", 0o600);
-    try {
-      await file.writeFile(JSON.stringify(value));
-      if (this.#isDurable) await file.sync();
-    } finally {
-      await file.close();
-    }
+    await writeFile(`${path}.new`, JSON.stringify(value), { mode: 0o600, flush: this.#isDurable });
     await rename(`${path}.new`, path);
     if (!this.#isDurable) return;
     for (const directory of created ? [".", "..", "../.."] : ["."])

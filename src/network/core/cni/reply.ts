@@ -1,6 +1,6 @@
 /** What the runtime gets back: text for standard output and an exit status (flannel.md 6.1). */
 import { messageOf } from "../../../base/errors.ts";
-import { isObject } from "../../../base/json.ts";
+import { isObject, jsonOrNull } from "../../../base/json.ts";
 import { fieldOf } from "../json.ts";
 import { CniError, cniCode } from "./errors.ts";
 import { cniVersions, newestVersion } from "./version.ts";
@@ -36,23 +36,13 @@ export function versions(input: string): CniReply {
 }
 
 function versionAsked(input: string): string {
-  try {
-    const config: unknown = JSON.parse(input);
-    const version = isObject(config) && fieldOf(config, "cniVersion");
-    if (typeof version === "string" && version !== "") return version;
-  } catch {
-    // What is wrong with it is said elsewhere.
-  }
-  return newestVersion;
+  const config: unknown = jsonOrNull(input);
+  const version = isObject(config) && fieldOf(config, "cniVersion");
+  return typeof version === "string" && version !== "" ? version : newestVersion;
 }
 
 /** The message in a failure's output, which may be a delegate's. */
 export function problemOf(output: string): string {
-  try {
-    const body: unknown = JSON.parse(output);
-    if (isObject(body) && typeof body.msg === "string") return body.msg;
-  } catch {
-    // Then all of it has to do.
-  }
-  return output.trim();
+  const body: unknown = jsonOrNull(output);
+  return isObject(body) && typeof body.msg === "string" ? body.msg : output.trim();
 }

@@ -1,7 +1,6 @@
-/** Where the overlay's rules belong on this host, by the programs that it has and the tables that are in use. Asked anew at every look: Docker may come later. */
-import { readFileSync } from "node:fs";
 import { release } from "node:os";
 import type { Commands } from "../../../host/command/commands.ts";
+import { readOrEmpty } from "../../../host/read-file.ts";
 import {
   directGate,
   forwardGate,
@@ -91,13 +90,9 @@ export function hasLegacy(table: string): (family: Family) => boolean {
 }
 
 function legacyTables(family: Family): string[] {
-  try {
-    return readFileSync(`/proc/net/${family}_tables_names`, "utf8")
-      .split("\n")
-      .filter((name) => name !== "");
-  } catch {
-    return [];
-  }
+  return readOrEmpty(`/proc/net/${family}_tables_names`)
+    .split("\n")
+    .filter((name) => name !== "");
 }
 
 /** Tables for both families can masquerade since Linux 5.2. */

@@ -8,7 +8,6 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
-  readFileSync,
   renameSync,
   rmSync,
   statSync,
@@ -16,6 +15,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { errnoOf } from "../../../base/errors.ts";
+import { readOrNull } from "../../../host/read-file.ts";
 import { type AddressText, addressBytes, isWithin, type PrefixText } from "../../core/address.ts";
 import type { AddressRange } from "../../core/cni/address-range.ts";
 import type { Attachment } from "../../core/cni/call.ts";
@@ -209,12 +209,7 @@ export class AddressFiles {
   }
 
   #read(name: string): string | null {
-    try {
-      return readFileSync(join(this.#directory, name), "utf8").trim();
-    } catch (error) {
-      if (errnoOf(error) === "ENOENT") return null;
-      throw error;
-    }
+    return readOrNull(join(this.#directory, name))?.trim() ?? null;
   }
 
   #remove(address: AddressText): void {

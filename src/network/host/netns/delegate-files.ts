@@ -2,7 +2,7 @@
  * What a container's delegate was given, in the files of flannel's plugin (flannel.md 6.2): DEL has to give it the same, whatever the subnet is
  * by then.
  */
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { unlessMissing } from "../../../base/errors.ts";
 
@@ -17,13 +17,7 @@ export class DelegateFiles {
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const path = join(this.#directory, containerId);
     // No container has a colon in its name.
-    const file = await open(`${path}:draft`, "w", 0o600);
-    try {
-      await file.writeFile(config);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await writeFile(`${path}:draft`, config, { mode: 0o600, flush: true });
     await rename(`${path}:draft`, path);
   }
 
