@@ -6,10 +6,10 @@ import { assertNever } from "../base/assert.ts";
 import { Index, MemberId, Term } from "../base/ids.ts";
 import { Entries } from "../raft/entries.ts";
 import type { Message, Proposal } from "../raft/message.ts";
-import { ByteReader, ByteReaderError } from "../storage/codec/byte-reader.ts";
+import type { ByteReader } from "../storage/codec/byte-reader.ts";
 import type { ByteWriter } from "../storage/codec/byte-writer.ts";
 import { readSnapshotMeta, writeSnapshotMeta } from "../storage/codec/raft-values.ts";
-import { PeerCodecError } from "./errors.ts";
+import { decodeBody } from "./frame.ts";
 
 /** Type byte - 1 is the place in this list. */
 const types = [
@@ -92,15 +92,7 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
 
 /** Throws PeerCodecError, and nothing else, for bytes that are not one message. The entries of an append stay in `bytes`. */
 export function decodeMessage(bytes: Uint8Array): Message {
-  try {
-    const reader = new ByteReader(bytes);
-    const message = read(reader);
-    reader.end();
-    return message;
-  } catch (error) {
-    if (error instanceof ByteReaderError) throw new PeerCodecError(error.message);
-    throw error;
-  }
+  return decodeBody(bytes, read);
 }
 
 function read(reader: ByteReader): Message {

@@ -1,7 +1,8 @@
 /** Every flag of `etcd` with every kind of value: whatever we reject, Debian's etcd rejects too. */
 import { spawnSync } from "node:child_process";
 import { test } from "tap";
-import { type EtcdFlag, etcdFlags } from "../../src/cli/compat/etcd/flag-table.ts";
+import { etcdFlags } from "../../src/cli/compat/etcd/flag-table.ts";
+import type { DocumentedFlag } from "../../src/cli/compat/flag-help.ts";
 import { freePorts } from "../support/ports.ts";
 import { etcdMissing } from "./etcd.ts";
 import { ourRejection, ourSettings, runEtcd } from "./etcd-settings.ts";
@@ -45,13 +46,13 @@ const valuesOfFlag: Record<string, string[]> = {
 /** We reject these settings on purpose: they ask for certificate checks, and a member without certificates would be open to all. */
 const needsCertificates = /cert-auth$/;
 
-function valuesOf({ name, kind }: EtcdFlag): string[] {
+function valuesOf({ name, kind }: DocumentedFlag): string[] {
   if (["help", "version"].includes(name) || needsCertificates.test(name)) return [];
   return valuesOfFlag[name] ?? valuesOfKind[String(kind)] ?? [];
 }
 
 /** The flag's name in Debian's release, if that has it. */
-function theirName({ name }: EtcdFlag, usage: string): string | undefined {
+function theirName({ name }: DocumentedFlag, usage: string): string | undefined {
   return [name, `experimental-${name}`].find((each) => new RegExp(`--${each}[ \n]`).test(usage));
 }
 

@@ -3,7 +3,7 @@
  *
  *     namespace app/   put a -> app/a   range [a, z) -> [app/a, app/z)   all keys, ["\0", "\0") -> [app/\0, app0)
  */
-import { emptyBytes } from "../../base/bytes.ts";
+import { asBuffer, emptyBytes, prefixEnd } from "../../base/bytes.ts";
 import type { Compare, Event, Init, KeyValue, RequestOp, TxnRequest, WatchResponse } from "../../store/kv.ts";
 import type { TxnResponse } from "../../store/wire/messages.ts";
 
@@ -20,7 +20,7 @@ export class Namespace {
 
   constructor(prefix: string) {
     this.#prefix = Buffer.from(prefix, "utf8");
-    this.#end = successor(this.#prefix);
+    this.#end = asBuffer(prefixEnd(this.#prefix));
   }
 
   /** The key as the store has it. */
@@ -93,14 +93,4 @@ export class Namespace {
     });
     return { ...response, events };
   }
-}
-
-function successor(prefix: Buffer): Buffer {
-  for (let at = prefix.length - 1; at >= 0; at--) {
-    if (prefix[at] === 0xff) continue;
-    const end = Buffer.from(prefix.subarray(0, at + 1));
-    end[at]!++;
-    return end;
-  }
-  return Buffer.from([0]);
 }

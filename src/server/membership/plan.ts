@@ -107,6 +107,6 @@ function checkUrlsFree(others: readonly Member[], { peerURLs }: Member): void {
   if (taken) throw new KvError("kv.peer-urls-exist");
 }
 
-function sorted(ids: readonly MemberId[]): MemberId[] {
+export function sorted(ids: readonly MemberId[]): MemberId[] {
   return [...new Set(ids)].sort((left, right) => (left < right ? -1 : 1));
 }

@@ -14,6 +14,7 @@ import type { MemberId } from "../../base/ids.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { Member } from "../../store/kv.ts";
 import type { MemberChange } from "../../store/wire/admin-messages.ts";
+import { sorted } from "./plan.ts";
 
 /** One server as the leader sees it. */
 export interface ServerHealth {
@@ -143,8 +144,4 @@ function without(list: readonly MemberId[], id: MemberId | null): MemberId[] {
 
 function withMember(list: readonly MemberId[], id: MemberId | null): MemberId[] {
   return id === null ? [...list] : [...list, id];
-}
-
-function sorted(ids: readonly MemberId[]): MemberId[] {
-  return [...new Set(ids)].sort((left, right) => (left < right ? -1 : 1));
 }

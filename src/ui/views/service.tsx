@@ -200,17 +200,7 @@ function Rollout({
         keyOf={({ unit }) => unit}
         empty={<Empty title="No replicas" />}
         columns={[
-          {
-            title: "Replica",
-            cell: ({ unit, problem }) => (
-              <>
-                <strong>
-                  <Name text={replicaName(unit)} />
-                </strong>
-                {problem && <small>{visible(problem)}</small>}
-              </>
-            ),
-          },
+          { title: "Replica", cell: nameCell },
           { title: "Status", cell: (replica) => <Badge {...state(replica)} /> },
           {
             title: "Version",
@@ -265,17 +255,7 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
         keyOf={({ unit }) => unit}
         empty={<Empty title="This job has not run yet" />}
         columns={[
-          {
-            title: "Run",
-            cell: ({ unit, problem }) => (
-              <>
-                <strong>
-                  <Name text={replicaName(unit)} />
-                </strong>
-                {problem && <small>{visible(problem)}</small>}
-              </>
-            ),
-          },
+          { title: "Run", cell: nameCell },
           { title: "Status", cell: ({ state }) => <Badge {...stateOf(state)} /> },
           { title: "Started", cell: ({ startedAt }) => ago(startedAt, Date.now()) },
           {
@@ -300,5 +280,16 @@ function LogsLink({ unit }: { unit: string }): JSX.Element {
     <a href={linkTo("logs", unit)} aria-label={`Logs of ${unit}`}>
       Logs
     </a>
+  );
+}
+
+function nameCell({ unit, problem }: { readonly unit: string; readonly problem: string | null }) {
+  return (
+    <>
+      <strong>
+        <Name text={replicaName(unit)} />
+      </strong>
+      {problem && <small>{visible(problem)}</small>}
+    </>
   );
 }

@@ -12,7 +12,8 @@ import { decodeTextFile, textProblem, withLineFeeds } from "../../../base/text-f
 import { CliError, failure } from "../../errors.ts";
 import { checked } from "../../go-flags.ts";
 import { wholeOf } from "../etcdctl/flags.ts";
-import { type EtcdFlag, flagNamed } from "./flag-table.ts";
+import type { DocumentedFlag } from "../flag-help.ts";
+import { flagNamed } from "./flag-table.ts";
 import type { YamlFile, YamlMapping, YamlScalar, YamlValue } from "./yaml-mapping.ts";
 
 export interface FileFlags {
@@ -119,7 +120,7 @@ function nameInGroup(before: string, key: string): string {
 }
 
 /** The value as it would be written on a command line. */
-function flagText(value: YamlValue, flag: EtcdFlag, where: string): string {
+function flagText(value: YamlValue, flag: DocumentedFlag, where: string): string {
   const texts = [value].flat().map((item) => {
     if (item === null) return "";
     if (!("text" in item)) throw failure(`${where} must be a single value`);
@@ -132,7 +133,7 @@ function flagText(value: YamlValue, flag: EtcdFlag, where: string): string {
 }
 
 /** Booleans and numbers follow YAML 1.1. A duration without a unit is in nanoseconds, the only form that etcd accepts in a file. */
-function scalarText({ text, plain }: YamlScalar, { kind }: EtcdFlag): string {
+function scalarText({ text, plain }: YamlScalar, { kind }: DocumentedFlag): string {
   if (kind === "switch" && /^(y|yes|on)$/i.test(text)) return "true";
   if (kind === "switch" && /^(n|no|off)$/i.test(text)) return "false";
   if (kind !== "number" && kind !== "count" && kind !== "duration") return text;

@@ -1,20 +1,5 @@
-/**
- * The flags of the program `etcd`, by the groups of its help (etcd.md 15.2). One that has the same name among the flags of `agent run`
- * is handed on as it is; `idle` says of another why it changes nothing here.
- */
-
-import { type FlagName, flagTable } from "../../../config/flags.ts";
-import type { FlagKind, GoFlag, GoFlags } from "../../go-flags.ts";
-
-export interface EtcdFlag extends GoFlag {
-  /** As the help shows it. */
-  readonly initial: string;
-  readonly help: string;
-  readonly idle?: string;
-}
-
-/** A row without help uses that of the `agent run` flag of the same name. */
-type Row = readonly [name: string, kind: FlagKind, initial: string, help?: string, idle?: string];
+import type { GoFlags } from "../../go-flags.ts";
+import { type DocumentedFlag, type FlagGroups, flagOf, groupsOf, type Row } from "../flag-help.ts";
 
 const ownDatabase = "the database is not bbolt";
 const noTracing = "tracing is not supported";
@@ -188,7 +173,7 @@ const others: readonly Row[] = [
   ["help", "switch", "false", "Show this help"],
 ];
 
-const rowsOfGroups: Readonly<Record<string, readonly Row[]>> = {
+export const flagGroups: FlagGroups = groupsOf({
   Member: member,
   Clustering: clustering,
   Security: security,
@@ -197,24 +182,16 @@ const rowsOfGroups: Readonly<Record<string, readonly Row[]>> = {
   Logging: logging,
   "Integrity and tuning": integrity,
   Other: others,
-};
-
-export const flagGroups: ReadonlyMap<string, readonly EtcdFlag[]> = new Map(
-  Object.entries(rowsOfGroups).map(([title, rows]) => [title, rows.map(flagOf)]),
-);
-
-function flagOf([name, kind, initial, help = flagTable[name as FlagName][1], idle]: Row): EtcdFlag {
-  return { name, kind, initial, help, ...(idle === undefined ? {} : { idle }) };
-}
+});
 
 /** Flags of etcd 0.4 that etcd still accepts and ignores. The help omits them. */
-const obsolete: readonly EtcdFlag[] = [
+const obsolete: readonly DocumentedFlag[] = [
   ...["cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force"],
   ...["max-result-buffer", "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout"],
   ...["retry-interval", "snapshot", "v", "vv"],
 ].map((name) => flagOf([name, "ignored", "", "", "etcd ignores it too"]));
 
-export const etcdFlags: ReadonlyMap<string, EtcdFlag> = new Map(
+export const etcdFlags: ReadonlyMap<string, DocumentedFlag> = new Map(
   [...flagGroups.values(), obsolete].flat().map((flag) => [flag.name, flag]),
 );
 
@@ -225,7 +202,7 @@ const aliases: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** By its name or an older one: up to 3.6 many began with `experimental-`. */
-export function flagNamed(name: string): EtcdFlag | undefined {
+export function flagNamed(name: string): DocumentedFlag | undefined {
   const plain = name.replace(/^experimental-/, "");
   return etcdFlags.get(aliases.get(plain) ?? plain);
 }

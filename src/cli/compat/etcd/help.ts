@@ -1,6 +1,7 @@
 /** What `etcd --help` and `etcd --version` print. */
 import { serverVersion } from "../../../api/ops/version.ts";
 import { agentVersion } from "../../../base/version.ts";
+import { flagsHelp } from "../flag-help.ts";
 import { flagGroups } from "./flag-table.ts";
 
 /** Four lines as etcd's; scripts read the first (etcd.md 15.5). */
@@ -34,11 +35,5 @@ This is Argosy's etcd-compatible command line. It disables units and the overlay
 `;
 
 export function helpText(): string {
-  const groups = [...flagGroups].map(([title, flags]) => {
-    const rows = flags.map(({ name, initial, help, idle }) => {
-      return `  --${name} '${initial}'\n    ${help}${idle === undefined ? "" : ` (no effect: ${idle})`}`;
-    });
-    return `\n${title}:\n${rows.join("\n")}\n`;
-  });
-  return usage + groups.join("");
+  return usage + flagsHelp(flagGroups, "--");
 }

@@ -1,19 +1,5 @@
-/**
- * The flags of the program `flanneld` (flannel.md 5). One that has the same name among the flags of `agent run` is handed on as it is;
- * `idle` says of another why it changes nothing here.
- */
-import { type FlagName, flagTable } from "../../../config/flags.ts";
-import type { FlagKind, GoFlag, GoFlags } from "../../go-flags.ts";
-
-export interface FlanneldFlag extends GoFlag {
-  /** As the help shows it. */
-  readonly initial: string;
-  readonly help: string;
-  readonly idle?: string;
-}
-
-/** A row without help uses that of the `agent run` flag of the same name. */
-type Row = readonly [name: string, kind: FlagKind, initial: string, help?: string, idle?: string];
+import type { GoFlags } from "../../go-flags.ts";
+import { type DocumentedFlag, type FlagGroups, groupsOf, type Row } from "../flag-help.ts";
 
 const stderrOnly = "the log always goes to stderr";
 const kubernetes = "subnets are always leased from etcd";
@@ -75,23 +61,15 @@ const kube: readonly Row[] = [
   ["set-node-network-unavailable", "switch", "true", "Update the node's NetworkUnavailable condition", kubernetes],
 ];
 
-const rowsOfGroups: Readonly<Record<string, readonly Row[]>> = {
+export const flagGroups: FlagGroups = groupsOf({
   Store: store,
   "Interface and addresses": addresses,
   "Host networking": host,
   "Logging and health": monitoring,
   Kubernetes: kube,
-};
+});
 
-export const flagGroups: ReadonlyMap<string, readonly FlanneldFlag[]> = new Map(
-  Object.entries(rowsOfGroups).map(([title, rows]) => [title, rows.map(flagOf)]),
-);
-
-function flagOf([name, kind, initial, help = flagTable[name as FlagName][1], idle]: Row): FlanneldFlag {
-  return { name, kind, initial, help, ...(idle === undefined ? {} : { idle }) };
-}
-
-export const flanneldFlags: ReadonlyMap<string, FlanneldFlag> = new Map(
+export const flanneldFlags: ReadonlyMap<string, DocumentedFlag> = new Map(
   [...flagGroups.values()].flat().map((flag) => [flag.name, flag]),
 );
 

@@ -1,5 +1,6 @@
 /** What `flanneld --help` and `flanneld --version` print. */
 import { agentVersion } from "../../../base/version.ts";
+import { flagsHelp } from "../flag-help.ts";
 import { flagGroups } from "./flag-table.ts";
 
 /** The flanneld whose flags and files these are; scripts compare it. */
@@ -23,11 +24,5 @@ To inspect a running instance, use: agent net status --endpoint unix:///run/flan
 `;
 
 export function helpText(): string {
-  const groups = [...flagGroups].map(([title, flags]) => {
-    const rows = flags.map(({ name, initial, help, idle }) => {
-      return `  -${name} '${initial}'\n    ${help}${idle === undefined ? "" : ` (no effect: ${idle})`}`;
-    });
-    return `\n${title}:\n${rows.join("\n")}\n`;
-  });
-  return usage + groups.join("");
+  return usage + flagsHelp(flagGroups, "-");
 }
