@@ -32,11 +32,7 @@ export function readConfigFile(path: string, known: ReadonlySet<string>): Settin
   return settingsOf(decodeTextFile(bytes), known);
 }
 
-/** By flag; the last of equal ones wins. Throws ConfigError. */
-export function parseConfigFile(text: string, known: ReadonlySet<string>): Record<string, string> {
-  return flagsOf(settingsOf(text, known));
-}
-
+/** By flag; the last of equal ones wins. */
 export function flagsOf(settings: readonly Setting[]): Record<string, string> {
   return Object.fromEntries(settings.map(({ flag, value }) => [flag, value]));
 }
@@ -45,7 +41,7 @@ export function lineError(line: number, problem: string): ConfigError {
   return new ConfigError("config-file", `line ${line}: ${problem}`);
 }
 
-function settingsOf(text: string, known: ReadonlySet<string>): Setting[] {
+export function settingsOf(text: string, known: ReadonlySet<string>): Setting[] {
   return joinedLines(text).map(({ line, text }) => {
     const problem = textProblem(text);
     if (problem !== null) throw lineError(line, `the line ${problem}`);

@@ -22,9 +22,7 @@ export type PeerErrorDetail =
   /** Too many calls, or too many bytes, are on their way. Nothing was sent. */
   | { readonly code: "peer.busy"; readonly peer: MemberId }
   /** The peer's handler threw; `remote` is the code of what it threw, or `unknown`. */
-  | { readonly code: "peer.call-failed"; readonly peer: MemberId; readonly remote: string }
-  /** The peer does not speak to us: another cluster, another member, another version. */
-  | { readonly code: "peer.refused"; readonly peer: MemberId; readonly reason: string };
+  | { readonly code: "peer.call-failed"; readonly peer: MemberId; readonly remote: string };
 
 export class PeerError extends AgentError<PeerErrorDetail> {
   override readonly name = "PeerError";

@@ -8,7 +8,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { Index, type Instant } from "../base/ids.ts";
-import { finish, type Steps } from "../base/steps.ts";
+import type { Steps } from "../base/steps.ts";
 import { AlarmTable } from "./alarms.ts";
 import { type Applied, Applier } from "./apply.ts";
 import { Auth } from "./auth/auth.ts";
@@ -20,7 +20,7 @@ import { KvError, RowError } from "./errors.ts";
 import { KvHasher } from "./hash-kv.ts";
 import type { WatchSink, WatchStream } from "./kv.ts";
 import { Leases } from "./lease/lease-clock.ts";
-import { leaseKeepAlive, leaseLeases, leaseTimeToLive } from "./lease/queries.ts";
+import { leaseLeases, leaseTimeToLive } from "./lease/queries.ts";
 import { MemberTable } from "./members.ts";
 import { Compaction } from "./mvcc/compaction.ts";
 import { Keyspace } from "./mvcc/keyspace.ts";
@@ -312,11 +312,6 @@ export class Store {
     this.alarms.checkWhole();
   }
 
-  /** Answers a txn that only reads (`isReadOnly` of check.ts). Throws KvError. */
-  readTxn(request: wire.TxnRequest): wire.TxnResponse {
-    return finish(this.readTxnSteps(request));
-  }
-
   /** Checks at once, then compares and answers in steps, as of the first of them. Throws KvError. */
   readTxnSteps(request: wire.TxnRequest): Steps<wire.TxnResponse> {
     this.checkReadable();
@@ -333,11 +328,6 @@ export class Store {
   /** LeaseTimeToLive by the clock of this member, which should be the leader (etcd.md 6). */
   leaseTimeToLive(request: wire.LeaseTimeToLiveRequest, now: Instant): wire.LeaseTimeToLiveResponse {
     return leaseTimeToLive(this.leases, request, { revision: this.revision, now });
-  }
-
-  /** LeaseKeepAlive; only where the lease clock runs and leadership is confirmed. */
-  leaseKeepAlive(request: wire.LeaseKeepAliveRequest, now: Instant): wire.LeaseKeepAliveResponse {
-    return leaseKeepAlive(this.leases, request, { revision: this.revision, now });
   }
 
   leaseLeases(): wire.LeaseLeasesResponse {

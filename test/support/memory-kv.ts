@@ -7,10 +7,12 @@
  */
 import type { CancelSignal } from "../../src/base/cancel.ts";
 import { Index, Instant } from "../../src/base/ids.ts";
+import { finish } from "../../src/base/steps.ts";
 import { checkDeleteRange, checkLeaseGrant, checkPut, checkTxn, isReadOnly } from "../../src/store/check.ts";
 import type { CommandKind, CommandOf, CommandRequests } from "../../src/store/command.ts";
 import type { CallOptions, KvClient, WatchSink, WatchStream } from "../../src/store/kv.ts";
 import { KvError, type KvErrorCode } from "../../src/store/kv.ts";
+import { leaseKeepAlive } from "../../src/store/lease/queries.ts";
 import type { StoreOptions } from "../../src/store/options.ts";
 import type { StoreWrite } from "../../src/store/storage.ts";
 import { type ApplyOutcome, Store } from "../../src/store/store.ts";
@@ -121,7 +123,7 @@ export class MemoryKv implements KvClient {
     return this.#call("txn", request, options, () => {
       const whole = filled(wire.TxnRequest, request);
       checkTxn(whole, this.store.options);
-      return isReadOnly(whole) ? this.store.readTxn(whole) : this.#propose("txn", whole);
+      return isReadOnly(whole) ? finish(this.store.readTxnSteps(whole)) : this.#propose("txn", whole);
     });
   }
 
@@ -156,7 +158,10 @@ export class MemoryKv implements KvClient {
     options?: CallOptions,
   ): Promise<wire.LeaseKeepAliveResponse> {
     return this.#call("leaseKeepAlive", request, options, () =>
-      this.store.leaseKeepAlive(filled(wire.LeaseKeepAliveRequest, request), this.#now),
+      leaseKeepAlive(this.store.leases, filled(wire.LeaseKeepAliveRequest, request), {
+        revision: this.store.revision,
+        now: this.#now,
+      }),
     );
   }
 

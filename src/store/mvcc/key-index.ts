@@ -97,11 +97,6 @@ export class KeyIndex {
     ({ created: mark.created, version: mark.version } = leaf.liveOf(at));
   }
 
-  /** Records a deletion that just happened. The key must be live. */
-  tombstone(name: string, at: Position): void {
-    this.tombstones([name], at);
-  }
-
   /**
    * Records deletions that just happened together, the first of them at the given place. The names are sorted, and all are
    * live. Names that follow each other are mostly neighbours in a leaf, so only the first of each leaf is searched for.

@@ -240,13 +240,6 @@ export class Registry {
     return Math.max(this.#resetRevision, this.#lastRelease.get(machine) ?? 0);
   }
 
-  /** Starts again from all keys under the prefix, as they were at `revision`. */
-  reset(changes: readonly RegistryChange[], revision: number): RegistryDelta {
-    const fresh = new Registry();
-    fresh.apply(changes, revision);
-    return this.become(fresh, revision);
-  }
-
   /** The same when all keys have been applied to another registry, which can be done bit by bit and is not used afterwards. */
   become(fresh: Registry, revision: number): RegistryDelta {
     const touched = new Touched();

@@ -1,7 +1,8 @@
 import { test } from "tap";
-import { flagsOf, parseConfigFile, readConfigFile } from "../../../src/config/config-file.ts";
+import { flagsOf, readConfigFile, settingsOf } from "../../../src/config/config-file.ts";
 
 const known = new Set(["metadata", "public-ip", "agent-ttl", "log-level"]);
+const parseConfigFile = (text: string, flags: ReadonlySet<string>) => flagsOf(settingsOf(text, flags));
 
 test("fleet's own file", async (t) => {
   const text = `# fleet.conf

@@ -1,5 +1,6 @@
 /** Alarms as replicated state (etcd.md 8.2 to 8.4): what each refuses, who may clear it, and that a restart keeps it. */
 import { type Test, test } from "tap";
+import { finish } from "../../../src/base/steps.ts";
 import { putCost, txnCost } from "../../../src/store/cost.ts";
 import type { KvErrorCode } from "../../../src/store/errors.ts";
 import {
@@ -63,7 +64,7 @@ test("what each alarm refuses", async (t: Test) => {
   alarm(world, AlarmAction.ACTIVATE, 2n, AlarmType.CORRUPT);
   t.same(all(), new Array(7).fill("kv.corrupt"), "next to nothing is done with a corrupt cluster");
   t.throws(() => world.store.range(wire.RangeRequest.create({ key })), { message: "kv.corrupt" });
-  t.throws(() => world.store.readTxn(wire.TxnRequest.create({})), { message: "kv.corrupt" });
+  t.throws(() => finish(world.store.readTxnSteps(wire.TxnRequest.create({}))), { message: "kv.corrupt" });
   alarm(world, AlarmAction.DEACTIVATE, 2n, AlarmType.CORRUPT);
   alarm(world, AlarmAction.DEACTIVATE, 1n, AlarmType.NOSPACE);
   t.equal(

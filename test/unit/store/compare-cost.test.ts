@@ -41,8 +41,8 @@ test("comparisons yield after each large value", async (t) => {
 });
 
 test("a response above its estimate is reserved before it is encoded", async (t) => {
-  const response = world.store.readTxn(
-    txn({ success: [{ request_txn: { success: [{ request_range: all }] } }] }),
+  const response = finish(
+    world.store.readTxnSteps(txn({ success: [{ request_txn: { success: [{ request_range: all }] } }] })),
   );
   const memory = (responseBytes, isGranted) => ({
     memory: { responseBytes, reserve: () => Promise.resolve(isGranted) },

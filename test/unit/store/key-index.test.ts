@@ -7,7 +7,7 @@ function example(): KeyIndex {
   const index = new KeyIndex();
   index.put("k", { main: 2, sub: 0, valueBytes: 1 });
   index.put("k", { main: 5, sub: 0, valueBytes: 1 });
-  index.tombstone("k", { main: 6, sub: 0 });
+  index.tombstones(["k"], { main: 6, sub: 0 });
   index.put("k", { main: 8, sub: 0, valueBytes: 1 });
   return index;
 }
@@ -60,7 +60,7 @@ test("what a compaction drops, and what can still be read", async (t) => {
 test("a key that is only a tombstone disappears with it", async (t) => {
   const index = new KeyIndex();
   index.put("a", { main: 2, sub: 0, valueBytes: 1 });
-  index.tombstone("a", { main: 3, sub: 0 });
+  index.tombstones(["a"], { main: 3, sub: 0 });
   index.put("b", { main: 4, sub: 0, valueBytes: 1 });
   index.compact(3, null, 10, () => {});
   t.equal(index.size, 2, "at exactly its revision it stays");

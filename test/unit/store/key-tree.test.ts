@@ -159,7 +159,7 @@ test("many keys, in order and in disorder, and none at the end", async (t) => {
     const each = index.bytes / 20_000;
     t.ok(Number.isInteger(each) && each > 10 + 21, "every row is accounted for alike");
     const names = namesIn(index, { low: "", high: null }, 30_000);
-    for (const [i, key] of names.entries()) index.tombstone(key, { main: 30_000 + i, sub: 0 });
+    for (const [i, key] of names.entries()) index.tombstones([key], { main: 30_000 + i, sub: 0 });
     t.equal(index.liveKeys, 0);
     index.compact(60_000, null, Number.MAX_SAFE_INTEGER, () => {});
     t.same([index.size, index.bytes], [0, 0], "nothing is left, and nothing is accounted for");

@@ -22,7 +22,7 @@ test("stored changes make the same index as the changes themselves did", async (
     if (deleted) lives.delete(name);
     else lives.set(name, life);
     const change = deleted ? { deleted, created: 0, version: 0 } : { deleted, ...life };
-    if (deleted) inHistory.tombstone(name, mark);
+    if (deleted) inHistory.tombstones([name], mark);
     else inHistory.put(name, mark);
     loaded.add(name, mark, change);
   }

@@ -87,7 +87,8 @@ function look(world: StoreWorld): string {
   ];
   const targets = operands.map((operand, target) => {
     const one = { target, result: 1, ...all, ...operand };
-    return store.readTxn(wire.TxnRequest.decode(wire.TxnRequest.encode({ compare: [one] }))).succeeded;
+    return finish(store.readTxnSteps(wire.TxnRequest.decode(wire.TxnRequest.encode({ compare: [one] }))))
+      .succeeded;
   });
   const ranges = [];
   for (let revision = Math.max(1, store.compactRevision); revision <= store.revision; revision++) {

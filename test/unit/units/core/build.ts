@@ -4,6 +4,7 @@ import { MachineTable } from "../../../../src/units/core/machine-table.ts";
 import { Registry, type RegistryChange, registryKeys } from "../../../../src/units/core/registry.ts";
 import type { MachineReport, UnitReport } from "../../../../src/units/core/report.ts";
 import { hashOfUnitText } from "../../../../src/units/core/unit-file.ts";
+import { resetRegistry } from "../../../support/reset-registry.ts";
 
 export interface UnitInWords {
   readonly name: string;
@@ -51,7 +52,8 @@ export function changesOf(unit: UnitInWords, revision: number): RegistryChange[]
 /** All written at this revision. */
 export function registryOf(units: readonly UnitInWords[], revision = 10): Registry {
   const registry = new Registry();
-  registry.reset(
+  resetRegistry(
+    registry,
     units.flatMap((unit) => changesOf(unit, revision)),
     revision,
   );

@@ -9,6 +9,7 @@ import { desiredUnits } from "../../../../src/units/core/desired.ts";
 import { type Decision, Engine } from "../../../../src/units/core/engine.ts";
 import { MachineTable } from "../../../../src/units/core/machine-table.ts";
 import { Registry, type RegistryChange, registryKeys } from "../../../../src/units/core/registry.ts";
+import { resetRegistry } from "../../../support/reset-registry.ts";
 import { changesOf, reportOf, ttlMs } from "./build.ts";
 import { plainDecisions } from "./plain-engine.ts";
 
@@ -26,7 +27,7 @@ class Cluster {
   readonly #draining = new Set<string>();
 
   constructor() {
-    this.registry.reset([], 1);
+    resetRegistry(this.registry, [], 1);
     this.engine = new Engine(this);
     for (const id of machines) this.report(id);
   }

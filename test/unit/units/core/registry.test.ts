@@ -1,5 +1,6 @@
 import { test } from "tap";
 import { Registry, registryKeys } from "../../../../src/units/core/registry.ts";
+import { resetRegistry } from "../../../support/reset-registry.ts";
 import { changesOf, registryOf } from "./build.ts";
 
 test("after which revision no unit was taken from a machine", async (t) => {
@@ -11,13 +12,13 @@ test("after which revision no unit was taken from a machine", async (t) => {
   });
   const seen = (): number[] => ["m1", "m2"].map((machine) => registry.lastReleaseFrom(machine));
   t.strictSame(seen(), [0, 0]);
-  registry.reset([release("a.service", "m1", 5)], 20);
+  resetRegistry(registry, [release("a.service", "m1", 5)], 20);
   t.strictSame(seen(), [20, 20], "one that was settled before the list is not in it");
   registry.apply([release("b.service", "m2", 21)], 21);
   t.strictSame(seen(), [20, 21]);
   registry.apply([{ key: registryKeys.release("b.service"), value: null, revision: 22 }], 22);
   t.strictSame(seen(), [20, 21], "settled, and still to be acted on");
-  registry.reset([], 30);
+  resetRegistry(registry, [], 30);
   t.strictSame(seen(), [30, 30]);
 });
 
@@ -89,5 +90,5 @@ test("only what comes or goes changes the names", async (t) => {
   t.notOk(names(registryKeys.release("a.service"), "m2"));
   t.ok(registry.apply(changesOf({ name: "b.service" }, 12), 12).names);
   t.ok(names(registryKeys.object("b.service"), null));
-  t.ok(registry.reset([], 13).names);
+  t.ok(resetRegistry(registry, [], 13).names);
 });
