@@ -1,5 +1,3 @@
-/** Carries out changes of the kernel's state, one request each. */
-import { readFileSync, writeFileSync } from "node:fs";
 import { assertNever } from "../../base/assert.ts";
 import { AgentError } from "../../base/errors.ts";
 import { type Problem, problemText } from "../../base/problem.ts";
@@ -11,6 +9,7 @@ import type { Hooks } from "./hooks.ts";
 import { NetlinkError } from "./netlink/errors.ts";
 import { protocolBoot, protocolOwn } from "./netlink/route.ts";
 import { isRefusal, type Rtnetlink } from "./netlink/rtnetlink.ts";
+import { setNetSysctl } from "./netns/sysctl.ts";
 import type { Tunnels } from "./udp-tunnel/tunnels.ts";
 import type { Wireguard } from "./wireguard/wireguard.ts";
 
@@ -224,10 +223,5 @@ function deviceOf(change: Change): string | null {
 
 /** No router advertisement may configure the overlay's device (flannel.md 4.1). A kernel without IPv6 has no such file. */
 function quietIpv6(deviceName: string): void {
-  const path = `/proc/sys/net/ipv6/conf/${deviceName}/accept_ra`;
-  try {
-    if (readFileSync(path, "utf8").trim() !== "0") writeFileSync(path, "0");
-  } catch {
-    // Not there, or /proc/sys is read-only as in some containers: the overlay carries IPv4 all the same.
-  }
+  setNetSysctl(`ipv6/conf/${deviceName}/accept_ra`, "0");
 }

@@ -4,6 +4,8 @@
  *
  *     [a, c) [b, d) [d, e) [x, x\0)   ->   [a, e) [x, x\0)
  */
+
+import { bisect } from "../../base/bisect.ts";
 import { type Interval, intervalOf, isEmpty } from "../interval.ts";
 import { type Permission, PermissionType, type Role } from "../wire/admin-messages.ts";
 
@@ -58,12 +60,5 @@ export function covers(joined: Joined, wanted: Interval): boolean {
 
 /** The last one that does not begin after `key`. */
 function lastFrom(joined: Joined, key: string): Interval | undefined {
-  let low = 0;
-  let high = joined.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (joined[middle]!.low <= key) low = middle + 1;
-    else high = middle;
-  }
-  return joined[low - 1];
+  return joined[bisect(joined.length, (at) => joined[at]!.low > key) - 1];
 }

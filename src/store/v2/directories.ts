@@ -6,6 +6,7 @@
  *     [[/a, /a/b], [/c, /d/e]]   with /b   ->   [[/a, /a/b, /b], (the same) [/c, /d/e]]
  */
 
+import { bisect } from "../../base/bisect.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { Interval } from "../interval.ts";
@@ -100,13 +101,8 @@ export class Directories {
 
   /** The last list that begins at or before the name, or the first. */
   #listOf(name: string): number {
-    let [low, high] = [0, this.#lists.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#lists[middle]![0]!.name <= name) low = middle + 1;
-      else high = middle;
-    }
-    return Math.max(0, low - 1);
+    const after = bisect(this.#lists.length, (at) => this.#lists[at]![0]!.name > name);
+    return Math.max(0, after - 1);
   }
 }
 
@@ -119,13 +115,7 @@ function bytesOf(directories: List): number {
 }
 
 function lowerBound(list: List, name: string): number {
-  let [low, high] = [0, list.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (list[middle]!.name < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return bisect(list.length, (at) => list[at]!.name >= name);
 }
 
 export function directoryRow({

@@ -6,6 +6,8 @@
  *     oldest                     next       numbers of events, counted up; slot = number modulo the number of slots
  *       | 7/0 /a | 8 rmdir | 9/0 |          index: v2's own, growing, not without gaps
  */
+
+import { bisect } from "../../base/bisect.ts";
 import type { Change } from "../mvcc/record.ts";
 import { Action } from "./actions.ts";
 import type { V2Event, V2Node } from "./v2-client.ts";
@@ -130,13 +132,10 @@ export class EventLog {
 
   /** Number of the first event with this index or a later one. */
   find(index: number): number {
-    let [low, high] = [this.oldest, this.next];
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (this.#cells[(middle & (this.#slots - 1)) * cellSize]! < index) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    const { oldest } = this;
+    const indexAt = (offset: number): number =>
+      this.#cells[((oldest + offset) & (this.#slots - 1)) * cellSize]!;
+    return oldest + bisect(this.next - oldest, (offset) => indexAt(offset) >= index);
   }
 
   /** The event of a place that is about to become unreadable; null: nobody is to see one. */

@@ -4,6 +4,7 @@
  * steps.
  */
 
+import { bisect } from "../../base/bisect.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { Steps } from "../../base/steps.ts";
 import type { Interval } from "../interval.ts";
@@ -206,13 +207,8 @@ function insert(node: V2Node, nodes: V2Node[]): void {
     nodes.push(node);
     return;
   }
-  let [low, high] = [0, nodes.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (nodes[middle]!.path.startsWith(node.path)) high = middle;
-    else low = middle + 1;
-  }
-  nodes.splice(low, 0, node);
+  const position = bisect(nodes.length, (at) => nodes[at]!.path.startsWith(node.path));
+  nodes.splice(position, 0, node);
 }
 
 /** `index` of a change of an older version, or of a real etcd's, is its revision. */

@@ -3,6 +3,7 @@
  * up to date change by change, with an index for every question that a decision asks, so that none looks at all units.
  */
 import { assert } from "../../base/assert.ts";
+import { bisect } from "../../base/bisect.ts";
 import type { Condition } from "./machine-table.ts";
 import { MoveGraph } from "./move-graph.ts";
 import { MultiMap } from "./multi-map.ts";
@@ -188,14 +189,7 @@ export class Placement {
   }
 
   #rank(machine: PlacedMachine): number {
-    let low = 0;
-    let high = this.#open.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (byLoad(this.#open[middle]!, machine) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(this.#open.length, (at) => byLoad(this.#open[at]!, machine) >= 0);
   }
 
   // --- Units on machines ---

@@ -3,7 +3,6 @@ import { type Libc, openLibc } from "../netlink/libc.ts";
 
 export interface ProbeCalls extends Libc {
   connect(fd: number, address: Buffer, length: number): number;
-  sendto(fd: number, bytes: Buffer, length: number, flags: number, address: Buffer, size: number): number;
   /** `size` holds that of `address`, and gets that of the answer. */
   recvfrom(fd: number, bytes: Buffer, length: number, flags: number, address: Buffer, size: Buffer): number;
   getsockname(fd: number, address: Buffer, length: Buffer): number;
@@ -18,7 +17,6 @@ export async function openProbeCalls(): Promise<ProbeCalls> {
   return {
     ...libc,
     connect: library.func("int connect(int, const void *, uint32_t)"),
-    sendto: library.func("long sendto(int, const void *, size_t, int, const void *, uint32_t)"),
     recvfrom: library.func("long recvfrom(int, void *, size_t, int, void *, void *)"),
     getsockname: library.func("int getsockname(int, void *, void *)"),
     addressOf,

@@ -2,11 +2,12 @@
  * TUN devices (flannel.md 7): a network device whose packets are read from and written to a descriptor. It exists as long as
  * the descriptor is open, and its addresses and routes go with it.
  */
-import { closeSync, constants, openSync, writeFileSync } from "node:fs";
+import { closeSync, constants, openSync } from "node:fs";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { errnoName } from "../../../host/errno.ts";
 import type { Offload } from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
+import { setNetSysctl } from "../netns/sysctl.ts";
 import { TunError } from "./errors.ts";
 
 const path = "/dev/net/tun";
@@ -101,9 +102,6 @@ function adviceFor(error: unknown): string {
 
 /** The tunnel carries IPv4 only; without this the kernel would send router solicitations into it. */
 function withoutIpv6(name: string): void {
-  try {
-    writeFileSync(`/proc/sys/net/ipv6/conf/${name}/disable_ipv6`, "1");
-  } catch {
-    // No IPv6 in this kernel, or /proc/sys is read-only as in some containers: the pump drops what is not IPv4.
-  }
+  // If this fails, the pump drops what is not IPv4.
+  setNetSysctl(`ipv6/conf/${name}/disable_ipv6`, "1");
 }
