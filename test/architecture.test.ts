@@ -225,7 +225,7 @@ test("a wrong import is detected, whatever its form", async (t) => {
   const fine: Array<[file: string, text: string]> = [
     ["src/units/core/registry.ts", 'import type { KvClient } from "../../store/kv.ts";'],
     ["src/storage/level/db.ts", 'import { Level } from "level";'],
-    ["src/api/v3/kv-put.ts", 'import { decodePut } from "../../store/wire/messages.ts";'],
+    ["src/api/v3/kv.ts", 'import { decodePut } from "../../store/wire/messages.ts";'],
   ];
   for (const [file, text] of fine) t.same(wrongImports(file, text, dependencies), [], text);
 });

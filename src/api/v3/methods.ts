@@ -5,7 +5,6 @@ import type { AdminClient } from "../../store/admin.ts";
 import type { KvClient } from "../../store/kv.ts";
 import type { GrpcMethod, GrpcMethods } from "../transport/grpc-method.ts";
 import { adminMethods, maintenanceSnapshot } from "./admin.ts";
-import { clusterMemberList } from "./cluster-member-list.ts";
 import {
   electionCampaign,
   electionLeader,
@@ -15,19 +14,11 @@ import {
 } from "./election.ts";
 import type { Gate } from "./gate.ts";
 import { Health } from "./health.ts";
-import { kvCompact } from "./kv-compact.ts";
-import { kvDeleteRange } from "./kv-delete-range.ts";
-import { kvPut } from "./kv-put.ts";
-import { kvRange } from "./kv-range.ts";
-import { kvRangeStream } from "./kv-range-stream.ts";
-import { kvTxn } from "./kv-txn.ts";
-import { leaseGrant } from "./lease-grant.ts";
+import { kvCompact, kvDeleteRange, kvPut, kvRange, kvRangeStream, kvTxn } from "./kv.ts";
+import { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } from "./lease.ts";
 import { leaseKeepAlive } from "./lease-keep-alive.ts";
-import { leaseLeases } from "./lease-leases.ts";
-import { leaseRevoke } from "./lease-revoke.ts";
-import { leaseTimeToLive } from "./lease-time-to-live.ts";
 import { lock, unlock } from "./lock.ts";
-import { maintenanceStatus } from "./maintenance-status.ts";
+import { clusterMemberList, maintenanceStatus } from "./member.ts";
 import { watch } from "./watch.ts";
 
 export interface V3Modules {

@@ -1,6 +1,6 @@
 /**
  * What all unary methods of api/v3 share: decode, call the KvClient, encode; store errors become etcd's statuses. A method
- * file says only which messages and which call.
+ * says only which messages and which call.
  */
 
 import { assert } from "../../base/assert.ts";

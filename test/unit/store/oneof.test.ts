@@ -2,7 +2,7 @@
 
 import { test } from "tap";
 import { gateElsewhere } from "../../../src/api/v3/gate.ts";
-import { kvTxn } from "../../../src/api/v3/kv-txn.ts";
+import { kvTxn } from "../../../src/api/v3/kv.ts";
 import { AssertionFailure } from "../../../src/base/assert.ts";
 import { ProclaimRequest } from "../../../src/store/wire/concurrency-messages.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
