@@ -58,3 +58,23 @@ export async function openChildCalls(): Promise<ChildCalls> {
     },
   };
 }
+
+/** How often a child is polled where the kernel cannot report its end. */
+const pollMs = 20;
+/** Where the kernel reports the end, the timer only keeps the process alive. */
+const keepAliveMs = 60_000;
+
+/** Reaps the child. See waitpid(2). */
+export function waitStatusOf(pid: number, calls: ChildCalls): Promise<number> {
+  return new Promise((resolve) => {
+    const look = (): void => {
+      const status = calls.reap(pid);
+      if (status === null) return;
+      watched?.close();
+      clearInterval(poll);
+      resolve(status);
+    };
+    const watched = calls.onEnd(pid, look);
+    const poll = setInterval(look, watched ? keepAliveMs : pollMs);
+  });
+}

@@ -4,15 +4,13 @@
  */
 import { accessSync, closeSync, constants, existsSync, fstatSync, readSync, writeSync } from "node:fs";
 import { errnoName } from "../errno.ts";
-import { type ChildCalls, openChildCalls } from "./child-calls.ts";
+import { type ChildCalls, openChildCalls, waitStatusOf } from "./child-calls.ts";
 import { CommandError, notStarted } from "./errors.ts";
 import type { Program, ProgramOptions } from "./program.ts";
 
 /** Where administration programs live, also when the agent's own PATH lacks them. */
 const systemPath = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 const timeoutMsDefault = 10_000;
-/** How often a child is asked for where the kernel cannot tell of its end. */
-const pollMs = 20;
 
 export interface CommandOptions {
   readonly input?: string;
@@ -112,27 +110,22 @@ export class Commands {
   }
 }
 
-/** Resolves with the exit status of a child, and takes it. */
-function ended(calls: ChildCalls, pid: number, program: string, timeoutMs: number): Promise<number | null> {
-  return new Promise((resolve, reject) => {
-    let late = false;
-    const look = (): void => {
-      const status = calls.reap(pid);
-      if (status === null) return;
-      watched?.close();
-      clearInterval(poll);
-      clearTimeout(timer);
-      if (late) reject(timedOut(program, timeoutMs));
-      else resolve((status & 0x7f) === 0 ? (status >> 8) & 0xff : null);
-    };
-    const watched = calls.onEnd(pid, look);
-    // Also keeps the process alive for a child that was killed and has not gone yet.
-    const poll = setInterval(look, watched ? timeoutMs : pollMs);
-    const timer = setTimeout(() => {
-      late = true;
-      process.kill(pid, "SIGKILL");
-    }, timeoutMs);
-  });
+/** Reaps a child, and resolves with its exit status. */
+async function ended(
+  calls: ChildCalls,
+  pid: number,
+  program: string,
+  timeoutMs: number,
+): Promise<number | null> {
+  let isLate = false;
+  const timer = setTimeout(() => {
+    isLate = true;
+    process.kill(pid, "SIGKILL");
+  }, timeoutMs);
+  const status = await waitStatusOf(pid, calls);
+  clearTimeout(timer);
+  if (isLate) throw timedOut(program, timeoutMs);
+  return (status & 0x7f) === 0 ? (status >> 8) & 0xff : null;
 }
 
 function contentOf(file: number): string {

@@ -3,14 +3,11 @@ import { closeSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
 import { errnoName } from "../errno.ts";
-import type { ChildCalls } from "./child-calls.ts";
+import { type ChildCalls, waitStatusOf } from "./child-calls.ts";
 import { notStarted } from "./errors.ts";
 
 /** Of standard error, this much of the start and of the end is kept. */
 const errorsLengthMax = 4096;
-const pollMs = 20;
-/** Where the kernel reports the end, the timer only keeps the process alive. */
-const keepAliveMs = 60_000;
 /** How long an output is read after the end, in case a descendant that left the process group holds it open. */
 const lingerMs = 1000;
 
@@ -117,21 +114,6 @@ async function spawn(
   } finally {
     for (const descriptor of open) closeSync(descriptor);
   }
-}
-
-/** Reaps the child. See waitpid(2). */
-export function waitStatusOf(pid: number, calls: ChildCalls): Promise<number> {
-  return new Promise((resolve) => {
-    const look = (): void => {
-      const status = calls.reap(pid);
-      if (status === null) return;
-      watched?.close();
-      clearInterval(poll);
-      resolve(status);
-    };
-    const watched = calls.onEnd(pid, look);
-    const poll = setInterval(look, watched ? keepAliveMs : pollMs);
-  });
 }
 
 function boundedText(stream: Readable): Promise<string> {

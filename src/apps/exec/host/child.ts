@@ -2,9 +2,8 @@
 import { closeSync, fchmodSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
-import type { ChildCalls } from "../../../host/command/child-calls.ts";
+import { type ChildCalls, waitStatusOf } from "../../../host/command/child-calls.ts";
 import { notStarted } from "../../../host/command/errors.ts";
-import { waitStatusOf } from "../../../host/command/program.ts";
 import { errnoName } from "../../../host/errno.ts";
 import type { Size } from "../core/protocol.ts";
 import { openTerminal } from "./terminal.ts";

@@ -1,4 +1,4 @@
-/** `struct sockaddr_in` and `sockaddr_in6`, which raw sockets take. */
+/** `struct sockaddr_in` and `sockaddr_in6`, which raw sockets and WireGuard take. */
 import { assert } from "../../../base/assert.ts";
 import { type AddressText, addressBytes, type Family, familyOf } from "../../core/address.ts";
 import { familyNumber } from "../netlink/message.ts";
@@ -16,7 +16,7 @@ export function addressIn(family: Family, bytes: Buffer): Buffer {
 
 export function socketAddress(address: AddressText, port = 0): Buffer {
   const parts = addressBytes(address);
-  assert(parts !== null, "the probe target is an IP address");
+  assert(parts !== null, "a socket address has an IP address");
   const family = familyOf(address);
   const bytes = Buffer.alloc(family === "ipv4" ? 16 : 28);
   bytes.writeUInt16LE(familyNumber(address), 0);

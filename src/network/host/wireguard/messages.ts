@@ -1,6 +1,6 @@
 /** Generic netlink's family "wireguard" (flannel.md 4.5 and 7). Pure codec; keys are base64 outside and bytes inside. */
 import type { PrefixText } from "../../core/address.ts";
-import { addressBytes, addressText, prefixParts } from "../../core/address.ts";
+import { addressText, prefixParts } from "../../core/address.ts";
 import type { WireguardPeer } from "../../core/kernel-state.ts";
 import {
   AF_INET,
@@ -14,6 +14,7 @@ import {
   u32,
   zeroEnded,
 } from "../netlink/message.ts";
+import { socketAddress } from "../probe/socket-address.ts";
 
 /** The family that knows all families, by whose answer the others are addressed. */
 export const nlctrl = 16;
@@ -105,16 +106,6 @@ function allowedIp(subnet: PrefixText): Buffer {
     attribute(ALLOWEDIP.IPADDR, address),
     u8(ALLOWEDIP.CIDR_MASK, length),
   ]);
-}
-
-/** struct sockaddr_in, or sockaddr_in6: the family in the machine's order, the port in the network's. */
-function socketAddress(address: string, port: number): Buffer {
-  const bytes = addressBytes(address)!;
-  const result = Buffer.alloc(bytes.length === 4 ? 16 : 28);
-  result.writeUInt16LE(familyNumber(address), 0);
-  result.writeUInt16BE(port, 2);
-  result.set(bytes, bytes.length === 4 ? 4 : 8);
-  return result;
 }
 
 /** A device as one part of the kernel's answer tells it; a device with many peers comes in several. */
