@@ -4,12 +4,13 @@
  */
 
 import { backoffMs } from "../../base/backoff.ts";
-import { Instant } from "../../base/ids.ts";
-import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import type { Instant } from "../../base/ids.ts";
+import type { Clock, Logger } from "../../base/ports.ts";
 import { type Ingress, ingressRules } from "../core/firewall/ingress.ts";
 import { plaintextRules, type Tunnel } from "../core/firewall/plaintext.ts";
 import type { FirewallPort, FirewallVerdict } from "../core/firewall/port.ts";
 import { desiredRules, type FirewallOptions, type OverlayNetwork } from "../core/firewall/rules.ts";
+import { Appointment } from "./appointment.ts";
 
 const firstRetryMs = 1000;
 /** Interval of checks while another firewall may drop overlay traffic. Its tables are not watched. */
@@ -52,12 +53,11 @@ export interface Enforcement {
 export class Firewall {
   readonly #options: FirewallOptions;
   readonly #modules: FirewallModules;
+  readonly #nextCheck: Appointment;
   readonly #coverage = new Map<string, Coverage>();
   readonly #checked = new WeakSet<Coverage>();
   #enforcement: Enforcement = { problem: null, failures: 0 };
   #subscription: { close(): void } | null = null;
-  #timer: Timer | null = null;
-  #due = Instant(Number.POSITIVE_INFINITY);
   #looking = false;
   /** Something changed during a look. */
   #stale = false;
@@ -71,6 +71,7 @@ export class Firewall {
   constructor(options: FirewallOptions, modules: FirewallModules) {
     this.#options = options;
     this.#modules = modules;
+    this.#nextCheck = new Appointment({ act: () => void this.#look() }, modules);
   }
 
   /** Adds a network of the overlay; replaces what was said for that name before. */
@@ -97,22 +98,14 @@ export class Firewall {
 
   close(): void {
     this.#closed = true;
-    this.#timer?.cancel();
+    this.#nextCheck.cancel();
     this.#subscription?.close();
   }
 
   /** An earlier appointment stays; a later one gives way. */
   #wake(ms: number): void {
     if (this.#looking) this.#stale = true;
-    const { clock } = this.#modules;
-    const at = Instant(clock.now() + ms);
-    if (this.#closed || this.#looking || (this.#timer && this.#due <= at)) return;
-    this.#timer?.cancel();
-    this.#due = at;
-    this.#timer = clock.at(at, () => {
-      this.#timer = null;
-      void this.#look();
-    });
+    else if (!this.#closed) this.#nextCheck.within(ms);
   }
 
   #notified(): void {
