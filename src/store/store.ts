@@ -4,7 +4,7 @@
  * rows and adds who answered; this class decides.
  *
  * Use: `load` all rows, `loaded`; then for every committed entry `apply` or `skip`, hand the collected writes to storage, and
- * `pump` until it says that nothing is left. Reads are `range` and `readTxn` at any time in between.
+ * `pump` until it says that nothing is left. Reads are `range` and `readTxnSteps` at any time in between.
  */
 import { assert } from "../base/assert.ts";
 import { Index, type Instant } from "../base/ids.ts";
