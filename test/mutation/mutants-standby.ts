@@ -1,5 +1,5 @@
 /** Mutants of standbys: one for each rule of test/simulation/standby. */
-import type { Mutant } from "./mutant.ts";
+import { detectedBy, type Mutant } from "./mutant.ts";
 
 const standby = "src/apps/volumes/standby";
 const simulated = { judge: "standby", seedsMax: 200 } as const;
@@ -29,8 +29,7 @@ export const standbyMutants: readonly Mutant[] = [
     file: `${standby}/shell/handover.ts`,
     find: "if (obstacle !== null) throw conflict(obstacle);",
     replace: "",
-    ...simulated,
-    failure: /^(stale copy|step back)/,
+    ...detectedBy("test/simulation/standby.test.ts", "these cases wait for a promotion"),
   },
   {
     name: "standby-never-admitted",
