@@ -174,6 +174,8 @@ test("these evict nothing", async (t) => {
   const cases = [
     ["light loss", "light-loss", 40_000],
     ["a firewall that drops only pings", "no-pings", 25_000],
+    ["a firewall that allows only what agent net firewall prints", "documented-firewall", 25_000],
+    ["a firewall that only forwards the overlay's packets", "closed-input", 25_000],
     ["a rate limit for pings", "few-pings", 25_000],
     ["a short interruption", "blocked", 4000],
     ["a partition that heals", "down", 11_000],
@@ -191,6 +193,16 @@ test("these evict nothing", async (t) => {
   world.silenced.add("h2");
   await world.run(namedMs);
   t.equal(world.faulty(), "", "the word of one host");
+});
+
+test("a firewall that drops pings hides no fault", async (t) => {
+  const messages = { blocked: "over the overlay", mtu: "large packets", loss: "many packets" };
+  for (const [kind, message] of Object.entries(messages)) {
+    const world = await healthWorld(t);
+    world.links.set("h3", `documented-firewall+${kind}`);
+    await world.run(namedMs + 10_000);
+    t.match(world.message("h3"), message, kind);
+  }
 });
 
 test("a fault of most hosts is only reported", async (t) => {

@@ -141,7 +141,8 @@ export const net: Group = {
         port: {
           type: "string",
           default: "1",
-          describe: "TCP port to probe on each host; it does not need to be open",
+          describe:
+            "TCP port to probe on each host; it does not need to be open. With 1, ports 53 and 2379 are tried too",
         },
         fix: {
           type: "boolean",

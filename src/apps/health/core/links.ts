@@ -15,6 +15,28 @@ export interface LinkRound {
   readonly loss: number;
 }
 
+/** What became of one kind of probe in a round. */
+export interface ProbeResult {
+  /** Of the full-size packets. */
+  readonly loss: number;
+  readonly passesSmall: boolean;
+}
+
+/**
+ * A firewall that drops or limits one kind of probe harms no replica, so only the kinds with a response count, and a second one must
+ * confirm a loss. `isReached`: a single packet of yet another kind has crossed the overlay.
+ */
+export function judgeRound(
+  results: readonly ProbeResult[],
+  { isReached, isHostUp }: { readonly isReached: boolean; readonly isHostUp: boolean },
+): LinkRound {
+  const clean = { fault: null, loss: 0 };
+  const [first, second] = results.filter(({ loss, passesSmall }) => loss < 1 || passesSmall);
+  if (!first) return isReached ? clean : { fault: isHostUp ? "blocked" : "down", loss: 1 };
+  if (first.loss === 1) return { fault: "mtu", loss: 1 };
+  return first.loss === 0 || second?.loss === 0 ? clean : { fault: "loss", loss: first.loss };
+}
+
 const rounds = { kept: 7, failing: 6, clean: 2, lost: 3 } as const;
 /** TCP copes with less, and an eviction would cost more than it gains. */
 const lossMin = 0.15;

@@ -1,25 +1,42 @@
-/** Pings over the overlay, with the probes of `agent net check`. The peer's kernel responds, so a busy or stopped agent loses no packet. */
+/**
+ * Measures the links of the overlay with full-size pings and TCP packets, of which a firewall needs to allow only one kind. The peer's
+ * kernel responds, so a busy or stopped agent loses no packet.
+ */
 import { AgentError } from "../../../base/errors.ts";
+import type { EchoOutcome } from "../../../network/host/probe/echo-socket.ts";
 import type { Probes } from "../../../network/host/probe/probes.ts";
 import { peerAddresses } from "../../../network/shell/check/peer-checker.ts";
-import type { PeerAddresses } from "../../../network/shell/check/probe-peer.ts";
+import {
+  allowedPorts,
+  connects,
+  isUp,
+  type PeerAddresses,
+  routes,
+  smallBytes,
+} from "../../../network/shell/check/probe-peer.ts";
 import type { NetworkStatus } from "../../../network/shell/module.ts";
-import { clientPort } from "../../../trust/core/records.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
-import type { LinkRound } from "../core/links.ts";
+import { judgeRound, type LinkRound, type ProbeResult } from "../core/links.ts";
 import type { Overlay } from "../shell/checker.ts";
 
-interface RoundSize {
-  readonly pings: number;
-  readonly connections: number;
+/** Full-size packets of each kind. One is enough to see that a link still loses everything, as several do in a partition. */
+const packets = { screening: 2, fullRound: 10, shortRound: 1 } as const;
+
+type Send = (bytes: number) => Promise<EchoOutcome>;
+
+async function lossOf(send: Send, bytes: number, count: number): Promise<number> {
+  const outcomes = await Promise.all(Array.from({ length: count }, () => send(bytes)));
+  // A sender that is told of a smaller MTU adapts to it.
+  return outcomes.filter(({ type }) => type === "silent" || type === "refused").length / count;
 }
 
-const screeningPings = 2;
-const fullRound: RoundSize = { pings: 10, connections: 8 };
-/** Enough to see that a link still loses everything. In a partition, every host follows several such links. */
-const shortRound: RoundSize = { pings: 1, connections: 1 };
-const smallBytes = 84;
-const clean: LinkRound = { fault: null, loss: 0 };
+/** An agent that may not open raw sockets learns nothing about its links. `agent doctor` reports that. */
+function ifUnavailable<Result>(result: Result): (error: unknown) => Result {
+  return (error) => {
+    if (error instanceof AgentError) return result;
+    throw error;
+  };
+}
 
 export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null {
   const { publicIp: self, mtu, peers } = status;
@@ -28,42 +45,46 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
     const addresses = peerAddresses(peers.find(({ publicIp }) => publicIp === peer)!, status);
     return addresses.isDirect ? { ...addresses, inside: addresses.outside } : addresses;
   };
-  const lossTo = async (address: string, bytes: number, count: number): Promise<number> => {
-    try {
-      const sent = Array.from({ length: count }, () => probes.echo(address, bytes, hostTimings.ping));
-      // A sender that is told of a smaller MTU adapts to it.
-      const lost = (await Promise.all(sent)).filter(({ type }) => type === "silent" || type === "refused");
-      return lost.length / count;
-    } catch (error) {
-      // An agent that may not ping learns nothing about its links.
-      if (error instanceof AgentError) return 0;
-      throw error;
-    }
+  const kindsOf = ({ inside }: PeerAddresses, ms: number): Record<"ping" | "dns" | "client", Send> => ({
+    ping: (bytes) => probes.echo(inside, bytes, ms),
+    dns: (bytes) => probes.synByHand(inside, allowedPorts.dns, bytes, ms),
+    client: (bytes) => probes.synByHand(inside, allowedPorts.client, bytes, ms),
+  });
+  const passesOnlyTcp = async (peer: PeerAddresses): Promise<boolean> => {
+    // Both steps together take no longer than a lost ping, so that they do not delay the detection of a fault.
+    const { ping, dns, client } = kindsOf(peer, hostTimings.ping / 2);
+    if ((await lossOf(ping, smallBytes, 1)) === 0) return false;
+    return (await lossOf(peer.isDirect ? client : dns, mtu, packets.screening)) === 0;
   };
-  const connects = async (address: string): Promise<boolean> =>
-    ["open", "closed"].includes(await probes.connect(address, clientPort, hostTimings.ping));
-  const measure = async (peer: string, count: RoundSize): Promise<LinkRound> => {
-    const { inside, outside } = addressesOf(peer);
-    // Under a rate limit for pings, the first ones pass. If those were small, the MTU would seem to be at fault.
-    const [loss, small, underlay, ...tcp] = await Promise.all([
-      lossTo(inside, mtu, count.pings),
-      lossTo(inside, smallBytes, 1),
-      lossTo(outside, smallBytes, 1),
-      ...Array.from({ length: count.connections }, () => connects(inside)),
+  const passes = async (peer: PeerAddresses): Promise<boolean> => {
+    const { ping } = kindsOf(peer, hostTimings.ping);
+    const [loss, isTcpOnly] = await Promise.all([lossOf(ping, mtu, packets.screening), passesOnlyTcp(peer)]);
+    return loss === 0 || (loss === 1 && isTcpOnly);
+  };
+  const measure = async (peer: PeerAddresses, count: number): Promise<LinkRound> => {
+    const resultOf = async (send: Send): Promise<ProbeResult> => {
+      // Under a rate limit, the first packets pass. If those were small, the MTU would seem to be at fault.
+      const [loss, small] = await Promise.all([lossOf(send, mtu, count), lossOf(send, smallBytes, 1)]);
+      return { loss, passesSmall: small === 0 };
+    };
+    const [isRouted, isConnected, isHostUp, ...results] = await Promise.all([
+      routes(peer, probes, mtu, hostTimings.ping),
+      connects(probes, peer.inside, allowedPorts.client, hostTimings.ping),
+      isUp(peer, probes, hostTimings.ping),
+      ...Object.values(kindsOf(peer, hostTimings.ping)).map(resultOf),
     ]);
-    if (loss === 1 && small === 0) return { fault: "mtu", loss };
-    // A firewall that drops or limits only pings harms no replica.
-    if (loss === 0 || !tcp.includes(false)) return clean;
-    if (loss < 1 || tcp.includes(true)) return { fault: "loss", loss };
-    return { fault: underlay === 0 ? "blocked" : "down", loss };
+    return judgeRound(results, { isReached: isRouted || isConnected, isHostUp });
   };
   return {
     self,
     peers: peers.map(({ publicIp }) => publicIp),
-    passes: async (peer) => (await lossTo(addressesOf(peer).inside, mtu, screeningPings)) === 0,
+    passes: (peer) => passes(addressesOf(peer)).catch(ifUnavailable(true)),
     async measure(peer, losesAll) {
-      const round = losesAll ? await measure(peer, shortRound) : undefined;
-      return round?.loss === 1 ? round : measure(peer, fullRound);
+      const addresses = addressesOf(peer);
+      const roundOf = (count: number): Promise<LinkRound> =>
+        measure(addresses, count).catch(ifUnavailable({ fault: null, loss: 0 }));
+      const round = losesAll ? await roundOf(packets.shortRound) : undefined;
+      return round?.loss === 1 ? round : roundOf(packets.fullRound);
     },
   };
 }

@@ -47,7 +47,16 @@ function overheadOf(config: NetworkConfig): number | null {
  * nobody's, and the bridge of its containers has the second.
  */
 export function insideAddress(subnet: PrefixText, hasDevice: boolean): AddressText {
+  return addressIn(subnet, hasDevice ? 0 : 1);
+}
+
+/** The first address for containers. The subnet's host forwards packets for it. */
+export function containerAddress(subnet: PrefixText): AddressText {
+  return addressIn(subnet, 2);
+}
+
+function addressIn(subnet: PrefixText, offset: number): AddressText {
   const bytes = addressBytes(baseOf(subnet))!;
-  if (!hasDevice) bytes[bytes.length - 1]! += 1;
+  bytes[bytes.length - 1]! += offset;
   return addressText(bytes);
 }

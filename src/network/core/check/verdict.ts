@@ -6,16 +6,18 @@ import type { Problem } from "../../../base/problem.ts";
 
 /** What was found out about a peer. */
 export interface PeerFacts {
-  /** Round trip of a small ping through the tunnel; null: no answer. */
+  /** Round trip of a small probe through the tunnel; null: no answer. */
   readonly roundTripMs: number | null;
   /** Why the ping could not even be sent, or who gave it up; null if nobody said so. */
   readonly refusal: string | null;
-  /** Largest packet that came back whole, in bytes with the IP header; null if no ping did. */
+  /** Largest packet that came back whole, in bytes with the IP header; null if none did. */
   readonly pathMtu: number | null;
   /** Whether anything answered when the kernel connected by TCP. */
   readonly tcp: boolean;
   /** Whether a first packet of TCP was answered whose checksum was complete when it left; null: not tried. */
   readonly tcpByHand: boolean | null;
+  /** Whether a packet for the peer's subnet is known to reach it. */
+  readonly isRouted: boolean;
   /** Whether the host answers outside of the tunnel; null: not asked. */
   readonly underlay: boolean | null;
 }
@@ -42,7 +44,7 @@ export type PeerState =
   | "checksum"
   /** Pings pass, TCP is not answered in any form: a firewall. */
   | "tcp-silent"
-  /** TCP passes, pings do not: a firewall; round trip and path MTU are unknown. */
+  /** The peer is reached, but its firewall drops the probes that measure round trip and path MTU. */
   | "ping-silent";
 
 export interface PeerVerdict {
@@ -58,10 +60,11 @@ export function judgePeer(facts: PeerFacts, terms: CheckTerms): PeerVerdict {
     finding: { problem, advice },
   });
   if (roundTripMs === null) {
-    if (!tcp) return { state: "unreachable", finding: whyUnreachable(facts, terms) };
+    if (!tcp && !facts.isRouted) return { state: "unreachable", finding: whyUnreachable(facts, terms) };
     return verdict(
       "ping-silent",
       "a firewall on the peer drops pings, so round-trip time and path MTU cannot be measured",
+      "allow pings or TCP port 53 from the overlay",
     );
   }
   if (!tcp && tcpByHand === true)
@@ -83,7 +86,7 @@ function whyUnreachable({ refusal, underlay }: PeerFacts, { carrier }: CheckTerm
   if (refusal !== null) return { problem: refusal, advice: "run agent net explain to see the route" };
   if (underlay === false)
     return {
-      problem: "the host does not respond on its public IP either",
+      problem: "the host does not respond on its public IP either, to pings or on its client port",
       advice: "check that it is up and connected",
     };
   return {

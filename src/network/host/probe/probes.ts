@@ -12,7 +12,7 @@ export interface Probes {
   /** One ping that makes a packet of `bytes`, which nobody may fragment. */
   echo(address: AddressText, bytes: number, timeoutMs: number): Promise<EchoOutcome>;
   /**
-   * The same to an address behind `router`, a host on our link: it counts as an answer, too, if that host has the packet and nobody the
+   * The same to an address behind `router`, a host on our link or tunnel: it counts as an answer, too, if that host has the packet and nobody the
    * address.
    */
   echoBehind(
@@ -22,8 +22,8 @@ export interface Probes {
     timeoutMs: number,
   ): Promise<EchoOutcome>;
   connect(address: AddressText, port: number, timeoutMs: number): Promise<TcpOutcome>;
-  /** Whether the first packet of a connection is answered if its checksum is complete when it leaves. */
-  synByHand(address: AddressText, port: number, timeoutMs: number): Promise<boolean>;
+  /** The first packet of a connection, padded to `bytes`, with a checksum that is complete when it leaves. */
+  synByHand(address: AddressText, port: number, bytes: number, timeoutMs: number): Promise<EchoOutcome>;
   /** Whether the device is left to complete checksums. */
   isOffloaded(device: string): boolean;
   switchOffloadOff(device: string): void;
@@ -63,8 +63,8 @@ class HostProbes implements Probes {
     return tcpConnect(address, port, timeoutMs);
   }
 
-  synByHand(address: AddressText, port: number, timeoutMs: number): Promise<boolean> {
-    return synByHand({ address, port }, timeoutMs, this.#modules);
+  synByHand(address: AddressText, port: number, bytes: number, timeoutMs: number): Promise<EchoOutcome> {
+    return synByHand({ address, port, bytes }, timeoutMs, this.#modules);
   }
 
   isOffloaded(device: string): boolean {

@@ -5,7 +5,7 @@ import type { Clock, Random } from "../../../base/ports.ts";
 import { problemText } from "../../../base/problem.ts";
 import { noSubnet, type PeerCheck } from "../../api/network.ts";
 import type { CheckRequest } from "../../api/network-request.ts";
-import { checkTerms, insideAddress } from "../../core/check/terms.ts";
+import { checkTerms, containerAddress, insideAddress } from "../../core/check/terms.ts";
 import { judgePeer } from "../../core/check/verdict.ts";
 import { openProbes, type Probes } from "../../host/probe/probes.ts";
 import type { NetworkStatus } from "../module.ts";
@@ -52,7 +52,7 @@ export function peerAddresses(
   { device, backend }: Pick<NetworkStatus, "device" | "backend">,
 ): PeerAddresses {
   const inside = insideAddress(subnet, device !== null);
-  return { inside, outside: publicIp, isDirect: backend === "host-gw" };
+  return { inside, outside: publicIp, container: containerAddress(subnet), isDirect: backend === "host-gw" };
 }
 
 function noDevice(backend: string): never {

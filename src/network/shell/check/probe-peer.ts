@@ -1,6 +1,6 @@
 /**
- * One peer through the tunnel: a small ping and a TCP connection at once, then full-sized pings; what fails is followed by the probe that
- * says why. Over within eight seconds whatever happens.
+ * One peer through the tunnel: small probes first, then full-size ones of a kind that the peer's firewall allows. A failure is followed by
+ * the probes that find its cause. It ends within ten seconds.
  */
 
 import type { PeerFacts } from "../../core/check/verdict.ts";
@@ -11,6 +11,7 @@ import type { Probes } from "../../host/probe/probes.ts";
 export interface PeerAddresses {
   readonly inside: string;
   readonly outside: string;
+  readonly container: string;
   /** Without a tunnel: the host is the next one on our link, and the address inside may be nobody's before it has containers. */
   readonly isDirect: boolean;
 }
@@ -26,12 +27,51 @@ export function pingPeer(
 }
 
 /** Bytes of an ordinary ping. */
-const smallBytes = 84;
-const tries = { first: 3, full: 2, outside: 2 };
+export const smallBytes = 84;
+/** The TCP ports that `agent net firewall` opens on every host: DNS for the overlay's addresses, and the client port for the hosts'. */
+export const allowedPorts = { dns: 53, client: 2379 } as const;
+/** The default of `--port`. Any of the allowed ports may respond in its place. */
+const defaultPort = 1;
+const tries = { first: 3, full: 2 };
 /** For the first answer; the kernel may still have to learn the way. */
 const patienceMs = 500;
 /** Below the second after which the kernel sends a lost first packet again, possibly by other means. */
 const tcpMs = 900;
+
+/** A closed port counts too, because the peer has responded. */
+export async function connects(
+  probes: Probes,
+  address: string,
+  port: number,
+  timeoutMs: number,
+): Promise<boolean> {
+  return ["open", "closed"].includes(await probes.connect(address, port, timeoutMs));
+}
+
+/** Whether the host responds outside the overlay, to a ping or on its client port. */
+export async function isUp({ outside }: PeerAddresses, probes: Probes, timeoutMs: number): Promise<boolean> {
+  const [echo, tcp] = await Promise.all([
+    probes.echo(outside, smallBytes, timeoutMs),
+    connects(probes, outside, allowedPorts.client, timeoutMs),
+  ]);
+  return echo.type === "answered" || tcp;
+}
+
+/**
+ * Whether a packet for a container reaches the peer's router, which reports that its hop limit has run out. No input rule applies to such
+ * a packet. Linux sends only one of these reports per second, so they cannot measure loss.
+ */
+export async function routes(
+  peer: PeerAddresses,
+  probes: Probes,
+  bytes: number,
+  timeoutMs: number,
+): Promise<boolean> {
+  const router = peer.isDirect ? peer.outside : peer.inside;
+  return (await probes.echoBehind(router, peer.container, bytes, timeoutMs)).type === "answered";
+}
+
+type SizedProbe = (bytes: number, timeoutMs: number) => Promise<EchoOutcome>;
 
 export async function probePeer(
   peer: PeerAddresses,
@@ -40,31 +80,51 @@ export async function probePeer(
 ): Promise<PeerFacts> {
   // On the same link, and over the same card, a host's own address does as well.
   const target = peer.isDirect ? peer.outside : peer.inside;
-  const [echo, tcpOutcome] = await Promise.all([
+  const ports = [port, ...Object.values(allowedPorts)];
+  const [echo, ...connected] = await Promise.all([
     persist(tries.first, () => pingPeer(peer, probes, patienceMs)),
-    probes.connect(target, port, tcpMs),
+    ...ports.map((each) => connects(probes, target, each, tcpMs)),
   ]);
-  const tcp = tcpOutcome === "open" || tcpOutcome === "closed";
-  const nothing = { roundTripMs: null, pathMtu: null, tcp, tcpByHand: null };
-  if (echo.type !== "answered") {
+  const isRouted = echo.type === "answered" || (await routes(peer, probes, smallBytes, patienceMs));
+  // Without a tunnel, the other probes go to the host's own address, and say nothing about the overlay.
+  const isTestable = isRouted || !peer.isDirect;
+  const tcp = port === defaultPort && isTestable ? connected.includes(true) : connected[0]!;
+  const ping: SizedProbe = (bytes, ms) => probes.echo(target, bytes, ms);
+  const syns = ports.map(
+    (each): SizedProbe =>
+      (bytes, ms) =>
+        probes.synByHand(target, each, bytes, ms),
+  );
+  const kinds = isTestable ? [ping, ...syns] : [];
+  const isPinged = echo.type === "answered" && !peer.isDirect;
+  const found = isPinged ? { send: ping, ms: echo.ms } : await firstAnswered(kinds);
+  if (!found) {
+    const underlay = tcp || isRouted ? null : await isUp(peer, probes, tcpMs);
     const refusal = echo.type === "refused" ? echo.problem : null;
-    if (tcp) return { ...nothing, refusal, underlay: null };
-    const outside = await persist(tries.outside, () => probes.echo(peer.outside, smallBytes, patienceMs));
-    return { ...nothing, refusal, underlay: outside.type === "answered" };
+    return { roundTripMs: null, pathMtu: null, tcp, tcpByHand: null, isRouted, refusal, underlay };
   }
-  const sizedMs = Math.min(patienceMs, 100 + 4 * echo.ms);
-  // The first ping may have paid for what is cold on the way; the shortest time says how far the peer is.
-  let roundTripMs = echo.ms;
+  const sizedMs = Math.min(patienceMs, 100 + 4 * found.ms);
+  // The first probe may have paid for what is cold on the way; the shortest time says how far the peer is.
+  let roundTripMs = found.ms;
   const passes = async (bytes: number): Promise<boolean> => {
-    const outcome = await persist(bytes === mtu ? tries.full : 1, () => probes.echo(target, bytes, sizedMs));
+    const outcome = await persist(bytes === mtu ? tries.full : 1, () => found.send(bytes, sizedMs));
     if (outcome.type === "answered") roundTripMs = Math.min(roundTripMs, outcome.ms);
     return outcome.type === "answered";
   };
   const [pathMtu, tcpByHand] = await Promise.all([
     largestPassing({ passes: smallBytes, most: mtu }, passes),
-    tcp ? null : probes.synByHand(target, port, patienceMs),
+    tcp ? null : firstAnswered(port === defaultPort ? syns : syns.slice(0, 1)).then(Boolean),
   ]);
-  return { roundTripMs, refusal: null, pathMtu, tcp, tcpByHand, underlay: null };
+  return { roundTripMs, refusal: null, pathMtu, tcp, tcpByHand, isRouted, underlay: null };
+}
+
+async function firstAnswered(
+  kinds: readonly SizedProbe[],
+): Promise<{ send: SizedProbe; ms: number } | undefined> {
+  const outcomes = await Promise.all(kinds.map((send) => send(smallBytes, patienceMs)));
+  return outcomes.flatMap((each, at) =>
+    each.type === "answered" ? { send: kinds[at]!, ms: each.ms } : [],
+  )[0];
 }
 
 /** Asks again only after silence, which may be a lost packet. */

@@ -11,7 +11,7 @@ import type { NetworkModule, NetworkStatus } from "../../../../src/network/shell
 import { absentNetwork } from "../../../../src/network/shell/open.ts";
 import { until } from "../../../support/until.ts";
 
-/** Peers 10.5.0.0/24, 10.5.1.0/24 ...; every hundredth is silent. */
+/** Peers 10.5.0.0/24, 10.5.1.0/24 ...; every fiftieth drops pings, and every hundredth TCP too. */
 function setUp(count: number, mayProbe = true) {
   const peers = Array.from({ length: count }, (_, at) => ({
     subnet: `10.${5 + (at >> 8)}.${at & 255}.0/24`,
@@ -27,6 +27,10 @@ function setUp(count: number, mayProbe = true) {
       seen.most = Math.max(seen.most, ++seen.atOnce);
       await new Promise(setImmediate);
       seen.atOnce--;
+      const at = peers.findIndex(({ subnet }) => subnet === `${address}/24`);
+      return at % 50 === 0 ? { type: "silent" } : { type: "answered", ms: 0.5 };
+    },
+    async synByHand(address) {
       const at = peers.findIndex(({ subnet }) => subnet === `${address}/24`);
       return at % 100 === 0 ? { type: "silent" } : { type: "answered", ms: 0.5 };
     },

@@ -15,7 +15,12 @@ export interface PeerRequest {
 const probes = await openProbes({ clock: systemClock, random: new SystemRandom() });
 process.on("message", async ({ offloadOff, inside, mtu, isDirect }: PeerRequest) => {
   if (offloadOff) probes.switchOffloadOff(offloadOff);
-  const peer = { inside, outside: "10.66.0.2", isDirect: isDirect ?? false };
+  const peer = {
+    inside,
+    outside: "10.66.0.2",
+    container: inside.replace(/\d+$/, "2"),
+    isDirect: isDirect ?? false,
+  };
   const facts = await probePeer(peer, { mtu, port: 1 }, probes);
   process.send?.({ facts, offloaded: probes.isOffloaded("flannel.1") });
 });

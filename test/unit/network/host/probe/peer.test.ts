@@ -75,7 +75,7 @@ test("what is between two hosts", { skip: reason }, async (t) => {
   inside(there, "ip route add 10.5.9.0/24 via 10.66.0.77; echo 1 >/proc/sys/net/ipv4/ip_forward");
   const direct = { inside: "10.5.9.1", mtu: 1500, isDirect: true };
   t.match(await probe(direct), { state: "ok", pathMtu: 1500 }, "without a bridge");
-  inside(there, "ip addr add 10.5.9.1/24 dev lo");
+  inside(there, "ip addr add 10.5.9.1/32 dev lo");
   t.match(await probe(direct), { state: "ok", pathMtu: 1500 }, "with one");
 
   // What hides on a virtual wire shows once its packets are complete: the outer checksum is of the port before it was masqueraded.
@@ -94,12 +94,38 @@ test("what is between two hosts", { skip: reason }, async (t) => {
     ["meta length > 1400", { state: "mtu", pathMtu: 1350 }],
     ["udp dport 8472", { state: "unreachable", underlay: true }],
     ["meta l4proto tcp", { state: "tcp-silent", tcpByHand: false, pathMtu: 1450 }],
-    ["meta l4proto icmp", { state: "ping-silent", tcp: true }],
+    ["meta l4proto icmp", { state: "ok", pathMtu: 1450, roundTripMs: Number }],
+    ["meta l4proto != tcp", { state: "unreachable", underlay: true }],
   ];
   for (const [what, found] of walls) {
     inside(there, drop(what));
     t.match(await probe(), found, what);
   }
+  const firewall = (...rules: string[]) =>
+    inside(
+      there,
+      `nft 'flush ruleset
+      add table ip lab
+      add chain ip lab in { type filter hook input priority 0; policy drop; }
+      ${rules.map((rule) => `add rule ip lab in ${rule}`).join("\n")}'`,
+    );
+  const tunnel = ["ct state established,related accept", "udp dport 8472 accept"];
+  const documented = [
+    ...tunnel,
+    "ip saddr 10.5.0.0/16 tcp dport 53 accept",
+    "iif wire tcp dport 2379 accept",
+  ];
+  firewall(...documented);
+  t.match(await probe(), { state: "ok", pathMtu: 1450 }, "the rules of agent net firewall");
+  t.match(await probe(direct), { state: "ok", pathMtu: 1500 }, "the same without a tunnel");
+  firewall("meta length > 1400 drop", ...documented);
+  t.match(await probe(), { state: "mtu", pathMtu: 1350 }, "the MTU is measured without pings");
+  firewall(...documented, "reject");
+  t.match(await probe(), { state: "ok", pathMtu: 1450 }, "a firewall that rejects");
+  firewall(...tunnel);
+  inside(there, "ip route add 10.5.2.0/24 dev wire");
+  t.match(await probe(), { state: "ping-silent", isRouted: true }, "a host that only forwards");
+
   inside(there, "nft flush ruleset; ip link set wire down");
   t.match(await probe(), { state: "unreachable", underlay: false }, "the host is away");
   inside(here, "ip route del 10.5.2.0/24");

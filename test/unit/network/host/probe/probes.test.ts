@@ -27,7 +27,7 @@ test("an answer that came while the process stood still counts", { skip: notRoot
   const patienceMs = 20;
   const outcomes = Promise.all([
     probes.echo(address, 84, patienceMs),
-    probes.synByHand(address, port, patienceMs),
+    probes.synByHand(address, port, 1000, patienceMs).then(({ type }) => type === "answered"),
     probes.connect(address, port, patienceMs),
   ]);
   await new Promise((resolve) => process.nextTick(resolve));
