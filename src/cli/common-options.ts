@@ -93,7 +93,7 @@ export const verboseOption: Readonly<Record<string, Option>> = {
 export const periodOptions = {
   since: {
     type: "string",
-    describe: "Start at a time such as 2026-03-01T12:00:00Z, or this long ago, such as 10m or 7d",
+    describe: "Start at 13:28, yesterday or 2026-03-01T12:00:00Z, or this long ago, such as 10m or 7d",
   },
   until: { type: "string", describe: "End at this time, or this long ago" },
 } as const;

@@ -2,6 +2,7 @@
 import { durationOf } from "../base/duration.ts";
 import type { Arguments } from "./command.ts";
 import { usageError } from "./errors.ts";
+import type { Terminal } from "./terminal.ts";
 
 /** In milliseconds since 1970. Throws `cli.usage`. */
 export function periodOf(
@@ -21,16 +22,50 @@ export function periodOf(
   return { since, until };
 }
 
-function timeOf(flag: string, text: string, now: number): number {
+/** Names the period on standard error. For a script, it does so only if the period depends on a time zone. */
+export async function announcePeriod(given: Arguments, now: number, terminal: Terminal): Promise<void> {
+  const texts = ["since", "until"].flatMap((flag) => given.maybe(flag) ?? []);
+  if (
+    texts.length === 0 ||
+    (texts.every((text) => /^\d.*[a-zZ]$/.test(text)) && !(await terminal.screen?.()))
+  )
+    return;
+  const { since, until } = periodOf(given, now);
+  const period = Object.entries({ since, until }).flatMap(([word, time]) =>
+    time === undefined ? [] : `${word} ${localText(time)}`,
+  );
+  const note = texts.some((text) => /^\d{4}-\d\d-\d\d$/.test(text))
+    ? "; a date alone means midnight UTC"
+    : "";
+  terminal.complain(
+    `Period: ${period.join(" ")} (${Intl.DateTimeFormat().resolvedOptions().timeZone})${note}`,
+  );
+}
+
+/** Such as 2026-03-01 13:28:00. */
+export function localText(time: number): string {
+  const shifted = new Date(time - 60_000 * new Date(time).getTimezoneOffset());
+  return shifted.toISOString().slice(0, 19).replace("T", " ");
+}
+
+/** NaN for an invalid text. */
+function parseTime(text: string, now: number): number {
+  if (/^\d{4}-\d\d-\d\d/.test(text)) return Date.parse(text);
+  const [isLocal, day, clock = "0:00"] = /^(today|yesterday)? ?(\d\d?:\d\d(?::\d\d)?)?$/.exec(text) ?? [];
+  if (isLocal?.trim()) {
+    const date = new Date(now);
+    if (day === "yesterday") date.setDate(date.getDate() - 1);
+    return Date.parse(`${localText(date.getTime()).slice(0, 10)}T${clock.replace(/^\d:/, "0$&")}`);
+  }
   const { ms, problem } = durationOf(text.replace(/^(\d+)d/, (_, days) => `${24 * days}h`));
-  const time = /^\d{4}-\d\d-\d\d/.test(text)
-    ? Date.parse(text)
-    : problem === undefined && ms >= 0
-      ? now - ms
-      : Number.NaN;
+  return problem === undefined && ms >= 0 ? now - ms : Number.NaN;
+}
+
+function timeOf(flag: string, text: string, now: number): number {
+  const time = parseTime(text, now);
   if (Number.isNaN(time))
     throw usageError(
-      `--${flag}: "${text}" is not a duration such as 10m or a time such as 2026-03-01T12:00:00Z`,
+      `--${flag}: "${text}" is not a duration such as 10m or a time such as 13:28, yesterday or 2026-03-01T12:00:00Z`,
     );
   // Times are printed in whole seconds, and the end of a period includes what is printed with it.
   const isWholeSecond = flag === "until" && /\d:\d\d:\d\d(?!\.)/.test(text);

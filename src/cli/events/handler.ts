@@ -8,7 +8,7 @@ import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { timeText, wantsJson } from "../output.ts";
-import { periodOf } from "../period.ts";
+import { announcePeriod, periodOf } from "../period.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofService, serviceName } from "../service/names.ts";
 
@@ -17,6 +17,7 @@ const waitMs = 5000;
 
 export const handleEvents: Handler = async (given, terminal) => {
   const { since, until } = periodOf(given, Date.now());
+  await announcePeriod(given, Date.now(), terminal);
   const client = await connect(given, terminal);
   const { service, project } = await subjectOf(given, client);
   const filter = { service: service && serviceName(service), project, since, until };

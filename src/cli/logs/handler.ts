@@ -5,7 +5,7 @@ import { printable } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
-import { periodOf } from "../period.ts";
+import { announcePeriod, periodOf } from "../period.ts";
 import { printableLogText, readLogs } from "./read.ts";
 
 const linesMax = 1_000_000;
@@ -16,6 +16,7 @@ export const handleLogs: Handler = async (given, terminal) => {
   if (/^\.{0,2}$/.test(name)) throw usageError(`"${name}" is not the name of a service or unit`);
   const query = queryOf(given, Date.now());
   const format = given.text("output") === "json" ? JSON.stringify : formatLine;
+  await announcePeriod(given, Date.now(), terminal);
   const client = await connect(given, terminal);
   const limit = query.all ? lineCount(given) : undefined;
   let last: string[] = [];

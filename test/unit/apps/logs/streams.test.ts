@@ -216,7 +216,7 @@ test("names, records and flags", async (t) => {
   t.match(query({ lines: "20000" }), { lines: 10_000, all: true });
   t.throws(() => query({ since: "1s", until: "1m" }), /earlier than --since/);
   t.match(query({ since: "1970-01-01T00:00:05Z", lines: "0" }), { since: 5000, lines: 0 });
-  t.throws(() => query({ since: "yesterday" }), /--since/);
+  t.throws(() => query({ since: "last week" }), /--since/);
   t.throws(() => query({ lines: "1000001" }), /--lines/);
 });
 
