@@ -1,6 +1,12 @@
 /** Prints the merged log. Warnings go to standard error. */
 
-import { defaultLines, type LogLine, type LogQuery, logLimits } from "../../apps/logs/core/records.ts";
+import {
+  defaultLines,
+  type LogLine,
+  type LogQuery,
+  logLimits,
+  matcherOf,
+} from "../../apps/logs/core/records.ts";
 import { printable } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -10,21 +16,24 @@ import { printableLogText, readLogs } from "./read.ts";
 
 const linesMax = 1_000_000;
 
+type HostLine = LogLine & { readonly host: string };
+
 export const handleLogs: Handler = async (given, terminal) => {
   const name = targetOf(given);
   // A URL would drop these segments and name another route.
   if (/^\.{0,2}$/.test(name)) throw usageError(`"${name}" is not the name of a service or unit`);
   const query = queryOf(given, Date.now());
   const format = given.text("output") === "json" ? JSON.stringify : formatLine;
+  const select = contextFilter(given, query);
   await announcePeriod(given, Date.now(), terminal);
   const client = await connect(given, terminal);
   const limit = query.all ? lineCount(given) : undefined;
   let last: string[] = [];
-  for await (const records of readLogs(client, name, query)) {
+  for await (const records of readLogs(client, name, select ? { ...query, grep: undefined } : query)) {
     const lines: string[] = [];
     for (const record of records)
       if ("warning" in record) terminal.complain(`agent: warning: ${record.warning}`);
-      else lines.push(`${format(record)}\n`);
+      else for (const line of select?.(record) ?? [record]) lines.push(`${format(line)}\n`);
     if (limit === undefined) terminal.out(lines.join(""));
     else if (last.push(...lines) > 2 * limit) last = last.slice(-limit);
     await terminal.flushed();
@@ -45,7 +54,7 @@ function targetOf(given: Arguments): string {
   return name;
 }
 
-function formatLine({ time, unit, host, text }: LogLine & { host: string }): string {
+function formatLine({ time, unit, host, text }: HostLine): string {
   const source = printable(`${unit.replace(/\.service$/, "")} ${host}`);
   return `${new Date(time).toISOString().slice(0, 19)}Z ${source} | ${printableLogText(text)}`;
 }
@@ -63,14 +72,37 @@ export function queryOf(given: Arguments, now: number): LogQuery {
     until,
     grep,
     follow,
-    ...(lines > logLimits.lines && !follow && { all: true }),
+    ...((lines > logLimits.lines || hasContext(given)) && !follow && { all: true }),
     ...(given.flag("system") && { system: true }),
   };
 }
 
-function lineCount(given: Arguments): number | undefined {
-  const text = given.maybe("lines");
+function hasContext(given: Arguments): boolean {
+  return ["after-context", "before-context", "context-lines"].some((flag) => given.maybe(flag) !== undefined);
+}
+
+/** Returns the lines to print for each line read. Each replica has its own context, because their lines are interleaved. */
+function contextFilter(given: Arguments, query: LogQuery): ((line: HostLine) => HostLine[]) | null {
+  if (!hasContext(given)) return null;
+  if (query.grep === undefined) throw usageError("-A, -B and -C need --grep");
+  const countOf = (flag: string): number => lineCount(given, flag) ?? lineCount(given, "context-lines") ?? 0;
+  const context = { before: countOf("before-context"), after: countOf("after-context") };
+  const matches = matcherOf(query);
+  const sources = new Map<string, { earlier: HostLine[]; remaining: number }>();
+  return (line) => {
+    const key = `${line.host} ${line.unit}`;
+    const source = sources.get(key) ?? { earlier: [], remaining: 0 };
+    sources.set(key, source);
+    source.remaining = matches(line) ? context.after + 1 : Math.max(0, source.remaining - 1);
+    if (source.remaining > 0) return [...source.earlier.splice(0), line];
+    if (source.earlier.push(line) > context.before) source.earlier.shift();
+    return [];
+  };
+}
+
+function lineCount(given: Arguments, flag = "lines"): number | undefined {
+  const text = given.maybe(flag);
   if (text !== undefined && !(/^\d+$/.test(text) && Number(text) <= linesMax))
-    throw usageError(`--lines: "${text}" is not a number from 0 to ${linesMax}; use --since to see more`);
+    throw usageError(`--${flag}: "${text}" is not a number from 0 to ${linesMax}; use --since to see more`);
   return text === undefined ? undefined : Number(text);
 }
