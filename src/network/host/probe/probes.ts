@@ -2,7 +2,7 @@
 import type { Clock, Random } from "../../../base/ports.ts";
 import { type AddressText, type Family, familyOf } from "../../core/address.ts";
 import { openProbeCalls, type ProbeCalls } from "./calls.ts";
-import { isOffloaded, switchOffloadOff } from "./checksum-offload.ts";
+import { switchOffloadOff } from "./checksum-offload.ts";
 import { type EchoOutcome, EchoSocket } from "./echo-socket.ts";
 import { type TcpOutcome, tcpConnect } from "./tcp-connect.ts";
 import { synByHand } from "./tcp-syn.ts";
@@ -24,8 +24,6 @@ export interface Probes {
   connect(address: AddressText, port: number, timeoutMs: number): Promise<TcpOutcome>;
   /** The first packet of a connection, padded to `bytes`, with a checksum that is complete when it leaves. */
   synByHand(address: AddressText, port: number, bytes: number, timeoutMs: number): Promise<EchoOutcome>;
-  /** Whether the device is left to complete checksums. */
-  isOffloaded(device: string): boolean;
   switchOffloadOff(device: string): void;
   close(): void;
 }
@@ -65,10 +63,6 @@ class HostProbes implements Probes {
 
   synByHand(address: AddressText, port: number, bytes: number, timeoutMs: number): Promise<EchoOutcome> {
     return synByHand({ address, port, bytes }, timeoutMs, this.#modules);
-  }
-
-  isOffloaded(device: string): boolean {
-    return isOffloaded(device, this.#modules.calls);
   }
 
   switchOffloadOff(device: string): void {

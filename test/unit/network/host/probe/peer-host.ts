@@ -22,6 +22,6 @@ process.on("message", async ({ offloadOff, inside, mtu, isDirect }: PeerRequest)
     isDirect: isDirect ?? false,
   };
   const facts = await probePeer(peer, { mtu, port: 1 }, probes);
-  process.send?.({ facts, offloaded: probes.isOffloaded("flannel.1") });
+  process.send?.(facts);
 });
 process.on("disconnect", () => probes.close());

@@ -62,11 +62,11 @@ test("what is between two hosts", { skip: reason }, async (t) => {
   const probe = async (request: Partial<PeerRequest> = {}) => {
     const answer = once(child, "message");
     child.send({ inside: "10.5.2.0", mtu: 1450, ...request });
-    const [{ facts, offloaded }] = (await answer) as [{ facts: PeerFacts; offloaded: boolean }];
-    return { ...facts, offloaded, state: judgePeer(facts, terms).state };
+    const [facts] = (await answer) as [PeerFacts];
+    return { ...facts, state: judgePeer(facts, terms).state };
   };
 
-  t.match(await probe(), { state: "ok", roundTripMs: Number, pathMtu: 1450, offloaded: true });
+  t.match(await probe(), { state: "ok", roundTripMs: Number, pathMtu: 1450 });
 
   t.match(await probe({ inside: "fd00:66::2", mtu: 1500 }), { pathMtu: 1500, tcp: true }, "IPv6");
 
@@ -87,7 +87,7 @@ test("what is between two hosts", { skip: reason }, async (t) => {
       add rule ip lab out udp dport 8472 masquerade fully-random'`,
   );
   t.match(await probe({ offloadOff: "wire" }), { state: "checksum", tcp: false, tcpByHand: true });
-  t.match(await probe({ offloadOff: "flannel.1" }), { state: "ok", offloaded: false }, "the remedy");
+  t.match(await probe({ offloadOff: "flannel.1" }), { state: "ok" }, "the remedy");
   inside(here, "nft flush ruleset");
 
   const walls: [what: string, found: object][] = [
