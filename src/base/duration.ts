@@ -54,3 +54,9 @@ export function durationText(ms: number): string {
 export function shortDurationText(ms: number): string {
   return durationText(ms).replace(/m0s$/, "m").replace(/h0m$/, "h");
 }
+
+/** Such as 2026-03-01 13:28:00, in the local time zone. */
+export function localTimeText(time: number): string {
+  const shifted = new Date(time - 60_000 * new Date(time).getTimezoneOffset());
+  return shifted.toISOString().slice(0, 19).replace("T", " ");
+}

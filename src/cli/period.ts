@@ -1,5 +1,5 @@
 /** `--since` and `--until`. */
-import { durationOf } from "../base/duration.ts";
+import { durationOf, localTimeText } from "../base/duration.ts";
 import type { Arguments } from "./command.ts";
 import { usageError } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
@@ -32,7 +32,7 @@ export async function announcePeriod(given: Arguments, now: number, terminal: Te
     return;
   const { since, until } = periodOf(given, now);
   const period = Object.entries({ since, until }).flatMap(([word, time]) =>
-    time === undefined ? [] : `${word} ${localText(time)}`,
+    time === undefined ? [] : `${word} ${localTimeText(time)}`,
   );
   const note = texts.some((text) => /^\d{4}-\d\d-\d\d$/.test(text))
     ? "; a date alone means midnight UTC"
@@ -42,12 +42,6 @@ export async function announcePeriod(given: Arguments, now: number, terminal: Te
   );
 }
 
-/** Such as 2026-03-01 13:28:00. */
-export function localText(time: number): string {
-  const shifted = new Date(time - 60_000 * new Date(time).getTimezoneOffset());
-  return shifted.toISOString().slice(0, 19).replace("T", " ");
-}
-
 /** NaN for an invalid text. */
 function parseTime(text: string, now: number): number {
   if (/^\d{4}-\d\d-\d\d/.test(text)) return Date.parse(text);
@@ -55,7 +49,7 @@ function parseTime(text: string, now: number): number {
   if (isLocal?.trim()) {
     const date = new Date(now);
     if (day === "yesterday") date.setDate(date.getDate() - 1);
-    return Date.parse(`${localText(date.getTime()).slice(0, 10)}T${clock.replace(/^\d:/, "0$&")}`);
+    return Date.parse(`${localTimeText(date.getTime()).slice(0, 10)}T${clock.replace(/^\d:/, "0$&")}`);
   }
   const { ms, problem } = durationOf(text.replace(/^(\d+)d/, (_, days) => `${24 * days}h`));
   return problem === undefined && ms >= 0 ? now - ms : Number.NaN;

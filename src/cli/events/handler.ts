@@ -2,11 +2,14 @@
 
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
 import { defaultProject, localName, projectOf } from "../../apps/spec/names.ts";
+import { entryKinds } from "../../apps/timeline/core/entries.ts";
+import { localTimeText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { unlessTooOld } from "../earlier-servers/detect.ts";
+import { usageError } from "../errors.ts";
 import { timeText, wantsJson } from "../output.ts";
 import { announcePeriod, periodOf } from "../period.ts";
 import { throughOutage } from "../response-errors.ts";
@@ -14,23 +17,32 @@ import { ofService, serviceName } from "../service/names.ts";
 
 /** Below the client's timeout for a response. */
 const waitMs = 5000;
+const allKinds = [...entryKinds, "routine"];
 
 export const handleEvents: Handler = async (given, terminal) => {
   const { since, until } = periodOf(given, Date.now());
+  const isForPerson = !wantsJson(given) && (await terminal.screen?.())?.hasOutput;
+  const isShort = !given.flag("verbose") && (given.flag("short") || isForPerson);
+  const kinds = given.maybe("kind")?.split(",");
+  if (kinds?.some((kind) => !allKinds.includes(kind)))
+    throw usageError(`--kind: "${kinds}" has an unknown kind; choose from ${allKinds.join(", ")}`);
   await announcePeriod(given, Date.now(), terminal);
   const client = await connect(given, terminal);
   const { service, project } = await subjectOf(given, client);
   const filter = { service: service && serviceName(service), project, since, until };
+  let page = await client.call("GET /argosy/v1/events", { query: filter });
+  const shownKinds: readonly string[] | undefined =
+    kinds ?? (isShort && page.hasTimeline ? entryKinds : undefined);
   // A server of an earlier release filters only by service.
   const isWanted = (event: ServiceEvent): boolean =>
+    (shownKinds?.includes(event.kind ?? "routine") ?? true) &&
     event.time >= (since ?? 0) &&
     event.time <= (until ?? event.time) &&
     (project === undefined || (event.project ?? projectOf(event.service)) === project);
   const lineOf = (event: ServiceEvent): string =>
     wantsJson(given)
       ? `${JSON.stringify(event)}\n`
-      : escaping`${timeText(event.time)}  ${event.service || (event.project ?? "cluster")}  ${event.message}\n`;
-  let page = await client.call("GET /argosy/v1/events", { query: filter });
+      : escaping`${(isShort ? localTimeText : timeText)(event.time)}  ${event.service || (event.project ?? "cluster")}  ${event.message}\n`;
   if (!page.hasTimeline && (since ?? until) !== undefined)
     terminal.complain(
       `agent: warning: ${client.endpoint} has only the recent events; upgrade it, or use another server`,

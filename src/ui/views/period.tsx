@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { LogRecord } from "../../apps/logs/core/records.ts";
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
 import { defaultProject, exactName } from "../../apps/spec/names.ts";
+import { localTimeText } from "../../base/duration.ts";
 import { call, stream } from "../api.ts";
 import type { Mark } from "../components/chart.tsx";
 import { Card, Empty, Loaded, Notice } from "../components/layout.tsx";
@@ -54,7 +55,7 @@ export function PeriodCard({ of, period, services, mayOperate, onChange }: Perio
     <input
       type="datetime-local"
       aria-label={label}
-      value={localText(period[name])}
+      value={localTimeText(period[name]).slice(0, 16).replace(" ", "T")}
       onChange={({ currentTarget: { value } }) =>
         Date.parse(value) >= 0 && onChange({ ...period, [name]: Date.parse(value) })
       }
@@ -172,8 +173,3 @@ function PeriodLogs({ period, sources }: { period: Period; sources: readonly str
 }
 
 const timeStyle = { dateStyle: "short", timeStyle: "medium", hourCycle: "h23" } as const;
-
-/** As the value of a datetime-local field. */
-function localText(time: number): string {
-  return new Date(time - 60_000 * new Date(time).getTimezoneOffset()).toISOString().slice(0, 16);
-}

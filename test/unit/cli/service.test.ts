@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "tap";
 import { withoutSurplusSpares } from "../../../src/apps/services/core/earlier-releases.ts";
 import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
+import { agentFront } from "../../../src/cli/agent-front.ts";
 import { type Reply, scripted } from "./scripted.ts";
 
 const change = (action: string, version = 2) => ({ name: "web", action, version, diff: [], placement: [] });
@@ -253,6 +254,28 @@ test("a rollout is followed with requests that wait for a change", async (t) => 
   });
   t.match(await agent("service restart web"), { code: 0 });
   t.same(cursors, [null, "7"]);
+});
+
+test("the short view of events, and the filter by kind", async (t) => {
+  const events = [undefined, "change", "problem"].map((kind) => ({
+    time: 0,
+    service: "web",
+    message: kind ?? "step",
+    kind,
+  }));
+  const agent = await scripted(t, { "/events": [[200, { events, cursor: 1, hasTimeline: true }]] });
+  const onTerminal = {
+    front: (words, terminal) => agentFront(words, { ...terminal, screen: async () => ({ hasOutput: true }) }),
+  };
+  const shown = async (flags: string, options = {}) =>
+    [...new Set((await agent(`events ${flags}`, options)).out.match(/step|change|problem/g))].join(" ");
+  t.equal(await shown(""), "step change problem", "a pipe");
+  t.equal(await shown("--short"), "change problem");
+  t.equal(await shown("--kind routine,problem"), "step problem");
+  t.equal(await shown("", onTerminal), "change problem");
+  for (const flags of ["--verbose", "-o json"])
+    t.equal(await shown(flags, onTerminal), "step change problem");
+  t.match(await agent("events --kind release"), { err: /choose from change, problem/ });
 });
 
 test("events of a period warn of a server without the timeline", async (t) => {
