@@ -110,7 +110,7 @@ export function Chart(props: ChartProps): JSX.Element {
               <path
                 key={tone}
                 class={`mark ${tone}`}
-                d={[...new Set(own.map(({ time }) => `M${x(time)} 0V100`))].join("")}
+                d={[...new Set(own.map(({ time }) => `M${x(time)} ${tone === "bad" ? 0 : 93}v7`))].join("")}
               />
             ),
           )}

@@ -6,6 +6,7 @@ import {
   type SeriesName,
   trafficNames,
   type Usage,
+  type UsageHistory,
 } from "../../apps/usage/core/views.ts";
 import { total } from "./projects.ts";
 
@@ -29,4 +30,16 @@ export function currentOf({ hosts, services }: Usage, { host, project, service }
     cpuLimitMillis: limit("cpuLimitMillis"),
     memoryLimitBytes: limit("memoryLimitBytes"),
   };
+}
+
+/** Each host stores its own history, so a response lacks the requests of an unreachable host. Those already loaded are kept. */
+export function withEarlierRequests(history: UsageHistory, earlier: UsageHistory | undefined): UsageHistory {
+  if (!earlier || history.unreachable.length === 0) return history;
+  const series = { ...history.series };
+  for (const name of trafficNames)
+    series[name] = history.times.map((time, at) => {
+      const [loaded, current] = [earlier.series[name][earlier.times.indexOf(time)], history.series[name][at]];
+      return typeof loaded === "number" ? Math.max(loaded, current ?? 0) : (current ?? null);
+    });
+  return { ...history, series };
 }

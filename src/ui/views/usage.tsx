@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { Figures, Limits, SeriesName, Usage } from "../../apps/usage/core/views.ts";
+import type { Figures, Limits, SeriesName, Usage, UsageHistory } from "../../apps/usage/core/views.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { call } from "../api.ts";
 import { Chart } from "../components/chart.tsx";
@@ -10,7 +10,7 @@ import { Card, Loaded, Meter, Notice } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
 import type { Period, Values } from "../model/chart.ts";
 import { count, visible } from "../model/text.ts";
-import { currentOf, type Subject } from "../model/usage.ts";
+import { currentOf, type Subject, withEarlierRequests } from "../model/usage.ts";
 import { PeriodCard, useMarks } from "./period.tsx";
 
 const periodMs = 5000;
@@ -68,8 +68,9 @@ export function UsageCharts({ title = "Usage", of, usage, mayOperate }: ChartsPr
   const [selected, setSelected] = useState<Period | null>(null);
   const isLong = range > ranges["24 h"];
   const query = { ...of, range, ...(isLong && { points: 168 }) };
-  const live = usePoll(JSON.stringify(query), isLong ? 12 * periodMs : periodMs, (signal) =>
-    call("GET /argosy/v1/usage/history", { query, signal }),
+  const pollMs = isLong ? 12 * periodMs : periodMs;
+  const live = usePoll<UsageHistory>(JSON.stringify(query), pollMs, async (signal, earlier) =>
+    withEarlierRequests(await call("GET /argosy/v1/usage/history", { query, signal }), earlier),
   );
   const marks = useMarks(of, range);
   const now = usage && currentOf(usage, of);
