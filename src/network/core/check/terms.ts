@@ -42,20 +42,8 @@ function overheadOf(config: NetworkConfig): number | null {
   return external.mtu - mtu;
 }
 
-/**
- * Where a host answers inside the overlay: at the first address of its subnet, which its device has. Without a device of its own that is
- * nobody's, and the bridge of its containers has the second.
- */
-export function insideAddress(subnet: PrefixText, hasDevice: boolean): AddressText {
-  return addressIn(subnet, hasDevice ? 0 : 1);
-}
-
-/** The first address for containers. The subnet's host forwards packets for it. */
-export function containerAddress(subnet: PrefixText): AddressText {
-  return addressIn(subnet, 2);
-}
-
-function addressIn(subnet: PrefixText, offset: number): AddressText {
+/** The overlay device of a host has the address at offset 0 of its subnet, its bridge that at 1, and its containers the others. */
+export function subnetAddress(subnet: PrefixText, offset: number): AddressText {
   const bytes = addressBytes(baseOf(subnet))!;
   bytes[bytes.length - 1]! += offset;
   return addressText(bytes);

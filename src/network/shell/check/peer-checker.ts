@@ -5,7 +5,7 @@ import type { Clock, Random } from "../../../base/ports.ts";
 import { problemText } from "../../../base/problem.ts";
 import { noSubnet, type PeerCheck } from "../../api/network.ts";
 import type { CheckRequest } from "../../api/network-request.ts";
-import { checkTerms, containerAddress, insideAddress } from "../../core/check/terms.ts";
+import { checkTerms, subnetAddress } from "../../core/check/terms.ts";
 import { judgePeer } from "../../core/check/verdict.ts";
 import { openProbes, type Probes } from "../../host/probe/probes.ts";
 import type { NetworkStatus } from "../module.ts";
@@ -51,8 +51,8 @@ export function peerAddresses(
   { subnet, publicIp }: { readonly subnet: string; readonly publicIp: string },
   { device, backend }: Pick<NetworkStatus, "device" | "backend">,
 ): PeerAddresses {
-  const inside = insideAddress(subnet, device !== null);
-  return { inside, outside: publicIp, container: containerAddress(subnet), isDirect: backend === "host-gw" };
+  const inside = subnetAddress(subnet, device === null ? 1 : 0);
+  return { inside, outside: publicIp, container: subnetAddress(subnet, 2), isDirect: backend === "host-gw" };
 }
 
 function noDevice(backend: string): never {

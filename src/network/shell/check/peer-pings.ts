@@ -4,7 +4,6 @@ import { AgentError } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Random } from "../../../base/ports.ts";
 import type { OverlayFacts, PeerPulse } from "../../api/network-metrics.ts";
-import type { EchoOutcome } from "../../host/probe/echo-socket.ts";
 import { openProbes, type Probes } from "../../host/probe/probes.ts";
 import type { NetworkModule, NetworkStatus } from "../module.ts";
 import { peerAddresses } from "./peer-checker.ts";
@@ -33,8 +32,6 @@ export class PeerPings implements OverlayFacts {
   #pulses: readonly PeerPulse[] = [];
   /** By subnet: whether each of the recent pings was lost. */
   #recent = new Map<string, boolean[]>();
-  /** The overlay addresses whose next probe is a TCP packet. */
-  readonly #overTcp = new Set<string>();
   #startedAt = Instant(Number.NEGATIVE_INFINITY);
   #isUnderway = false;
 
@@ -103,23 +100,17 @@ export class PeerPings implements OverlayFacts {
     }
   }
 
-  /** After a probe without a response, the next one is of the other kind, because a firewall may allow only one of them. */
-  async #send(peer: PeerAddresses, probes: Probes): Promise<EchoOutcome> {
-    const usesTcp = this.#overTcp.delete(peer.inside);
-    const outcome = usesTcp
-      ? await probes.synByHand(peer.inside, allowedPorts.dns, smallBytes, patienceMs)
-      : await pingPeer(peer, probes, patienceMs);
-    const isAnswered = outcome.type === "answered";
-    if (usesTcp ? isAnswered : !isAnswered && !peer.isDirect) this.#overTcp.add(peer.inside);
-    return outcome;
-  }
-
   async #ping(peer: PeerAddresses, probes: Probes, lost: boolean[]): Promise<number | null> {
-    const outcome = await persist(triesMax, async () => {
-      const attempt = await this.#send(peer, probes);
+    let outcome = await persist(triesMax, async () => {
+      const attempt = await pingPeer(peer, probes, patienceMs);
       lost.push(attempt.type !== "answered");
       return attempt;
     });
+    if (outcome.type === "silent" && !peer.isDirect) {
+      outcome = await probes.synByHand(peer.inside, allowedPorts.dns, smallBytes, patienceMs);
+      // Pings that a firewall drops are no loss.
+      if (outcome.type === "answered") lost.splice(-triesMax, triesMax, false);
+    }
     if (outcome.type !== "answered") return null;
     this.#modules.roundTrips.observe(outcome.ms / 1000);
     return outcome.ms;
