@@ -142,7 +142,7 @@ export const net: Group = {
           type: "string",
           default: "1",
           describe:
-            "TCP port to probe on each host; it does not need to be open. With 1, ports 53 and 2379 are tried too",
+            "TCP port to probe on each host; it does not need to be open. By default, ports 53 and 2379 are tried too",
         },
         fix: {
           type: "boolean",

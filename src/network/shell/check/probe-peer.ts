@@ -30,8 +30,8 @@ export function pingPeer(
 export const smallBytes = 84;
 /** The TCP ports that `agent net firewall` opens on every host: DNS for the overlay's addresses, and the client port for the hosts'. */
 export const allowedPorts = { dns: 53, client: 2379 } as const;
-/** The default of `--port`. Any of the allowed ports may respond in its place. */
-const defaultPort = 1;
+/** Those of `agent net check` and `agent doctor`. Any of the allowed ports may respond in their place. */
+const defaultPorts = [1, allowedPorts.client];
 const tries = { first: 3, full: 2 };
 /** For the first answer; the kernel may still have to learn the way. */
 const patienceMs = 500;
@@ -88,7 +88,7 @@ export async function probePeer(
   const isRouted = echo.type === "answered" || (await routes(peer, probes, smallBytes, patienceMs));
   // Without a tunnel, the other probes go to the host's own address, and say nothing about the overlay.
   const isTestable = isRouted || !peer.isDirect;
-  const tcp = port === defaultPort && isTestable ? connected.includes(true) : connected[0]!;
+  const tcp = defaultPorts.includes(port) && isTestable ? connected.includes(true) : connected[0]!;
   const ping: SizedProbe = (bytes, ms) => probes.echo(target, bytes, ms);
   const syns = ports.map(
     (each): SizedProbe =>
@@ -113,7 +113,7 @@ export async function probePeer(
   };
   const [pathMtu, tcpByHand] = await Promise.all([
     largestPassing({ passes: smallBytes, most: mtu }, passes),
-    tcp ? null : firstAnswered(port === defaultPort ? syns : syns.slice(0, 1)).then(Boolean),
+    tcp ? null : firstAnswered(defaultPorts.includes(port) ? syns : syns.slice(0, 1)).then(Boolean),
   ]);
   return { roundTripMs, refusal: null, pathMtu, tcp, tcpByHand, isRouted, underlay: null };
 }
