@@ -2,6 +2,21 @@
 import type { Options } from "yargs";
 import type { Arguments, Option } from "./command.ts";
 
+/** A switch that only the command line can set. A forgotten environment variable must not choose data or confirm a loss. */
+export function explicitSwitch(describe: string): Option {
+  return { type: "boolean", noVariable: true, describe };
+}
+
+/** Like `explicitSwitch`, for a flag with a value. */
+export function explicitValue(describe: string, defaultDescription?: string): Option {
+  return { type: "string", noVariable: true, describe, ...(defaultDescription && { defaultDescription }) };
+}
+
+/** Like `explicitValue`, for a flag that can be repeated. */
+export function explicitList(describe: string, defaultDescription?: string): Option {
+  return { ...explicitValue(describe, defaultDescription), isRepeatable: true };
+}
+
 export const defaultEndpoint = "http://127.0.0.1:2379";
 
 /** `--endpoint`, or this host: with TLS if a TLS flag is given. */
@@ -64,11 +79,7 @@ export function jsonOption(describe: string): Readonly<Record<string, Option>> {
 }
 
 export const forceOption: Readonly<Record<string, Option>> = {
-  force: {
-    type: "boolean",
-    noVariable: true,
-    describe: "Stop healthy members of a clustered database although another member is down",
-  },
+  force: explicitSwitch("Stop healthy members of a clustered database although another member is down"),
 };
 
 /** For commands that start a rollout. */
@@ -83,11 +94,7 @@ export const rolloutOptions: Readonly<Record<string, Option>> = {
 };
 
 export const verboseOption: Readonly<Record<string, Option>> = {
-  verbose: {
-    type: "boolean",
-    noVariable: true,
-    describe: "Show the version and the replicas of each service as they change",
-  },
+  verbose: explicitSwitch("Show the version and the replicas of each service as they change"),
 };
 
 export const periodOptions = {
@@ -100,9 +107,5 @@ export const periodOptions = {
 
 export const rollbackSecretOptions = {
   "keep-secrets": { type: "boolean", describe: "Use the current values of secrets that have changed since" },
-  "old-secrets": {
-    type: "boolean",
-    noVariable: true,
-    describe: "Bring back the old values of secrets without asking",
-  },
+  "old-secrets": explicitSwitch("Bring back the old values of secrets without asking"),
 } as const;

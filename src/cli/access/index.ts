@@ -1,7 +1,13 @@
 /** The commands that manage access to a cluster created by `agent init`: tokens, credentials, the CA and the recovery key. */
 import type { Options } from "yargs";
 import type { Action, Group, Option } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import {
+  connectionOptions,
+  explicitList,
+  explicitSwitch,
+  explicitValue,
+  outputOption,
+} from "../common-options.ts";
 import { sshOption } from "../context/index.ts";
 
 function action(line: string, summary: string, load: Action["load"], more: Partial<Action> = {}): Action {
@@ -68,9 +74,7 @@ const fileOptions: Readonly<Record<string, Options>> = {
   ...sshOption("as with your own credentials"),
 };
 
-function budgetOption(describe: string): Option {
-  return { type: "string", noVariable: true, describe, defaultDescription: "no limit" };
-}
+const budgetOption = (describe: string): Option => explicitValue(describe, "no limit");
 
 export const credentials: Group = {
   name: "credentials",
@@ -91,40 +95,22 @@ export const credentials: Group = {
             describe:
               "A viewer reads the state of units and hosts, an operator also changes units, and an admin may do everything. A deployer manages only the containers of --project, and metrics reads only /metrics",
           },
-          project: {
-            type: "string",
-            isRepeatable: true,
-            noVariable: true,
-            describe: "Project of a deployer, or a pattern such as 'pr-*'; may be repeated",
-          },
-          "delete-data": {
-            noVariable: true,
-            type: "boolean",
-            describe: "Let a deployer delete the volumes and secrets of its projects",
-          },
-          domain: {
-            type: "string",
-            isRepeatable: true,
-            noVariable: true,
-            describe:
-              "Host name for a deployer's routes, or a pattern such as 'pr-*.example.com'; may be repeated",
-            defaultDescription: "any that is free",
-          },
+          project: explicitList("Project of a deployer, or a pattern such as 'pr-*'; may be repeated"),
+          "delete-data": explicitSwitch("Let a deployer delete the volumes and secrets of its projects"),
+          domain: explicitList(
+            "Host name for a deployer's routes, or a pattern such as 'pr-*.example.com'; may be repeated",
+            "any that is free",
+          ),
           "max-memory": budgetOption("Sum of the memory limits of a deployer's replicas, such as 4G"),
           "max-cpus": budgetOption("Sum of the CPU limits of a deployer's replicas, such as 2.5"),
           "max-disk": budgetOption("Size of a deployer's volumes and pushed images, such as 20G"),
           "max-replicas": budgetOption("Number of a deployer's replicas"),
-          "low-priority": {
-            noVariable: true,
-            type: "boolean",
-            describe: "Let other replicas preempt a deployer's when memory or CPU is short",
-          },
-          "allow-link-local": {
-            noVariable: true,
-            type: "boolean",
-            describe:
-              "Let a deployer's containers reach link-local addresses, such as a cloud's metadata service",
-          },
+          "low-priority": explicitSwitch(
+            "Let other replicas preempt a deployer's when memory or CPU is short",
+          ),
+          "allow-link-local": explicitSwitch(
+            "Let a deployer's containers reach link-local addresses, such as a cloud's metadata service",
+          ),
           prefix: { type: "string", describe: "Key prefix that an application may read and write" },
           "existing-user": {
             type: "boolean",

@@ -1,7 +1,7 @@
 /** `agent alert`. */
 import { alertFormats } from "../../apps/alerts/core/views.ts";
 import type { Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, explicitValue, outputOption } from "../common-options.ts";
 
 const handlers = () => import("./handlers.ts");
 const common = { ...outputOption, ...connectionOptions };
@@ -16,12 +16,7 @@ export const alert: Group = {
       summary: "Add a webhook; without a URL, read it from a prompt or from standard input",
       positionals: "[url]",
       options: {
-        name: {
-          type: "string",
-          describe: "Name of the alert",
-          defaultDescription: "the format",
-          noVariable: true,
-        },
+        name: explicitValue("Name of the alert", "the format"),
         format: {
           type: "string",
           choices: alertFormats,

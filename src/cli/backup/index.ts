@@ -1,35 +1,36 @@
 /** `agent backup`, and the options that `agent volume` and `agent init` share with it. */
 import type { Action, Group, Option } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import {
+  connectionOptions,
+  explicitList,
+  explicitSwitch,
+  explicitValue,
+  outputOption,
+} from "../common-options.ts";
 import { projectOption } from "../project/index.ts";
 
 const handlers = () => import("./handlers.ts");
 const common = { ...outputOption, ...connectionOptions };
 
-const value = (describe: string, defaultDescription?: string): Option => ({
-  type: "string",
-  describe,
-  ...(defaultDescription && { defaultDescription }),
-  noVariable: true,
-});
-const flag = (describe: string): Option => ({ type: "boolean", describe, noVariable: true });
-
 export const repositoryOptions: Readonly<Record<string, Option>> = {
-  "password-file": value(
+  "password-file": explicitValue(
     "File with the repository's password, or - for standard input",
     "$RESTIC_PASSWORD, $RESTIC_PASSWORD_FILE, or a hidden prompt",
   ),
-  "s3-access-key-file": value("File with the S3 access key ID", "$AWS_ACCESS_KEY_ID"),
-  "s3-secret-key-file": value("File with the S3 secret key", "$AWS_SECRET_ACCESS_KEY"),
-  "s3-region": value("Region of the S3 bucket", "$AWS_DEFAULT_REGION"),
-  "s3-cacert": value("File with the CA certificate of the S3 server"),
-  "ssh-key-file": value("File with the private SSH key for SFTP, without a passphrase"),
-  "ssh-known-hosts-file": value("File with the SFTP server's host key, as ssh-keyscan prints it"),
-  image: value("Image of restic, for hosts where it is not installed", "docker.io/restic/restic:0.18.1"),
+  "s3-access-key-file": explicitValue("File with the S3 access key ID", "$AWS_ACCESS_KEY_ID"),
+  "s3-secret-key-file": explicitValue("File with the S3 secret key", "$AWS_SECRET_ACCESS_KEY"),
+  "s3-region": explicitValue("Region of the S3 bucket", "$AWS_DEFAULT_REGION"),
+  "s3-cacert": explicitValue("File with the CA certificate of the S3 server"),
+  "ssh-key-file": explicitValue("File with the private SSH key for SFTP, without a passphrase"),
+  "ssh-known-hosts-file": explicitValue("File with the SFTP server's host key, as ssh-keyscan prints it"),
+  image: explicitValue(
+    "Image of restic, for hosts where it is not installed",
+    "docker.io/restic/restic:0.18.1",
+  ),
 };
 
 export const atOption: Readonly<Record<string, Option>> = {
-  at: value(
+  at: explicitValue(
     "Use the newest backup or snapshot up to this time: 2026-03-01T04:00:00Z, 2026-03-01 (its end, in UTC) or 2h (ago)",
     "the newest",
   ),
@@ -37,14 +38,10 @@ export const atOption: Readonly<Record<string, Option>> = {
 
 export const restoreOptions: Readonly<Record<string, Option>> = {
   ...atOption,
-  from: {
-    type: "string",
-    describe: "Use a snapshot of this volume, whose project has a standby",
-    noVariable: true,
-  },
-  backup: flag("Use a backup, although a snapshot may be closer to the time of --at"),
-  only: flag("Do not restore the other volumes of the replica"),
-  all: flag("Restore every volume whose host is down or whose directory is missing"),
+  from: explicitValue("Use a snapshot of this volume, whose project has a standby"),
+  backup: explicitSwitch("Use a backup, although a snapshot may be closer to the time of --at"),
+  only: explicitSwitch("Do not restore the other volumes of the replica"),
+  all: explicitSwitch("Restore every volume whose host is down or whose directory is missing"),
 };
 
 export const volumeBackup: Action = {
@@ -71,14 +68,14 @@ export const backup: Group = {
       positionals: "<repository>",
       options: {
         ...repositoryOptions,
-        schedule: value("Calendar or cron expression, in UTC unless it names a time zone", "daily"),
-        "keep-last": value("Number of most recent backups to keep", "3"),
-        "keep-hourly": value("Number of hours for which to keep one backup each", "0"),
-        "keep-daily": value("Number of days for which to keep one backup each", "7"),
-        "keep-weekly": value("Number of weeks for which to keep one backup each", "4"),
-        "keep-monthly": value("Number of months for which to keep one backup each", "6"),
-        "freeze-limit": value("Longest pause of a replica, after which its backup fails", "60s"),
-        adopt: flag("Take over a repository that holds the backups of another cluster"),
+        schedule: explicitValue("Calendar or cron expression, in UTC unless it names a time zone", "daily"),
+        "keep-last": explicitValue("Number of most recent backups to keep", "3"),
+        "keep-hourly": explicitValue("Number of hours for which to keep one backup each", "0"),
+        "keep-daily": explicitValue("Number of days for which to keep one backup each", "7"),
+        "keep-weekly": explicitValue("Number of weeks for which to keep one backup each", "4"),
+        "keep-monthly": explicitValue("Number of months for which to keep one backup each", "6"),
+        "freeze-limit": explicitValue("Longest pause of a replica, after which its backup fails", "60s"),
+        adopt: explicitSwitch("Take over a repository that holds the backups of another cluster"),
         ...common,
       },
       examples: [
@@ -129,7 +126,7 @@ export const backup: Group = {
       name: "verify",
       summary: "Check the repository and read the next part of its data; exits with 1 unless it is intact",
       positionals: "",
-      options: { all: flag("Read all data"), ...common },
+      options: { all: explicitSwitch("Read all data"), ...common },
       examples: [["backup verify --all", "Read every backup and wait for the result"]],
       load: async () => (await handlers()).handleVerify,
     },
@@ -148,12 +145,11 @@ export const backup: Group = {
       needsDashes: true,
       options: {
         ...atOption,
-        "stop-client": {
-          ...value("Stop this client meanwhile, besides the services that depend on the database"),
-          isRepeatable: true,
-        },
-        copies: flag("Undo the restores since the time of --at, from the copies that they kept"),
-        detach: flag("Return once the operation has started"),
+        "stop-client": explicitList(
+          "Stop this client meanwhile, besides the services that depend on the database",
+        ),
+        copies: explicitSwitch("Undo the restores since the time of --at, from the copies that they kept"),
+        detach: explicitSwitch("Return once the operation has started"),
         ...common,
       },
       examples: [
@@ -169,7 +165,7 @@ export const backup: Group = {
       name: "remove",
       summary: "Permanently delete the backups of a removed volume, or of the removed volumes of a project",
       positionals: "<volume-or-project>",
-      options: { confirm: value("The same name again, to confirm without a prompt"), ...common },
+      options: { confirm: explicitValue("The same name again, to confirm without a prompt"), ...common },
       examples: [
         ["backup remove db.staging/data", "Delete the backups of one removed volume"],
         ["backup remove 'pr-*' --confirm 'pr-*'", "Delete those of all removed previews"],

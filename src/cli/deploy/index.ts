@@ -1,6 +1,13 @@
 /** `agent deploy`. */
 import type { Action } from "../command.ts";
-import { forceOption, rolloutOptions, verboseOption } from "../common-options.ts";
+import {
+  explicitList,
+  explicitSwitch,
+  explicitValue,
+  forceOption,
+  rolloutOptions,
+  verboseOption,
+} from "../common-options.ts";
 import { engineOption } from "../image/index.ts";
 import { projectOption } from "../project/index.ts";
 
@@ -18,57 +25,25 @@ export const deploy: Action = {
       describe: "Compose file; repeat it to merge overrides",
       defaultDescription: "compose.yaml and compose.override.yaml",
     },
-    profile: {
-      type: "string",
-      isRepeatable: true,
-      noVariable: true,
-      describe: "Compose profile to enable; can be repeated",
-    },
-    service: {
-      type: "string",
-      isRepeatable: true,
-      noVariable: true,
-      describe: "Deploy only this service, and its dependencies that do not run yet; can be repeated",
-    },
-    prune: {
-      type: "boolean",
-      noVariable: true,
-      describe: "Remove the services that the files no longer define",
-    },
-    replace: {
-      type: "boolean",
-      noVariable: true,
-      describe: "Take over services of the same name from another application",
-    },
-    "start-empty": {
-      type: "boolean",
-      noVariable: true,
-      describe: "Create volumes whose data has not been imported",
-    },
-    "share-hosts": {
-      type: "boolean",
-      noVariable: true,
-      describe:
-        "Add a route although a deployer's service in another project would receive a part of its requests",
-    },
-    lifetime: {
-      type: "string",
-      noVariable: true,
-      describe:
-        "Delete the project with its data this long after its last deploy, such as 72h or 7d; 0 keeps it",
-      defaultDescription: "the project's present one",
-    },
-    confirm: {
-      type: "string",
-      noVariable: true,
-      describe: "Name of the project, to give an existing one its first --lifetime",
-    },
+    profile: explicitList("Compose profile to enable; can be repeated"),
+    service: explicitList(
+      "Deploy only this service, and its dependencies that do not run yet; can be repeated",
+    ),
+    prune: explicitSwitch("Remove the services that the files no longer define"),
+    replace: explicitSwitch("Take over services of the same name from another application"),
+    "start-empty": explicitSwitch("Create volumes whose data has not been imported"),
+    "share-hosts": explicitSwitch(
+      "Add a route although a deployer's service in another project would receive a part of its requests",
+    ),
+    lifetime: explicitValue(
+      "Delete the project with its data this long after its last deploy, such as 72h or 7d; 0 keeps it",
+      "the project's present one",
+    ),
+    confirm: explicitValue("Name of the project, to give an existing one its first --lifetime"),
     "dry-run": { type: "boolean", describe: "Show the changes and the placement without deploying" },
-    "show-values": {
-      type: "boolean",
-      noVariable: true,
-      describe: "Show variables, arguments and labels in a dry run; they may contain passwords",
-    },
+    "show-values": explicitSwitch(
+      "Show variables, arguments and labels in a dry run; they may contain passwords",
+    ),
     build: {
       type: "boolean",
       describe: "Build the services that have build:, and push their images to the cluster",
@@ -77,11 +52,9 @@ export const deploy: Action = {
       type: "boolean",
       describe: "Roll out the images that tags have moved to, even if the files are unchanged",
     },
-    "images-from": {
-      type: "string",
-      noVariable: true,
-      describe: "Use the images that this other project runs, instead of building or pulling them",
-    },
+    "images-from": explicitValue(
+      "Use the images that this other project runs, instead of building or pulling them",
+    ),
     message: { type: "string", alias: "m", noVariable: true, describe: "Text to record with the release" },
     ...engineOption,
     "env-file": {

@@ -1,7 +1,7 @@
 /** `agent image` and `agent registry`. */
 import type { Options } from "yargs";
 import type { Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, explicitSwitch, outputOption } from "../common-options.ts";
 
 const handlers = () => import("./handlers.ts");
 const logins = () => import("./logins.ts");
@@ -63,11 +63,7 @@ export const image: Group = {
       summary: "Remove unused images from all hosts now",
       positionals: "",
       options: {
-        all: {
-          type: "boolean",
-          noVariable: true,
-          describe: "Also remove the pushed tags that no kept version uses",
-        },
+        all: explicitSwitch("Also remove the pushed tags that no kept version uses"),
         ...common,
       },
       examples: [["image prune", "Remove the images that no kept version and no pushed tag uses"]],

@@ -1,7 +1,7 @@
 /** `agent route` and `agent ingress`. */
 import type { Group } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
-import { settingFlags, toggle } from "./flags.ts";
+import { connectionOptions, explicitSwitch, outputOption } from "../common-options.ts";
+import { settingFlags } from "./flags.ts";
 
 const handlers = () => import("./handlers.ts");
 const common = { ...outputOption, ...connectionOptions };
@@ -41,7 +41,7 @@ export const ingress: Group = {
       positionals: "",
       options: {
         ...Object.fromEntries(Object.values(settingFlags)),
-        reset: toggle("Restore the defaults of all other settings"),
+        reset: explicitSwitch("Restore the defaults of all other settings"),
         ...common,
       },
       examples: [

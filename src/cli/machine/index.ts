@@ -1,6 +1,12 @@
 /** `agent machine`: the hosts that can run units. */
 import type { Action, Group } from "../command.ts";
-import { connectionOptions, forceOption, outputOption } from "../common-options.ts";
+import {
+  connectionOptions,
+  explicitSwitch,
+  explicitValue,
+  forceOption,
+  outputOption,
+} from "../common-options.ts";
 import { installOptions } from "../setup/index.ts";
 import { sshAction } from "../unit/actions.ts";
 import { ofAgent } from "../unit/index.ts";
@@ -20,32 +26,26 @@ function forMachines(name: string, summary: string, load: Action["load"]): Actio
   };
 }
 
-/** These describe the other host, so this machine's variables must not set them. */
-const ofNewHost = { type: "string", noVariable: true } as const;
-
 const add: Action = {
   name: "add",
   positionals: "<destination>",
   summary: "Install the agent on a host over ssh, and join it to the cluster",
   options: {
+    // The role, name, address and directory are the other host's, so this machine's variables must not set them.
     role: {
-      ...ofNewHost,
+      type: "string",
+      noVariable: true,
       choices: ["worker", "server"],
       describe: "Role of the host",
       defaultDescription: "worker",
     },
     ...installOptions,
-    name: { ...ofNewHost, describe: "Name of the host in the cluster", defaultDescription: "its host name" },
-    advertise: {
-      ...ofNewHost,
-      describe: "IPv4 address that other hosts use to reach it",
-      defaultDescription: "the one that reaches the servers",
-    },
-    "data-dir": {
-      ...ofNewHost,
-      describe: "Data directory on the host",
-      defaultDescription: "/var/lib/argosy",
-    },
+    name: explicitValue("Name of the host in the cluster", "its host name"),
+    advertise: explicitValue(
+      "IPv4 address that other hosts use to reach it",
+      "the one that reaches the servers",
+    ),
+    "data-dir": explicitValue("Data directory on the host", "/var/lib/argosy"),
     "open-firewall": { type: "boolean", describe: "Add the cluster's rules to the host's ufw or firewalld" },
     timeout: { type: "string", default: "60s", describe: "Time to wait for the host's agent to serve" },
     ...connectionOptions,
@@ -145,12 +145,8 @@ export const machine: Group = {
           describe:
             "Remove it even if it has the only copy of a pushed image, do not ask about its volumes, and fail over without the last writes in place of a handover",
         },
-        reset: { type: "boolean", noVariable: true, describe: "Also run agent reset on it over ssh" },
-        host: {
-          ...ofNewHost,
-          describe: "ssh destination for --reset",
-          defaultDescription: "the one that added it, or its address",
-        },
+        reset: explicitSwitch("Also run agent reset on it over ssh"),
+        host: explicitValue("ssh destination for --reset", "the one that added it, or its address"),
         "ssh-option": installOptions["ssh-option"],
         ...connectionOptions,
         ...outputOption,

@@ -2,6 +2,8 @@
 import type { Action, Group } from "../command.ts";
 import {
   connectionOptions,
+  explicitSwitch,
+  explicitValue,
   forceOption,
   outputOption,
   rollbackSecretOptions,
@@ -83,12 +85,10 @@ export const project: Group = {
       positionals: "<project>",
       summary: "Abort a project's rollouts, or return to an earlier release",
       options: {
-        to: {
-          type: "string",
-          noVariable: true,
-          describe: "Number of the release; secrets keep their current values unless --old-secrets is set",
-          defaultDescription: "undo the last deploy that changed something, unless one has just failed",
-        },
+        to: explicitValue(
+          "Number of the release; secrets keep their current values unless --old-secrets is set",
+          "undo the last deploy that changed something, unless one has just failed",
+        ),
         ...rollbackSecretOptions,
         ...forceOption,
         ...verboseOption,
@@ -106,11 +106,7 @@ export const project: Group = {
       positionals: "<project>",
       summary: "Prove that a project starts on its standby, without touching the running services",
       options: {
-        every: {
-          type: "string",
-          noVariable: true,
-          describe: "Repeat the drill at this interval, such as 7d; 0 ends that",
-        },
+        every: explicitValue("Repeat the drill at this interval, such as 7d; 0 ends that"),
         detach: { type: "boolean", describe: "Do not wait for the result" },
         ...options,
       },
@@ -125,22 +121,11 @@ export const project: Group = {
       positionals: "<project>",
       summary: "Stop and delete a project's services; its volumes and secrets stay",
       options: {
-        volumes: {
-          type: "boolean",
-          noVariable: true,
-          describe: "Permanently delete its volumes and secrets too",
-        },
-        forget: {
-          type: "boolean",
-          noVariable: true,
-          describe:
-            "With --volumes, drop the records of data on hosts that are down, and leave their directories",
-        },
-        confirm: {
-          type: "string",
-          noVariable: true,
-          describe: "Name of the project, to confirm --volumes without a prompt",
-        },
+        volumes: explicitSwitch("Permanently delete its volumes and secrets too"),
+        forget: explicitSwitch(
+          "With --volumes, drop the records of data on hosts that are down, and leave their directories",
+        ),
+        confirm: explicitValue("Name of the project, to confirm --volumes without a prompt"),
         ...options,
       },
       examples: [

@@ -3,7 +3,7 @@
 import type { Options } from "yargs";
 import { atOption, repositoryOptions } from "../backup/index.ts";
 import type { Action, Option } from "../command.ts";
-import { outputOption } from "../common-options.ts";
+import { explicitValue, outputOption } from "../common-options.ts";
 import { sshOption } from "../context/index.ts";
 import { variableOf } from "../environment.ts";
 import { usageError } from "../errors.ts";
@@ -57,17 +57,10 @@ export const init: Action = {
   positionals: "",
   summary: "Create a secured cluster with this host, or the one of --host, as its first server",
   options: {
-    host: {
-      type: "string",
-      noVariable: true,
-      describe: "Create the cluster on USER@HOST over ssh, and save admin credentials on this machine",
-    },
-    context: {
-      type: "string",
-      noVariable: true,
-      describe: "Name of the context that --host saves",
-      defaultDescription: "the host's name",
-    },
+    host: explicitValue(
+      "Create the cluster on USER@HOST over ssh, and save admin credentials on this machine",
+    ),
+    context: explicitValue("Name of the context that --host saves", "the host's name"),
     ...sshOption("the login of --host"),
     ...installOptions,
     ...hostOptions("that of the default route's interface"),

@@ -1,6 +1,7 @@
 /** `agent top`. */
 import type { Action } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
+import { connectionOptions, explicitSwitch, explicitValue, outputOption } from "../common-options.ts";
+import { projectOption } from "../project/index.ts";
 import type { SortKey } from "./tables.ts";
 
 const sortKeys: readonly SortKey[] = ["cpu", "memory", "disk", "network", "name"];
@@ -10,13 +11,8 @@ export const top: Action = {
   summary: "Show the CPU, memory, disk and network usage of hosts, services or replicas",
   positionals: "[view] [name]",
   options: {
-    project: {
-      type: "string",
-      alias: "p",
-      describe: "Show only the services of this project",
-      noVariable: true,
-    },
-    host: { type: "string", describe: "Show only this host and its replicas", noVariable: true },
+    ...projectOption("Show only the services of this project"),
+    host: explicitValue("Show only this host and its replicas"),
     sort: {
       type: "string",
       choices: sortKeys,
@@ -24,7 +20,7 @@ export const top: Action = {
       describe: "Column to sort by",
       noVariable: true,
     },
-    once: { type: "boolean", describe: "Print once, also on a terminal", noVariable: true },
+    once: explicitSwitch("Print once, also on a terminal"),
     ...outputOption,
     ...connectionOptions,
   },

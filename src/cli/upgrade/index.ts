@@ -1,8 +1,12 @@
 /** `agent upgrade`. */
 import type { Action } from "../command.ts";
-import { connectionOptions, outputOption } from "../common-options.ts";
-
-const mode = { type: "boolean", noVariable: true } as const;
+import {
+  connectionOptions,
+  explicitList,
+  explicitSwitch,
+  explicitValue,
+  outputOption,
+} from "../common-options.ts";
 
 export const upgrade: Action = {
   name: "upgrade",
@@ -11,26 +15,13 @@ export const upgrade: Action = {
   options: {
     "dry-run": { type: "boolean", describe: "Check the files and the hosts, and change nothing" },
     detach: { type: "boolean", describe: "Return at once; the cluster continues by itself" },
-    skip: {
-      type: "string",
-      isRepeatable: true,
-      noVariable: true,
-      describe: "Leave this host as it is; repeatable",
-    },
-    timeout: {
-      type: "string",
-      noVariable: true,
-      describe: "Time for a restarted agent to become healthy before its host reverts",
-      defaultDescription: "60s",
-    },
-    "match-client": {
-      ...mode,
-      describe: "Upgrade to the version of this npm client, instead of naming files",
-    },
-    status: { ...mode, describe: "Show the latest upgrade" },
-    follow: { ...mode, describe: "Wait for the latest upgrade, and print its progress" },
-    continue: { ...mode, describe: "Continue a stopped upgrade" },
-    cancel: { ...mode, describe: "Return the hosts of an unfinished upgrade to their original executables" },
+    skip: explicitList("Leave this host as it is; repeatable"),
+    timeout: explicitValue("Time for a restarted agent to become healthy before its host reverts", "60s"),
+    "match-client": explicitSwitch("Upgrade to the version of this npm client, instead of naming files"),
+    status: explicitSwitch("Show the latest upgrade"),
+    follow: explicitSwitch("Wait for the latest upgrade, and print its progress"),
+    continue: explicitSwitch("Continue a stopped upgrade"),
+    cancel: explicitSwitch("Return the hosts of an unfinished upgrade to their original executables"),
     ...connectionOptions,
     ...outputOption,
   },

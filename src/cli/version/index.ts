@@ -1,23 +1,15 @@
 /** `agent version`. */
 
 import type { Action } from "../command.ts";
-import { outputOption } from "../common-options.ts";
+import { explicitSwitch, outputOption } from "../common-options.ts";
 
 export const version: Action = {
   name: "version",
   positionals: "",
   summary: "Print the version",
   options: {
-    formats: {
-      type: "boolean",
-      noVariable: true,
-      describe: "Also list the data formats that it supports, which agent upgrade compares",
-    },
-    licenses: {
-      type: "boolean",
-      noVariable: true,
-      describe: "Print the licences of Argosy and of the software that it includes",
-    },
+    formats: explicitSwitch("Also list the data formats that it supports, which agent upgrade compares"),
+    licenses: explicitSwitch("Print the licences of Argosy and of the software that it includes"),
     ...outputOption,
   },
   examples: [["version", "Print the agent's version and the commit that it was built from"]],

@@ -1,18 +1,18 @@
 /** `agent volume`. */
 import { restoreOptions, volumeBackup } from "../backup/index.ts";
 import type { Group, Option } from "../command.ts";
-import { connectionOptions, forceOption, outputOption } from "../common-options.ts";
+import {
+  connectionOptions,
+  explicitSwitch,
+  explicitValue,
+  forceOption,
+  outputOption,
+} from "../common-options.ts";
 
 const common = { ...outputOption, ...connectionOptions };
 
-/** These flags choose data, so a forgotten environment variable must not set them. */
-const flag = (describe: string): Option => ({ type: "boolean", describe, noVariable: true });
-const value = (describe: string): Option => ({ type: "string", describe, noVariable: true });
-
-const to = (defaultDescription: string): Option => ({
-  ...value("Host that gets the volume"),
-  defaultDescription,
-});
+const to = (defaultDescription: string): Option =>
+  explicitValue("Host that gets the volume", defaultDescription);
 const taskOptions = {
   detach: { type: "boolean", describe: "Do not wait for the result" },
   ...common,
@@ -62,8 +62,8 @@ export const volume: Group = {
       summary: "Copy a volume to a directory or a tar archive",
       positionals: "<volume> <destination>",
       options: {
-        stop: flag("Stop the replicas during the export, so that the files are consistent"),
-        copy: value("Export this kept copy instead; agent volume status lists them"),
+        stop: explicitSwitch("Stop the replicas during the export, so that the files are consistent"),
+        copy: explicitValue("Export this kept copy instead; agent volume status lists them"),
         ...common,
       },
       examples: [
@@ -79,7 +79,9 @@ export const volume: Group = {
       positionals: "<volume>",
       options: {
         to: to("chosen by the scheduler"),
-        "already-copied": flag("Confirm that you have copied the replica's host paths to that host"),
+        "already-copied": explicitSwitch(
+          "Confirm that you have copied the replica's host paths to that host",
+        ),
         ...forceOption,
         ...taskOptions,
       },
@@ -95,8 +97,8 @@ export const volume: Group = {
       positionals: "<volume>",
       options: {
         to: to("the host with the newest copy"),
-        force: flag("Go on if the volume's host is up, but cannot send its last writes"),
-        "dry-run": flag("Show which writes would be lost, and change nothing"),
+        force: explicitSwitch("Go on if the volume's host is up, but cannot send its last writes"),
+        "dry-run": explicitSwitch("Show which writes would be lost, and change nothing"),
         ...taskOptions,
       },
       examples: [
@@ -125,8 +127,8 @@ export const volume: Group = {
       options: {
         to: to("its current host, or another if that is down"),
         ...restoreOptions,
-        copy: value("Use this kept copy instead of a backup; agent volume status lists them"),
-        empty: flag("Start with an empty volume instead of a backup"),
+        copy: explicitValue("Use this kept copy instead of a backup; agent volume status lists them"),
+        empty: explicitSwitch("Start with an empty volume instead of a backup"),
         ...taskOptions,
       },
       examples: [
@@ -144,9 +146,11 @@ export const volume: Group = {
       summary: "Delete an unused volume with its kept copies, or one kept copy",
       positionals: "<volume>",
       options: {
-        copy: value("Delete only this kept copy; agent volume status lists them"),
-        confirm: value("The volume's ID, instead of typing it at the prompt"),
-        forget: flag("Drop the records of data on hosts that are down, and leave their directories"),
+        copy: explicitValue("Delete only this kept copy; agent volume status lists them"),
+        confirm: explicitValue("The volume's ID, instead of typing it at the prompt"),
+        forget: explicitSwitch(
+          "Drop the records of data on hosts that are down, and leave their directories",
+        ),
         ...taskOptions,
       },
       examples: [
