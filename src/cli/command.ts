@@ -25,8 +25,8 @@ interface CommandCommon {
 
 /** A command that does something. */
 export interface Action extends CommandCommon {
-  /** Positional arguments as yargs writes them: `<unit..>`, `[key]`; empty if there are none. */
-  readonly positionals: string;
+  /** Positional arguments as yargs writes them: `<unit..>`, `[key]`; absent if there are none. */
+  readonly positionals?: string;
   readonly options: Readonly<Record<string, Option>>;
   /** The words after the first positional are another program's command line, and must follow `--`. */
   readonly needsDashes?: true;
@@ -54,7 +54,7 @@ export interface Positional {
 }
 
 /** Reads `<unit..> [key]`. */
-export function positionalsOf(text: string): Positional[] {
+export function positionalsOf(text = ""): Positional[] {
   return [...text.matchAll(/([<[])([a-z-]+)(\.\.)?[>\]]/g)].map(([, bracket, name, dots]) => {
     return { name: name!, required: bracket === "<", many: dots !== undefined };
   });

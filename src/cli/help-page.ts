@@ -12,7 +12,7 @@ export function helpPage(
 ): string {
   const [program] = path.split(" ");
   const isGroup = "commands" in command;
-  const usage = `Usage: ${path} ${isGroup ? "COMMAND" : `[flags] ${command.positionals}`}`.trimEnd();
+  const usage = `Usage: ${path} ${isGroup ? "COMMAND" : `[flags] ${command.positionals ?? ""}`}`.trimEnd();
   const examples = command.examples.map(([line, effect]) => `${wrap(effect, "  # ")}\n  ${program} ${line}`);
   const sections = [
     usage,

@@ -139,7 +139,7 @@ function choose(program: string, { command, path, values }: Found): Parsed {
     throw usageError(unknownCommand(command, path, words[0]));
   }
   refuseUnknown(values, command.options, path);
-  const positionals = assign(words, command.positionals, path);
+  const positionals = assign(words, command.positionals ?? "", path);
   return { type: "run", action: command, given: new Arguments({ ...values, ...positionals }, program) };
 }
 

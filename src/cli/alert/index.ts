@@ -42,7 +42,6 @@ export const alert: Group = {
     {
       name: "list",
       summary: "List the webhooks with their last delivery and error",
-      positionals: "",
       options: common,
       examples: [["alert list", "Check that messages are delivered"]],
       load: async () => (await handlers()).handleList,

@@ -98,7 +98,6 @@ export const backup: Group = {
       name: "status",
       summary:
         "Show the settings and the last backups; exits with 1 if one is failed, overdue, missing or damaged",
-      positionals: "",
       options: common,
       examples: [["backup status", "Show times, pauses and problems"]],
       load: async () => (await handlers()).handleStatus,
@@ -114,7 +113,6 @@ export const backup: Group = {
     {
       name: "run",
       summary: "Back up all volumes and the store now, verify the repository, and remove expired backups",
-      positionals: "",
       options: { ...projectOption("Back up only the volumes of this project, as a deployer can"), ...common },
       examples: [
         ["backup run", "Run a backup and wait for the result"],
@@ -125,7 +123,6 @@ export const backup: Group = {
     {
       name: "verify",
       summary: "Check the repository and read the next part of its data; exits with 1 unless it is intact",
-      positionals: "",
       options: { all: explicitSwitch("Read all data"), ...common },
       examples: [["backup verify --all", "Read every backup and wait for the result"]],
       load: async () => (await handlers()).handleVerify,
@@ -175,7 +172,6 @@ export const backup: Group = {
     {
       name: "disable",
       summary: "Stop scheduled backups; manual backups and restores remain possible",
-      positionals: "",
       options: common,
       examples: [["backup disable", "Stop the schedule until the next agent backup setup"]],
       load: async () => (await handlers()).handleDisable,

@@ -13,7 +13,6 @@ export const certificate: Group = {
     {
       name: "list",
       summary: "List the certificates with their state, expiry and last error",
-      positionals: "",
       options: common,
       examples: [["certificate list", "Show the state of each certificate"]],
       load: async () => (await handlers()).handleList,
@@ -52,7 +51,6 @@ export const certificate: Group = {
     {
       name: "ca",
       summary: "Print the certificate of the CA that signs private names",
-      positionals: "",
       options: common,
       examples: [["certificate ca", "Print the root that clients must trust, in PEM format"]],
       load: async () => (await handlers()).handleCa,

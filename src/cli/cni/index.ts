@@ -40,7 +40,6 @@ export const cni: Group = {
     },
     {
       name: "config",
-      positionals: "",
       summary: "Print a CNI network configuration for container runtimes",
       options: {
         name: { type: "string", describe: "Name of the CNI network", defaultDescription: "argosy" },

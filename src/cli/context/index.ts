@@ -14,7 +14,6 @@ export const context: Group = {
   commands: [
     {
       name: "list",
-      positionals: "",
       summary: "List the contexts",
       options: outputOption,
       examples: [["context list", "Print the contexts, and mark the one in use"]],

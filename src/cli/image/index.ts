@@ -45,7 +45,6 @@ export const image: Group = {
     {
       name: "list",
       summary: "List the images of kept versions, and the pushed images",
-      positionals: "",
       options: common,
       examples: [["image list", "Show each image's size, hosts and services"]],
       load: async () => (await handlers()).handleList,
@@ -61,7 +60,6 @@ export const image: Group = {
     {
       name: "prune",
       summary: "Remove unused images from all hosts now",
-      positionals: "",
       options: {
         all: explicitSwitch("Also remove the pushed tags that no kept version uses"),
         ...common,
@@ -72,7 +70,6 @@ export const image: Group = {
     {
       name: "refresh",
       summary: "Update the images of HAProxy and restic on the hosts that run them",
-      positionals: "",
       options: {
         tool: {
           type: "string",
@@ -123,7 +120,6 @@ export const registry: Group = {
     {
       name: "list",
       summary: "List the logins, without their passwords",
-      positionals: "",
       options: common,
       examples: [["registry list", "Show registries and user names"]],
       load: async () => (await logins()).handleList,

@@ -14,7 +14,6 @@ export const route: Group = {
     {
       name: "list",
       summary: "List the routes with their state, certificate and traffic",
-      positionals: "",
       options: common,
       examples: [["route list", "Show all routes, and what keeps any of them from working"]],
       load: async () => (await handlers()).handleList,
@@ -30,7 +29,6 @@ export const ingress: Group = {
     {
       name: "status",
       summary: "Show the settings, and the proxy of each host",
-      positionals: "",
       options: common,
       examples: [["ingress status", "Show which hosts serve routes"]],
       load: async () => (await handlers()).handleStatus,
@@ -38,7 +36,6 @@ export const ingress: Group = {
     {
       name: "set",
       summary: "Change some settings, and keep the others",
-      positionals: "",
       options: {
         ...Object.fromEntries(Object.values(settingFlags)),
         reset: explicitSwitch("Restore the defaults of all other settings"),

@@ -4,7 +4,6 @@ import { connectionOptions, outputOption } from "../common-options.ts";
 
 export const leave: Action = {
   name: "leave",
-  positionals: "",
   summary: "Move a host's units to other machines, then stop its agent",
   options: {
     ...connectionOptions,

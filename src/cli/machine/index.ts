@@ -72,7 +72,6 @@ export const machine: Group = {
   commands: [
     {
       name: "list",
-      positionals: "",
       summary: "List the live machines",
       options: { ...connectionOptions, ...outputOption },
       examples: [

@@ -9,7 +9,6 @@ export const member: Group = {
   commands: [
     {
       name: "list",
-      positionals: "",
       summary: "List the members",
       options: { ...storeConnectionOptions, ...outputOption },
       examples: [["member list -o json", "Print the members as JSON"]],

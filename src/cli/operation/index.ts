@@ -15,7 +15,6 @@ export const operation: Group = {
   commands: [
     {
       name: "list",
-      positionals: "",
       summary: "List the running and recent operations",
       options: { ...projectOption("List only the operations of this project"), ...options },
       examples: [

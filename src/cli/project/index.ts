@@ -27,7 +27,6 @@ export const project: Group = {
   commands: [
     {
       name: "list",
-      positionals: "",
       summary: "List the projects",
       options,
       examples: [

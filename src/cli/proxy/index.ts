@@ -32,7 +32,6 @@ export const gateway: Group = {
   commands: [
     {
       name: "start",
-      positionals: "",
       summary: "Forward TCP connections to the servers in round-robin order; TLS passes through",
       options: {
         ...common,
@@ -107,7 +106,6 @@ export const grpcProxy: Group = {
   commands: [
     {
       name: "start",
-      positionals: "",
       summary: "Start the proxy; watches on the same keys share one watch on the servers",
       options: { ...proxyOptions, ...logOutput },
       examples: [

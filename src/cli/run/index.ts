@@ -6,7 +6,6 @@ import { runOptions } from "./options.ts";
 
 export const run: Action = {
   name: "run",
-  positionals: "",
   summary: "Run an agent in the foreground",
   options: {
     ...runOptions,

@@ -38,7 +38,6 @@ export const secret: Group = {
     {
       name: "list",
       summary: "List the secrets, without their values",
-      positionals: "",
       options: common,
       examples: [["secret list", "Show names and versions"]],
       load: async () => (await handlers()).handleList,

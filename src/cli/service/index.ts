@@ -29,7 +29,6 @@ export const service: Group = {
   commands: [
     {
       name: "list",
-      positionals: "",
       summary: "List the services",
       options,
       examples: [

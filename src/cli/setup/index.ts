@@ -54,7 +54,6 @@ export const installOptions: Readonly<Record<"install-podman" | "executable" | "
 
 export const init: Action = {
   name: "init",
-  positionals: "",
   summary: "Create a secured cluster with this host, or the one of --host, as its first server",
   options: {
     host: explicitValue(
@@ -136,7 +135,6 @@ export const join: Action = {
 
 export const firewall: Action = {
   name: "firewall",
-  positionals: "",
   summary: "Print or apply the ufw or firewalld rules that this host needs",
   options: {
     apply: { type: "boolean", describe: "Run the commands instead of printing them" },
@@ -154,7 +152,6 @@ export const firewall: Action = {
 
 export const reset: Action = {
   name: "reset",
-  positionals: "",
   summary: "Remove this host from its cluster, and undo agent init or agent join",
   options: {
     force: {

@@ -4,7 +4,6 @@ import { connectionOptions, explicitOutputOption } from "../common-options.ts";
 
 export const ui: Action = {
   name: "ui",
-  positionals: "",
   summary: "Serve the dashboard on loopback with your credentials, and print a login link",
   options: {
     port: {

@@ -5,7 +5,6 @@ import { explicitSwitch, outputOption } from "../common-options.ts";
 
 export const version: Action = {
   name: "version",
-  positionals: "",
   summary: "Print the version",
   options: {
     formats: explicitSwitch("Also list the data formats that it supports, which agent upgrade compares"),

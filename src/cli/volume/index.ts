@@ -29,7 +29,6 @@ export const volume: Group = {
     {
       name: "list",
       summary: "List the volumes",
-      positionals: "",
       options: common,
       examples: [["volume list", "Show hosts, sizes and last backups"]],
       load: async () => (await import("./inspect.ts")).handleList,
