@@ -9,7 +9,7 @@ import type { Issued } from "../trust/core/messages.ts";
 import type { Arguments } from "./command.ts";
 import { currentContext, existingContext } from "./context/contexts.ts";
 import { readCredentials, variablePath } from "./context/credentials-file.ts";
-import { CliError } from "./errors.ts";
+import { CliError, unusableFile } from "./errors.ts";
 import type { Terminal } from "./terminal.ts";
 
 export interface Connection {
@@ -54,7 +54,7 @@ export function completeConnection(
     throw new CliError(stopped, { code: "cli.unreachable", endpoint });
   }
   const message = `permission denied on ${socket}; run the command as root, or pass --credentials`;
-  throw new CliError(message, { code: "cli.file", path: socket });
+  throw unusableFile(socket, message);
 }
 
 /** `completeConnection` for a command's flags. Throws CliError. */

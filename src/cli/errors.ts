@@ -29,3 +29,8 @@ export function usageError(message: string): CliError {
 export function failure(message: string): CliError {
   return new CliError(message, { code: "cli.failed" });
 }
+
+/** A local file that cannot be used. */
+export function unusableFile(path: string, message: string, cause?: unknown): CliError {
+  return new CliError(message, { code: "cli.file", path }, cause === undefined ? undefined : { cause });
+}

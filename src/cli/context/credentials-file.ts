@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { syncPathBlocking } from "../../host/sync-directory.ts";
 import type { Arguments } from "../command.ts";
-import { CliError } from "../errors.ts";
+import { type CliError, unusableFile } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { chosenRoute, parseRoute, routeText, type SshRoute } from "./ssh-route.ts";
 
@@ -45,11 +45,10 @@ export function readCredentials(path: string, environment: Environment = {}): Cr
   if (/-----BEGIN|^# Argosy|^IyBBcmdvc3kg/.test(path)) {
     const message =
       "--credentials and AGENT_CREDENTIALS take a path; pass the content in AGENT_CREDENTIALS_DATA";
-    throw new CliError(message, { code: "cli.file", path: "" });
+    throw unusableFile("", message);
   }
   const source = path === variablePath ? path : `--credentials: ${path}`;
-  const unusable = (problem: string): CliError =>
-    new CliError(`${source} ${problem}`, { code: "cli.file", path });
+  const unusable = (problem: string): CliError => unusableFile(path, `${source} ${problem}`);
   let text: string;
   try {
     text = path === variablePath ? decoded(environment.AGENT_CREDENTIALS_DATA ?? "") : readText(path);
@@ -103,7 +102,7 @@ export function savePrivate(path: string, text: string, mode = 0o600): void {
       rmSync(temporary, { force: true });
     }
   } catch (cause) {
-    throw new CliError(`cannot write ${path} (${errnoOf(cause)})`, { code: "cli.file", path }, { cause });
+    throw unusableFile(path, `cannot write ${path} (${errnoOf(cause)})`, cause);
   }
 }
 

@@ -7,7 +7,7 @@ import { memberDirectory } from "../../storage/data-dir/data-directory.ts";
 import { inspectLog, type LogFinding } from "../../storage/wal/inspect.ts";
 import { realFiles } from "../../storage/wal/real-files.ts";
 import type { Handler } from "../command.ts";
-import { CliError, usageError } from "../errors.ts";
+import { unusableFile, usageError } from "../errors.ts";
 import { wantsJson } from "../output.ts";
 import { fieldsOf, lineOf } from "./wal-lines.ts";
 
@@ -36,18 +36,12 @@ export const handleWal: Handler = async (given, terminal) => {
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === undefined) throw error;
-    throw new CliError(`cannot read ${given.text("dir")} (${errno})`, {
-      code: "cli.file",
-      path: given.text("dir"),
-    });
+    throw unusableFile(given.text("dir"), `cannot read ${given.text("dir")} (${errno})`);
   }
   if (count === 0)
-    throw new CliError(
+    throw unusableFile(
+      given.text("dir"),
       `${given.text("dir")} contains no write-ahead log; pass a data directory or its wal directory`,
-      {
-        code: "cli.file",
-        path: given.text("dir"),
-      },
     );
   terminal.out(piece);
   return damages === 0 ? 0 : 1;

@@ -8,7 +8,7 @@ import type { SetupOptions } from "../../setup/steps.ts";
 import { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { durationMs } from "../duration.ts";
-import { CliError } from "../errors.ts";
+import { unusableFile } from "../errors.ts";
 import { requestLeave } from "../leave/handler.ts";
 import type { Terminal } from "../terminal.ts";
 
@@ -60,10 +60,10 @@ export async function readSecret(
     }
   } catch (cause) {
     const reason = errnoOf(cause) === "ENOENT" ? "no such file" : messageOf(cause);
-    throw new CliError(
+    throw unusableFile(
+      path,
       `--${flag}: cannot read ${path === "-" ? "standard input" : path}: ${reason}`,
-      { code: "cli.file", path },
-      { cause },
+      cause,
     );
   }
   return decodeTextFile(Buffer.concat(chunks));

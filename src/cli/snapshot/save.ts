@@ -8,7 +8,7 @@ import { sizeText } from "../../base/size-text.ts";
 import { replaceFile } from "../../host/replace-file.ts";
 import type { SnapshotResponse } from "../../store/wire/admin-messages.ts";
 import type { Handler } from "../command.ts";
-import { CliError, failure } from "../errors.ts";
+import { failure, unusableFile } from "../errors.ts";
 import { show } from "../output.ts";
 import { withRemote } from "../remote.ts";
 import { withEtcdctlVariables } from "../store-connection.ts";
@@ -52,10 +52,10 @@ export async function saveSnapshot(path: string, pieces: AsyncIterable<SnapshotR
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === undefined || errno.includes(".")) throw error;
-    throw new CliError(
+    throw unusableFile(
+      file,
       `cannot write ${file} (${errno}); check the directory, its permissions and the free disk space`,
-      { code: "cli.file", path: file },
-      { cause: error },
+      error,
     );
   }
 }

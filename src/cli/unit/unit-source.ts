@@ -7,7 +7,7 @@ import { requirementsProblem } from "../../units/core/requirements.ts";
 import { parseSubmittedFile } from "../../units/core/submitted-file.ts";
 import { serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
 import { readUnitText } from "../../units/core/unit-text.ts";
-import { CliError } from "../errors.ts";
+import { unusableFile } from "../errors.ts";
 
 export interface LocalUnitFile {
   readonly path: string;
@@ -22,18 +22,14 @@ export function readUnitFile(path: string): LocalUnitFile | undefined {
     text = decodeTextFile(readFileSync(path));
   } catch (error) {
     if (errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR") return undefined;
-    throw new CliError(`${path}: ${messageOf(error)}`, { code: "cli.file", path }, { cause: error });
+    throw unusableFile(path, `${path}: ${messageOf(error)}`, error);
   }
   const options = parse(path, text);
   const problem =
     options.length === 0
       ? "not submitted: the file has no section, such as [Service], that contains an option"
       : requirementsProblem(options);
-  if (problem)
-    throw new CliError(`${place(path, lineOfRequirement(text, problem))}: ${problem}`, {
-      code: "cli.file",
-      path,
-    });
+  if (problem) throw unusableFile(path, `${place(path, lineOfRequirement(text, problem))}: ${problem}`);
   return { path, text, options };
 }
 
@@ -43,11 +39,7 @@ function parse(path: string, text: string): readonly UnitOption[] {
   } catch (error) {
     if (!(error instanceof UnitsError)) throw error;
     const line = error.detail.code === "units.file-malformed" ? error.detail.line : undefined;
-    throw new CliError(
-      `${place(path, line)}: ${error.message}`,
-      { code: "cli.file", path },
-      { cause: error },
-    );
+    throw unusableFile(path, `${place(path, line)}: ${error.message}`, error);
   }
 }
 

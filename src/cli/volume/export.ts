@@ -13,7 +13,7 @@ import { replaceFile } from "../../host/replace-file.ts";
 import { syncPath } from "../../host/sync-directory.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, failure, usageError } from "../errors.ts";
+import { CliError, failure, unusableFile, usageError } from "../errors.ts";
 import { progressOf } from "../operation/follow.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
 import { streamOutput } from "../stream-output.ts";
@@ -157,6 +157,6 @@ function rethrowFor(path: string): (error: unknown) => never {
     const errno = errnoOf(error);
     if (errno === undefined || errno.includes(".")) throw error;
     const message = `cannot write ${path} (${errno}); check the path, its permissions and the free disk space`;
-    throw new CliError(message, { code: "cli.file", path }, { cause: error });
+    throw unusableFile(path, message, error);
   };
 }

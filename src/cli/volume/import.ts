@@ -9,7 +9,7 @@ import type { TaskStart } from "../../apps/volumes/core/views.ts";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { CliError, failure, usageError } from "../errors.ts";
+import { CliError, failure, unusableFile, usageError } from "../errors.ts";
 import { type CommandContext, explainingInterrupt } from "../operation/follow.ts";
 import type { Terminal } from "../terminal.ts";
 import { ofVolume } from "./names.ts";
@@ -49,10 +49,10 @@ async function openSource(source: string, terminal: Terminal): Promise<AsyncIter
       );
     return root ? replaceRoot(pack(source), () => root) : pack(source);
   } catch (error) {
-    throw new CliError(`cannot read ${source} (${errnoOf(error)}); pass a directory, a tar file or -`, {
-      code: "cli.file",
-      path: source,
-    });
+    throw unusableFile(
+      source,
+      `cannot read ${source} (${errnoOf(error)}); pass a directory, a tar file or -`,
+    );
   }
 }
 

@@ -9,7 +9,7 @@ import { readFile } from "node:fs/promises";
 import type { Remark } from "../../../agent/run-agent.ts";
 import { errnoOf } from "../../../base/errors.ts";
 import { decodeTextFile, textProblem, withLineFeeds } from "../../../base/text-file.ts";
-import { CliError, failure } from "../../errors.ts";
+import { CliError, failure, unusableFile } from "../../errors.ts";
 import { checked } from "../../go-flags.ts";
 import { wholeOf } from "../etcdctl/flags.ts";
 import type { DocumentedFlag } from "../flag-help.ts";
@@ -43,7 +43,7 @@ const notInFiles = ["help", "version", "config-file"];
 export async function readConfigFile(path: string): Promise<FileFlags> {
   const bytes = await readFile(path).catch((error) => {
     const problem = `--config-file: cannot read ${path} (${errnoOf(error)}); check the path and its permissions`;
-    throw new CliError(problem, { code: "cli.file", path });
+    throw unusableFile(path, problem);
   });
   // Not loaded by the many starts without a file.
   const { readYamlMapping } = await import("./yaml-mapping.ts");
