@@ -34,3 +34,8 @@ export function failure(message: string): CliError {
 export function unusableFile(path: string, message: string, cause?: unknown): CliError {
   return new CliError(message, { code: "cli.file", path }, cause === undefined ? undefined : { cause });
 }
+
+/** Null if the request fails with CliError. For information that a command can do without. */
+export function unlessFailed<Result>(request: Promise<Result>): Promise<Result | null> {
+  return request.catch((error: unknown) => (error instanceof CliError ? null : Promise.reject(error)));
+}

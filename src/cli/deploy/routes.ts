@@ -4,7 +4,7 @@ import type { RouteList } from "../../apps/ingress/core/views.ts";
 import { isBlock } from "../../apps/spec/proxy-labels.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import { CliError } from "../errors.ts";
+import { unlessFailed } from "../errors.ts";
 import { certificateText, problemLines } from "../ingress/text.ts";
 import type { Terminal } from "../terminal.ts";
 
@@ -19,10 +19,7 @@ export async function showRoutes(
   client: ApiClient,
   terminal: Terminal,
 ): Promise<void> {
-  const list = await settledRoutes(services, client, terminal).catch((error: unknown) => {
-    if (!(error instanceof CliError)) throw error;
-    return null;
-  });
+  const list = await unlessFailed(settledRoutes(services, client, terminal));
   if (!list) return;
   const routes = list.routes.filter(({ route }) => !isBlock(route));
   for (const { service, url, certificate } of routes.slice(0, urlsMax))

@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ServiceStatus } from "../../apps/services/core/views.ts";
 import type { ApiClient } from "../client.ts";
-import { CliError } from "../errors.ts";
-import { throughOutage } from "../response-errors.ts";
+import { hasStatus, throughOutage } from "../response-errors.ts";
 import { ofService } from "../service/names.ts";
 
 const pollMs = { first: 100, max: 500, perService: 30 } as const;
@@ -25,8 +24,7 @@ export async function pollStatus(
 export async function pollRemoval(name: string, client: ApiClient): Promise<boolean> {
   // Once it is gone, a bare name may mean the service of a project, or be ambiguous.
   const found = await pollStatus(name, client, { followed: 1, elapsedMs: 0 }).catch((error: unknown) => {
-    if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status === 400))
-      throw error;
+    if (!hasStatus(error, 400)) throw error;
   });
   return found?.name !== name;
 }

@@ -9,7 +9,7 @@ import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
-import { CliError, failure } from "../errors.ts";
+import { failure, unlessFailed } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
 import { forSteps, show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
@@ -77,11 +77,7 @@ export const handleDrain: Handler = async (given, terminal) => {
     };
     if (!given.flag("wait")) {
       // The drain has been accepted, so failing to list the replicas must not fail the command.
-      printStaying(
-        await replicasOn(id, client).catch((error) =>
-          error instanceof CliError ? [] : Promise.reject(error),
-        ),
-      );
+      printStaying((await unlessFailed(replicasOn(id, client))) ?? []);
       return undefined;
     }
     for (const end = performance.now() + timeoutMs; ; await sleep(pollMs)) {
@@ -140,13 +136,8 @@ async function setDraining(
 
 /** Empty if the server has no list of problems, or cannot get it. */
 async function faultyHosts(client: ApiClient): Promise<string[]> {
-  try {
-    const { problems } = await client.call("GET /argosy/v1/problems", { timeoutMs: problemsTimeoutMs });
-    return problems.filter(({ kind }) => kind === "host-faulty").map(({ subject }) => subject);
-  } catch (error) {
-    if (error instanceof CliError) return [];
-    throw error;
-  }
+  const listed = await unlessFailed(client.call("GET /argosy/v1/problems", { timeoutMs: problemsTimeoutMs }));
+  return listed?.problems.filter(({ kind }) => kind === "host-faulty").map(({ subject }) => subject) ?? [];
 }
 
 /** Like `each`, and records a failure in its result. */

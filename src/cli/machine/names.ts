@@ -1,7 +1,7 @@
 /** Host names for machine IDs. fleet's API has no names, so they come from the status document. */
 import type { AgentStatus } from "../../status/document.ts";
 import type { ApiClient } from "../client.ts";
-import { CliError } from "../errors.ts";
+import { unlessFailed } from "../errors.ts";
 
 /** Names are optional, so a slow status must not delay a command for long. */
 const timeoutMs = 2000;
@@ -16,14 +16,8 @@ export async function machineNames(client: ApiClient): Promise<ReadonlyMap<strin
 export async function optionalStatus(client: ApiClient): Promise<Partial<AgentStatus>> {
   const timeout = Promise.withResolvers<Partial<AgentStatus>>();
   const timer = setTimeout(timeout.resolve, timeoutMs, {});
-  try {
-    return await Promise.race([client.call("GET /argosy/v1/status"), timeout.promise]);
-  } catch (error) {
-    if (error instanceof CliError) return {};
-    throw error;
-  } finally {
-    clearTimeout(timer);
-  }
+  const status = unlessFailed(client.call("GET /argosy/v1/status"));
+  return (await Promise.race([status, timeout.promise]).finally(() => clearTimeout(timer))) ?? {};
 }
 
 /** Omits a name that several machines share, because it identifies none of them. */

@@ -6,19 +6,14 @@ import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { moveEach } from "../earlier-servers/volumes.ts";
-import { CliError } from "../errors.ts";
+import { unlessFailed } from "../errors.ts";
 import { type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { waysOutOf } from "../volume/names.ts";
 import { completeMove } from "../volume/task.ts";
 
 /** For advice only: none if they cannot be listed, as on a worker or with an earlier release. */
 export async function knownVolumes(client: ApiClient): Promise<readonly VolumeView[]> {
-  try {
-    return (await client.optional("GET /argosy/v1/volumes"))?.volumes ?? [];
-  } catch (error) {
-    if (error instanceof CliError) return [];
-    throw error;
-  }
+  return (await unlessFailed(client.optional("GET /argosy/v1/volumes")))?.volumes ?? [];
 }
 
 /** A line for each volume whose host goes away. */

@@ -19,10 +19,11 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { deleteData, deriveProjects } from "../earlier-servers/projects.ts";
-import { CliError, failure } from "../errors.ts";
+import { failure } from "../errors.ts";
 import { followOperation, resultOf } from "../operation/follow.ts";
 import { show, timeText } from "../output.ts";
 import { liveText, releasesText } from "../release/list.ts";
+import { hasStatus } from "../response-errors.ts";
 import { removeServices } from "../service/change.ts";
 import { columns } from "../table.ts";
 import { confirm } from "../volume/confirm.ts";
@@ -232,8 +233,7 @@ async function secretsOf(project: string, client: ApiClient): Promise<string[]> 
     return secrets.flatMap(({ name }) => (name.endsWith(`.${project}`) ? name : []));
   } catch (error) {
     // A cluster that was not created by `agent init` has no secrets.
-    if (error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status === 400)
-      return [];
+    if (hasStatus(error, 400)) return [];
     throw error;
   }
 }

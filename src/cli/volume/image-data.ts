@@ -1,17 +1,12 @@
 /** The data in an image's VOLUME, which does not follow its replica to another host. */
 import type { ImageDataView } from "../../apps/projects/core/status.ts";
 import type { ApiClient } from "../client.ts";
-import { CliError } from "../errors.ts";
+import { unlessFailed } from "../errors.ts";
 
 /** For advice only: none if it cannot be listed. */
 export async function knownImageData(client: ApiClient): Promise<readonly ImageDataView[]> {
-  try {
-    const listed = await client.optional("GET /argosy/v1/projects", { timeoutMs: 2000 });
-    return listed?.projects.flatMap(({ imageData }) => imageData) ?? [];
-  } catch (error) {
-    if (error instanceof CliError) return [];
-    throw error;
-  }
+  const listed = await unlessFailed(client.optional("GET /argosy/v1/projects", { timeoutMs: 2000 }));
+  return listed?.projects.flatMap(({ imageData }) => imageData) ?? [];
 }
 
 export function leftBehindWarning({ service, host, paths }: ImageDataView): string {

@@ -6,6 +6,7 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../errors.ts";
 import { show, timeText } from "../output.ts";
+import { hasStatus } from "../response-errors.ts";
 import { columns } from "../table.ts";
 import { ofVolume } from "./names.ts";
 
@@ -17,7 +18,7 @@ export const handleRestorePoints: Handler = async (given, terminal) => {
   );
   const backups = await listBackups({ client, given, terminal }).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;
-    const isNotSetUp = error.detail.code === "cli.refused" && error.detail.status === 409;
+    const isNotSetUp = hasStatus(error, 409);
     terminal.complain(
       `agent: note: no backups are listed${isNotSetUp ? "; see agent backup status" : `: ${error.message}`}`,
     );
