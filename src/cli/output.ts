@@ -1,5 +1,6 @@
 /** Prints a command's result as text or, with `-o json`, as one JSON document. */
 import type { Arguments } from "./command.ts";
+import { type Cells, columns } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** False for fleetctl, which shares handlers with `agent unit` but has no such flag. */
@@ -11,6 +12,16 @@ export function wantsJson(given: Arguments): boolean {
 export function show(given: Arguments, terminal: Terminal, json: object, text: () => string): number {
   terminal.out(wantsJson(given) ? `${JSON.stringify(json, null, 2)}\n` : text());
   return 0;
+}
+
+/** Like `show`, for a list whose text is a table. */
+export function showList<Item>(
+  given: Arguments,
+  terminal: Terminal,
+  items: readonly Item[],
+  cells: Cells<Item>,
+): number {
+  return show(given, terminal, items, () => columns(items, cells));
 }
 
 /** A terminal for the steps that precede a result. With `-o json`, they go to standard error. */

@@ -18,11 +18,11 @@ export function table(header: readonly string[], rows: ReadonlyArray<readonly st
     .join("");
 }
 
-/** A table with one row per item. Each key of `cells` is a heading. */
-export function columns<Item>(
-  items: readonly Item[],
-  cells: Readonly<Record<string, (item: Item) => string | number | null | undefined>>,
-): string {
+/** The columns of a table. Each key is a heading. */
+export type Cells<Item> = Readonly<Record<string, (item: Item) => string | number | null | undefined>>;
+
+/** A table with one row per item. */
+export function columns<Item>(items: readonly Item[], cells: Cells<Item>): string {
   const rows = items.map((item) => Object.values(cells).map((cell) => String(cell(item) ?? "")));
   return table(Object.keys(cells), rows);
 }

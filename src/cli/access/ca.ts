@@ -27,8 +27,7 @@ their old files expire: run agent credentials renew NAME, switch the clients to 
 export const handleStatus: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const view = await client.call("GET /argosy/v1/ca");
-  terminal.out(given.text("output") === "json" ? `${JSON.stringify(view, null, 2)}\n` : describe(view));
-  return 0;
+  return show(given, terminal, view, () => describe(view));
 };
 
 export const handleRotate: Handler = async (given, terminal) => {

@@ -19,8 +19,7 @@ import { chosenRoute, parseRoute, type SshRoute } from "../context/ssh-route.ts"
 import { credentialsText } from "../default-connection.ts";
 import { durationMs } from "../duration.ts";
 import { failure, usageError } from "../errors.ts";
-import { show, timeText } from "../output.ts";
-import { columns } from "../table.ts";
+import { show, showList, timeText } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { showEach } from "../unit/each.ts";
 import { grantRequestOf, grantText } from "./grant.ts";
@@ -93,14 +92,12 @@ function routeFor(out: string, given: Arguments, { environment }: Terminal): Ssh
 export const handleList: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const { credentials } = await client.call("GET /argosy/v1/credentials");
-  return show(given, terminal, credentials, () =>
-    columns(credentials, {
-      NAME: ({ name }) => name,
-      ROLE: (each) => (each.projects ? `${each.role} (${grantText(each)})` : each.role),
-      PREFIX: ({ prefix }) => prefix ?? "",
-      EXPIRES: ({ expires, caRetired }) => (caRetired ? "invalid (CA retired)" : timeText(expires)),
-    }),
-  );
+  return showList(given, terminal, credentials, {
+    NAME: ({ name }) => name,
+    ROLE: (each) => (each.projects ? `${each.role} (${grantText(each)})` : each.role),
+    PREFIX: ({ prefix }) => prefix ?? "",
+    EXPIRES: ({ expires, caRetired }) => (caRetired ? "invalid (CA retired)" : timeText(expires)),
+  });
 };
 
 export const handleRevoke: Handler = async (given, terminal) => {

@@ -7,8 +7,7 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { usageError } from "../errors.ts";
-import { show, timeText } from "../output.ts";
-import { columns } from "../table.ts";
+import { show, showList, timeText } from "../output.ts";
 import { showEach } from "../unit/each.ts";
 
 export async function createToken(
@@ -29,19 +28,17 @@ export const handleList: Handler = async (given, terminal) => {
   const tokens = (await client.call("GET /argosy/v1/tokens")).tokens.toSorted(
     (a, b) => a.expires - b.expires,
   );
-  return show(given, terminal, tokens, () =>
-    columns(tokens, {
-      ID: ({ id }) => id,
-      ROLE: ({ role }) => role,
-      STATE: ({ usedBy, expires, caRetired }) => {
-        if (usedBy) return `used by ${usedBy}`;
-        if (expires <= Date.now()) return "expired";
-        return caRetired ? "CA retired" : "valid";
-      },
-      EXPIRES: ({ expires }) => timeText(expires),
-      "CREATED BY": ({ createdBy }) => createdBy,
-    }),
-  );
+  return showList(given, terminal, tokens, {
+    ID: ({ id }) => id,
+    ROLE: ({ role }) => role,
+    STATE: ({ usedBy, expires, caRetired }) => {
+      if (usedBy) return `used by ${usedBy}`;
+      if (expires <= Date.now()) return "expired";
+      return caRetired ? "CA retired" : "valid";
+    },
+    EXPIRES: ({ expires }) => timeText(expires),
+    "CREATED BY": ({ createdBy }) => createdBy,
+  });
 };
 
 export const handleRevoke: Handler = async (given, terminal) => {

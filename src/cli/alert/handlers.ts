@@ -8,9 +8,8 @@ import { labelPattern } from "../../apps/spec/names.ts";
 import type { Handler } from "../command.ts";
 import { connect, hasExternalEtcd } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
-import { show, timeText } from "../output.ts";
+import { show, showList, timeText } from "../output.ts";
 import { readBounded } from "../read-bounded.ts";
-import { columns } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** The leader waits for the webhook. */
@@ -33,16 +32,14 @@ export const handleAdd: Handler = async (given, terminal) => {
 
 export const handleList: Handler = async (given, terminal) => {
   const { alerts } = await (await connect(given, terminal)).call("GET /argosy/v1/alerts");
-  return show(given, terminal, alerts, () =>
-    columns(alerts, {
-      NAME: ({ name }) => name,
-      FORMAT: ({ format }) => format,
-      URL: ({ origin }) => `${origin}/...`,
-      "LAST SENT": ({ lastSentAt }) => timeText(lastSentAt),
-      PENDING: ({ pending }) => pending,
-      "LAST ERROR": ({ lastError }) => lastError,
-    }),
-  );
+  return showList(given, terminal, alerts, {
+    NAME: ({ name }) => name,
+    FORMAT: ({ format }) => format,
+    URL: ({ origin }) => `${origin}/...`,
+    "LAST SENT": ({ lastSentAt }) => timeText(lastSentAt),
+    PENDING: ({ pending }) => pending,
+    "LAST ERROR": ({ lastError }) => lastError,
+  });
 };
 
 export const handleTest: Handler = async (given, terminal) => {

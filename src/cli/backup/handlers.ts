@@ -14,7 +14,7 @@ import { connect, hasExternalEtcd } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { CliError, failure, usageError } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
-import { show, timeText, wantsJson } from "../output.ts";
+import { show, showList, timeText, wantsJson } from "../output.ts";
 import { checkProjectName } from "../service/names.ts";
 import { quoted } from "../ssh/options.ts";
 import { streamOutput } from "../stream-output.ts";
@@ -88,15 +88,13 @@ export const handleDisable: Handler = async (given, terminal) => {
 
 export const handleList: Handler = async (given, terminal) => {
   const backups = await listBackups({ client: await connect(given, terminal), given, terminal });
-  return show(given, terminal, backups, () =>
-    columns(backups, {
-      VOLUME: ({ volume }) => volume,
-      TIME: ({ time }) => timeText(time),
-      KIND: ({ kind }) => kind,
-      HOST: ({ host }) => host,
-      SNAPSHOT: ({ snapshot }) => snapshot.slice(0, 8),
-    }),
-  );
+  return showList(given, terminal, backups, {
+    VOLUME: ({ volume }) => volume,
+    TIME: ({ time }) => timeText(time),
+    KIND: ({ kind }) => kind,
+    HOST: ({ host }) => host,
+    SNAPSHOT: ({ snapshot }) => snapshot.slice(0, 8),
+  });
 };
 
 export const handleRun: Handler = async (given, terminal) => {

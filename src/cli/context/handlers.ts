@@ -5,8 +5,7 @@ import { readOrEmpty } from "../../host/read-file.ts";
 import type { Handler } from "../command.ts";
 import { contextOverride } from "../default-connection.ts";
 import { failure } from "../errors.ts";
-import { show } from "../output.ts";
-import { columns } from "../table.ts";
+import { show, showList } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { contextNames, contextPath, currentContext, existingContext, selectContext } from "./contexts.ts";
 import { fieldOf, readCredentials, routeOf, savePrivate, withRoute } from "./credentials-file.ts";
@@ -22,14 +21,12 @@ export const handleList: Handler = async (given, terminal) => {
     return { name, current: name === current, endpoints, ssh: fieldOf(text, "ssh") ?? null, file };
   });
   if (contexts.length > 0) warnOfOverride(terminal);
-  return show(given, terminal, contexts, () =>
-    columns(contexts, {
-      NAME: ({ name }) => name,
-      CURRENT: (each) => (each.current ? "*" : ""),
-      VIA: ({ ssh }) => (ssh ? "ssh" : "direct"),
-      SERVERS: ({ endpoints }) => endpoints.join(),
-    }),
-  );
+  return showList(given, terminal, contexts, {
+    NAME: ({ name }) => name,
+    CURRENT: (each) => (each.current ? "*" : ""),
+    VIA: ({ ssh }) => (ssh ? "ssh" : "direct"),
+    SERVERS: ({ endpoints }) => endpoints.join(),
+  });
 };
 
 export const handleUse: Handler = async (given, terminal) => {

@@ -5,8 +5,7 @@ import { loginScope } from "../../apps/spec/image.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
-import { show, timeText } from "../output.ts";
-import { columns } from "../table.ts";
+import { show, showList, timeText } from "../output.ts";
 
 export const handleLogin: Handler = async (given, terminal) => {
   const registry = loginScope(given.text("registry"));
@@ -35,13 +34,11 @@ async function askUsername(): Promise<string> {
 
 export const handleList: Handler = async (given, terminal) => {
   const { registries } = await (await connect(given, terminal)).call("GET /argosy/v1/registries");
-  return show(given, terminal, registries, () =>
-    columns(registries, {
-      REGISTRY: ({ registry }) => registry,
-      USER: ({ username }) => username,
-      UPDATED: ({ updatedAt }) => timeText(updatedAt),
-    }),
-  );
+  return showList(given, terminal, registries, {
+    REGISTRY: ({ registry }) => registry,
+    USER: ({ username }) => username,
+    UPDATED: ({ updatedAt }) => timeText(updatedAt),
+  });
 };
 
 export const handleLogout: Handler = async (given, terminal) => {

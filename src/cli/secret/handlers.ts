@@ -4,10 +4,9 @@ import { checkedSecretName, checkSecretSize, secretLimits } from "../../apps/sec
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
-import { show, timeText, wantsJson } from "../output.ts";
+import { show, showList, timeText, wantsJson } from "../output.ts";
 import { readBounded } from "../read-bounded.ts";
 import { followChanges } from "../service/follow.ts";
-import { columns } from "../table.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** The prompt drops what is typed beyond this length. */
@@ -41,14 +40,12 @@ export const handleUpdate: Handler = async (given, terminal) => {
 export const handleList: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const { secrets } = await client.call("GET /argosy/v1/secrets");
-  return show(given, terminal, secrets, () =>
-    columns(secrets, {
-      NAME: ({ name }) => name,
-      VERSION: ({ version }) => version,
-      CREATED: ({ createdAt }) => timeText(createdAt),
-      UPDATED: ({ updatedAt }) => timeText(updatedAt),
-    }),
-  );
+  return showList(given, terminal, secrets, {
+    NAME: ({ name }) => name,
+    VERSION: ({ version }) => version,
+    CREATED: ({ createdAt }) => timeText(createdAt),
+    UPDATED: ({ updatedAt }) => timeText(updatedAt),
+  });
 };
 
 export const handleRemove: Handler = async (given, terminal) => {

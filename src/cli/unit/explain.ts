@@ -6,6 +6,7 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";
 import { uniqueNames } from "../machine/names.ts";
+import { show } from "../output.ts";
 import { table } from "../table.ts";
 import { unitWord } from "./unit-name.ts";
 
@@ -14,10 +15,7 @@ export const handleExplain: Handler = async (given, terminal) => {
   const { name } = unitWord(given.text("unit"));
   const explanation = await client.find("GET /argosy/v1/units/:name/explain", { params: { name } });
   if (explanation === null) throw failure(`unit ${name} not found`);
-  terminal.out(
-    given.text("output") === "json" ? `${JSON.stringify(explanation, null, 2)}\n` : sentences(explanation),
-  );
-  return 0;
+  return show(given, terminal, explanation, () => sentences(explanation));
 };
 
 function sentences({ unit, desiredState, machineId, reason, machines }: UnitExplanation): string {

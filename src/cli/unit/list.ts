@@ -4,6 +4,7 @@ import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 import { type FleetUnit, type FleetUnitState, isGlobal } from "../fleet-api.ts";
 import { connectFleet } from "../fleet-connect.ts";
+import { show } from "../output.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "./history.ts";
 import { unitWord } from "./unit-name.ts";
@@ -44,8 +45,7 @@ export function lines(
   });
 }
 
-function print(list: readonly Line[], output: string): string {
-  if (output === "json") return `${JSON.stringify(list, null, 2)}\n`;
+function listText(list: readonly Line[]): string {
   const rows = list.map((line) => [
     line.name,
     line.desired,
@@ -66,6 +66,6 @@ export const handleList: Handler = async (given, terminal) => {
   const missing = names.find((name) => !all.some((unit) => unit.name === name));
   if (missing !== undefined) throw failure(`unit ${missing} not found`);
   const units = names.length === 0 ? all : all.filter(({ name }) => names.includes(name));
-  terminal.out(print(lines(units, states, hosts), given.text("output")));
-  return 0;
+  const list = lines(units, states, hosts);
+  return show(given, terminal, list, () => listText(list));
 };
