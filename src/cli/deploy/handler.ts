@@ -119,7 +119,7 @@ export async function deployFiles(
   const all = await withProjectImages(files, client, given).catch(failing("build"));
   const specs = only ? withDependencies(only, all) : all;
   const body = {
-    ...(await withImages({ ...files, specs }, client, given, terminal).catch(failing("build"))),
+    ...(await withImages({ ...files, specs }, { client, given, terminal }).catch(failing("build"))),
     services: all,
     application,
     ...(given.flag("force") && { force: true }),

@@ -4,11 +4,9 @@ import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest } from "../../apps/services/core/views.ts";
 import { familiarName, type PullPolicy } from "../../apps/spec/image.ts";
 import { escaping } from "../../base/printable.ts";
-import type { ApiClient } from "../client.ts";
-import type { Arguments } from "../command.ts";
 import { failure } from "../errors.ts";
+import type { CommandContext } from "../operation/follow.ts";
 import { forSteps } from "../output.ts";
-import type { Terminal } from "../terminal.ts";
 
 /** Caches and tags do not change the image, and a problem names its own line. */
 function recipeOf({ cacheFrom: _from, cacheTo: _to, tags: _tags, problem, ...recipe }: Build): string {
@@ -17,9 +15,7 @@ function recipeOf({ cacheFrom: _from, cacheTo: _to, tags: _tags, problem, ...rec
 
 export async function withImages(
   files: ServiceFiles,
-  client: ApiClient,
-  given: Arguments,
-  terminal: Terminal,
+  { client, given, terminal }: CommandContext,
 ): Promise<DeployRequest> {
   const dryRun = given.flag("dry-run");
   const steps = forSteps(given, terminal);

@@ -41,7 +41,7 @@ export async function switchInSteps(
   const input = { params: { name }, body: { inOrder: !given.flag("detach") } };
   const changes: ServiceChange[] = [];
   const follow = (some: readonly ServiceChange[]): Promise<number> | number =>
-    some.length > 0 ? followChanges(some, client, given, forSteps(given, terminal)) : 0;
+    some.length > 0 ? followChanges(some, { client, given, terminal: forSteps(given, terminal) }) : 0;
   // A service that cannot start must not delay those that do not need it.
   const canWait = ({ hasDependents }: ServiceChange): boolean => hasDependents === false;
   let code = 0;

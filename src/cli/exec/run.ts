@@ -4,13 +4,13 @@ import type { JobRun } from "../../apps/services/core/views.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import type { Arguments, Handler } from "../command.ts";
+import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import { lastLogLines } from "../logs/last-lines.ts";
+import type { CommandContext } from "../operation/follow.ts";
 import { throughOutage } from "../response-errors.ts";
 import { serviceOf } from "../service/names.ts";
-import type { Terminal } from "../terminal.ts";
 import { orFailedStatus, runRemotely, startOf } from "./command.ts";
 
 const pollMs = 200;
@@ -31,7 +31,7 @@ export const handleRun: Handler = (given, terminal) =>
     const service =
       (usesFile && (await (await import("./from-file.ts")).deployForRun(name, given, terminal))) || name;
     if (start.command.length === 0 && !isIdle && found.mode === "job")
-      return runJob(client, service, given, terminal);
+      return runJob(service, { client, given, terminal });
     if (given.flag("detach") || given.text("output") === "json")
       throw usageError(
         "--detach and -o json apply only to a job without a command; a one-off replica prints its command's output",
@@ -39,12 +39,7 @@ export const handleRun: Handler = (given, terminal) =>
     return runRemotely(client, start, given.with({ service, project: undefined }), terminal);
   });
 
-async function runJob(
-  client: ApiClient,
-  typed: string,
-  given: Arguments,
-  terminal: Terminal,
-): Promise<number> {
+async function runJob(typed: string, { client, given, terminal }: CommandContext): Promise<number> {
   const flag = oneOffFlags.find((name) => given.maybe(name) !== undefined);
   if (flag)
     throw usageError(`--${flag} needs a command after --; without one, the job runs as it is deployed`);

@@ -6,11 +6,12 @@ import { messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import type { ApiClient } from "../client.ts";
-import type { Arguments, Handler } from "../command.ts";
+import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { failure, unlessFailed } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";
+import type { CommandContext } from "../operation/follow.ts";
 import { forSteps, show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
@@ -43,7 +44,7 @@ export const handleDrain: Handler = async (given, terminal) => {
   const steps = forSteps(given, terminal);
   // Before the replicas move.
   const imageData = await knownImageData(client);
-  const { code, results } = await setDraining(true, client, given, steps);
+  const { code, results } = await setDraining(true, { client, given, terminal: steps });
   const accepted = results.filter(({ draining }) => draining);
   const affected = imageData.filter(({ host }) => accepted.some(({ name }) => name === host));
   for (const warning of new Set(affected.map(leftBehindWarning))) terminal.complain(warning);
@@ -105,16 +106,15 @@ export const handleDrain: Handler = async (given, terminal) => {
 
 export const handleUndrain: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
-  const { code, results } = await setDraining(false, client, given, forSteps(given, terminal));
+  const steps = forSteps(given, terminal);
+  const { code, results } = await setDraining(false, { client, given, terminal: steps });
   show(given, terminal, results, () => "");
   return code;
 };
 
 async function setDraining(
   draining: boolean,
-  client: ApiClient,
-  given: Arguments,
-  terminal: Terminal,
+  { client, given, terminal }: CommandContext,
 ): Promise<{ code: number; results: Result[] }> {
   const effect = draining
     ? "is draining: it accepts no new units, and its units move if they fit elsewhere"

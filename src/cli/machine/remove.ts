@@ -33,7 +33,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   // A server cannot report its own removal, and the context would go on using it.
   for (const host of hosts) if (host.name === name) client.avoid(host.address);
   if (given.flag("reset")) {
-    await (await import("./reset.ts")).resetOverSsh(name, client, given, terminal);
+    await (await import("./reset.ts")).resetOverSsh(name, { client, given, terminal });
     const cluster = clusterText(given, terminal.environment);
     return show(given, terminal, result, () => `Removed ${name} from ${cluster}, and reset it.\n`);
   }

@@ -1,22 +1,15 @@
 /** `agent machine remove --reset`. */
 import { checkHost, relayedError } from "../../setup/add-host.ts";
 import { quoted } from "../../setup/core/remote-scripts.ts";
-import type { ApiClient } from "../client.ts";
-import type { Arguments } from "../command.ts";
 import { clusterText } from "../context/contexts.ts";
 import { credentialsInUse, recordLogin, routeOf } from "../context/credentials-file.ts";
 import { loginOf } from "../context/ssh-route.ts";
 import { failure } from "../errors.ts";
+import type { CommandContext } from "../operation/follow.ts";
 import { installPorts, openShell } from "../setup/remote.ts";
-import type { Terminal } from "../terminal.ts";
 
 /** Runs `agent reset` there, which hands over the host's units and removes it from the cluster. Throws AgentError. */
-export async function resetOverSsh(
-  name: string,
-  client: ApiClient,
-  given: Arguments,
-  terminal: Terminal,
-): Promise<void> {
+export async function resetOverSsh(name: string, { client, given, terminal }: CommandContext): Promise<void> {
   // Fails without the admin role, before the host is changed.
   await client.call("GET /argosy/v1/tokens");
   const { hosts } = await client.call("GET /argosy/v1/hosts");

@@ -101,9 +101,9 @@ export async function followRelease(
   how: Following,
 ): Promise<number> {
   const { changes, release, plan = [], operation } = response;
-  const { client, given, terminal } = context;
+  const { given, terminal } = context;
   if (release && !wantsJson(given)) terminal.out(openingText(release, plan, how.isRollback === true));
-  let code = await followChanges(changes, client, given, terminal, response);
+  let code = await followChanges(changes, context, response);
   if (code === 0) {
     if (how.prunes) code = await followPruning(response, context);
     await how.beforeEnd?.();
@@ -130,7 +130,7 @@ async function followPruning(
     operation &&
     (await explainingInterrupt(continuesText(operation), terminal, () => watchOperation(operation, context)));
   // A leader before 0.5.0 leaves this to the client.
-  if (!view) return (await removeServices(orphans.map(exactName), client, given, steps)).code;
+  if (!view) return (await removeServices(orphans.map(exactName), { client, given, terminal: steps })).code;
   resultOf(view);
   return 0;
 }

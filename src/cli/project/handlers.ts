@@ -181,12 +181,8 @@ export const handleRemove: Handler = async (given, terminal) => {
   let done: RemovalResult;
   if (accepted) done = resultOf(await followOperation<RemovalResult>(accepted.operation!, context));
   else {
-    const { code, removed } = await removeServices(
-      services.map((each) => each.name),
-      client,
-      given,
-      terminal,
-    );
+    const names = services.map((each) => each.name);
+    const { code, removed } = await removeServices(names, context);
     if (code !== 0) return code;
     done = { removed, removedVolumes: deletes ? ids : [], removedSecrets: secrets };
     await deleteData(done.removedVolumes, secrets, context);

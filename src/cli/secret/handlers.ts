@@ -29,7 +29,7 @@ export const handleUpdate: Handler = async (given, terminal) => {
     body: { value },
   });
   if (!wantsJson(given)) terminal.out(`Updated secret ${name}\n`);
-  const code = await followChanges(changes, client, given, terminal);
+  const code = await followChanges(changes, { client, given, terminal });
   if (code !== 0)
     terminal.complain(
       `agent: the new value of ${name} is still stored, and the next deploy or restart will use it`,

@@ -4,13 +4,13 @@ import { operationLimits } from "../../apps/operations/core/records.ts";
 import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import type { Arguments, Handler } from "../command.ts";
+import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { pollRemoval } from "../earlier-servers/statuses.ts";
 import { failure, usageError } from "../errors.ts";
+import type { CommandContext } from "../operation/follow.ts";
 import { show, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
-import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
 import { leftBehindWarning } from "../volume/image-data.ts";
 import { followChanges } from "./follow.ts";
@@ -28,7 +28,7 @@ export const handleScale: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const input = { ...ofService(serviceOf(given)), body: { replicas: Number(text) } };
   const { changes } = await client.call("POST /argosy/v1/services/:name/scale", input);
-  return followChanges(changes, client, given, terminal);
+  return followChanges(changes, { client, given, terminal });
 };
 
 export const handleRestart: Handler = async (given, terminal) => {
@@ -37,7 +37,7 @@ export const handleRestart: Handler = async (given, terminal) => {
     ...ofService(serviceOf(given)),
     ...(given.flag("force") && { query: { force: true } }),
   });
-  return followChanges(changes, client, given, terminal);
+  return followChanges(changes, { client, given, terminal });
 };
 
 export const handleRollback: Handler = async (given, terminal) => {
@@ -50,22 +50,20 @@ export const handleRollback: Handler = async (given, terminal) => {
   const secrets = await chooseSecrets(preview, given, terminal);
   const input = { ...service, body: { ...query, ...secrets, ...(given.flag("force") && { force: true }) } };
   const { changes } = await client.call("POST /argosy/v1/services/:name/rollback", input);
-  return followChanges(changes, client, given, terminal);
+  return followChanges(changes, { client, given, terminal });
 };
 
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const names = [...new Set(given.list("service").map((word) => withProject(serviceName(word), given)))];
-  const { code, removed } = await removeServices(names, client, given, terminal);
+  const { code, removed } = await removeServices(names, { client, given, terminal });
   show(given, terminal, { removed }, () => "");
   return code;
 };
 
 export async function removeServices(
   names: readonly string[],
-  client: ApiClient,
-  given: Arguments,
-  terminal: Terminal,
+  { client, given, terminal }: CommandContext,
 ): Promise<{ code: number; removed: string[] }> {
   const removed: string[] = [];
   terminal.progress?.("Removing the replicas");

@@ -8,13 +8,11 @@ import { defaultDrainForMs, defaultRollout } from "../../apps/spec/spec.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import type { Arguments } from "../command.ts";
 import { CliError } from "../errors.ts";
 import { lastLogLines } from "../logs/last-lines.ts";
 import { type CommandContext, continuesText, explainingInterrupt } from "../operation/follow.ts";
 import { show, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
-import type { Terminal } from "../terminal.ts";
 import { Board } from "./board.ts";
 import { ofService } from "./names.ts";
 import { StatusFeed } from "./status-feed.ts";
@@ -74,11 +72,10 @@ export function remarksText(change: ServiceChange): string {
 /** Returns the exit code. */
 export async function followChanges(
   changes: readonly ServiceChange[],
-  client: ApiClient,
-  given: Arguments,
-  terminal: Terminal,
+  context: CommandContext,
   response: Omit<DeployResponse, "changes"> = {},
 ): Promise<number> {
+  const { given, terminal } = context;
   const { orphans = [], operation, release, plan } = response;
   if (given.flag("detach"))
     return show(given, terminal, { changes, operation, release, plan }, () =>
@@ -87,7 +84,7 @@ export async function followChanges(
   const text = operation
     ? continuesText(operation)
     : "the cluster continues with the change; see agent service list";
-  return explainingInterrupt(text, terminal, () => followAll(changes, response, { client, given, terminal }));
+  return explainingInterrupt(text, terminal, () => followAll(changes, response, context));
 }
 
 async function followAll(
