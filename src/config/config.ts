@@ -365,7 +365,7 @@ export function parseInitialCluster(text: string): InitialMember[] {
     if (at <= 0)
       throw new ConfigError("initial-cluster", `"${part}" is not of the form name=http://host:port`);
     const name = part.slice(0, at);
-    const url = peerUrl(part.slice(at + 1));
+    const url = urls("initial-cluster", part.slice(at + 1))[0]!;
     const other = seen.get(url);
     if (other !== undefined)
       throw new ConfigError("initial-cluster", `${url} is given twice (${other}, ${name})`);
@@ -373,10 +373,6 @@ export function parseInitialCluster(text: string): InitialMember[] {
     members.set(name, [...(members.get(name) ?? []), url]);
   }
   return [...members].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
-}
-
-function peerUrl(text: string): string {
-  return urls("initial-cluster", text)[0]!;
 }
 
 export function isLoopback(host: string): boolean {

@@ -5,6 +5,7 @@ import type { HostPort } from "../host/gateway/tcp-gateway.ts";
 import { type AgentConfig, parseConfig } from "./config.ts";
 import type { FlagName } from "./flags.ts";
 import { verifiesAllClients } from "./tls.ts";
+import { placeOf } from "./urls.ts";
 import { ConfigError, integer } from "./values.ts";
 
 /** The flags of a proxy command by name, as text. cli/proxy declares them. */
@@ -50,10 +51,8 @@ export function parseProxy(flags: ProxyFlags, found: readonly string[] | null): 
   const endpoints = endpointsOf(flags, found).map((each) =>
     each.includes("://") ? each : `${asksTls || skipsVerify ? "https" : "http"}://${each}`,
   );
-  const url = (text: string): string => {
-    const { host, port } = hostPort("listen-addr", text);
-    return `${servesTls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
-  };
+  const url = (text: string): string =>
+    `${servesTls ? "https" : "http"}://${placeOf(hostPort("listen-addr", text))}`;
   const own: readonly FlagName[] = [
     "cert-file",
     "key-file",

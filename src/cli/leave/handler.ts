@@ -4,16 +4,15 @@ import { type ApiClient, endpointsOf } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { endpointOf } from "../common-options.ts";
 import { connect } from "../connect.ts";
-import { completeConnection } from "../default-connection.ts";
+import { withDefaultConnection } from "../default-connection.ts";
 import { CliError, usageError } from "../errors.ts";
 import { ownVolumes } from "../machine/volumes.ts";
 import { show } from "../output.ts";
 
 export const handleLeave: Handler = async (flags, terminal) => {
-  const named = ["endpoint", "credentials", "cacert", "cert", "key"].map((flag) => [flag, flags.maybe(flag)]);
   // The default credentials file is not used: it names a server, which need not be this host.
   const { AGENT_ADMIN_SOCKET } = terminal.environment;
-  const given = flags.with({ ...completeConnection(Object.fromEntries(named), { AGENT_ADMIN_SOCKET }) });
+  const given = withDefaultConnection(flags, { AGENT_ADMIN_SOCKET });
   // Once the first has gone the next would be asked, and would leave as well.
   if (endpointsOf(endpointOf(given)).length > 1)
     throw usageError("leave: --endpoint lists several agents; pass only the one that should leave");

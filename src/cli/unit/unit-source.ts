@@ -54,10 +54,5 @@ function place(path: string, line: number | undefined): string {
 
 /** Whether two lists of options are the same unit: equal canonical text, and so equal hash (fleet.md 3.3). */
 export function sameUnit(left: readonly UnitOption[], right: readonly UnitOption[]): boolean {
-  return unitText(left) === unitText(right);
-}
-
-/** The canonical text of a unit (fleet.md 3.3). */
-export function unitText(options: readonly UnitOption[]): string {
-  return serializeUnitFile(options);
+  return serializeUnitFile(left) === serializeUnitFile(right);
 }

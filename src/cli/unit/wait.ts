@@ -1,9 +1,8 @@
 /** Waiting for a unit to get where it was told to go (fleet.md 2.3), by asking the API now and then. */
-import { hashOfUnitText } from "../../units/core/unit-file.ts";
+import { hashOfUnitText, serializeUnitFile } from "../../units/core/unit-file.ts";
 import { failure } from "../errors.ts";
 import { type FleetApi, type FleetUnit, type FleetUnitState, type Goal, isGlobal } from "../fleet-api.ts";
 import type { Patience } from "./patience.ts";
-import { unitText } from "./unit-source.ts";
 
 /** How long a launched unit may look inactive: its first report is on the way (fleet.md 2.3). */
 const graceMs = 2_000;
@@ -74,7 +73,7 @@ async function refuseUnusable(
   { name, machineID, options }: FleetUnit,
   patience: Patience,
 ): Promise<void> {
-  const present = hashOfUnitText(unitText(options ?? []));
+  const present = hashOfUnitText(serializeUnitFile(options ?? []));
   // What is still said of a former file, or by a former machine, says nothing of this one.
   const state = (await fleet.states(name)).find(
     ({ machineID: at, hash = present }) => at === machineID && hash === present,

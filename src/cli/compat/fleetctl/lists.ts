@@ -1,6 +1,6 @@
 /** `list-machines`, `list-units`, `list-unit-files`: the columns that fleetctl's users and scripts know (fleet.md 2.4). */
 import { printable } from "../../../base/printable.ts";
-import { hashOfUnitText } from "../../../units/core/unit-file.ts";
+import { hashOfUnitText, serializeUnitFile } from "../../../units/core/unit-file.ts";
 import type { Arguments, Handler } from "../../command.ts";
 import { failure } from "../../errors.ts";
 import type { FleetApi, FleetMachine, FleetUnit, FleetUnitState } from "../../fleet-api.ts";
@@ -8,7 +8,6 @@ import { isGlobal } from "../../fleet-api.ts";
 import { connectFleet } from "../../fleet-connect.ts";
 import { metadataText } from "../../machine/list.ts";
 import { Machines, placeText } from "../../unit/place.ts";
-import { unitText } from "../../unit/unit-source.ts";
 import { tabbed } from "./tabbed.ts";
 
 /** What a cell may need beside its row. */
@@ -44,7 +43,7 @@ const target = (unit: FleetUnit, context: Context): string | undefined =>
 
 const unitColumns: Columns<FleetUnit> = {
   unit: ({ name }) => name,
-  hash: ({ options = [] }, context) => hash(hashOfUnitText(unitText(options)), context),
+  hash: ({ options = [] }, context) => hash(hashOfUnitText(serializeUnitFile(options)), context),
   dstate: ({ desiredState }) => desiredState,
   state: (unit) => (isGlobal(unit) ? undefined : unit.currentState),
   target,
