@@ -58,6 +58,14 @@ export function Name({ text }: { text: string }): JSX.Element {
   return <>{parts.flatMap((part, at) => (at === 0 ? part : [<wbr key={at} />, part]))}</>;
 }
 
+export function NameLink({ href, text }: { href: string; text: string }): JSX.Element {
+  return (
+    <a href={href}>
+      <Name text={text} />
+    </a>
+  );
+}
+
 export function Badge({ label, tone }: State): JSX.Element {
   return <span class={`badge ${tone}`}>{label}</span>;
 }

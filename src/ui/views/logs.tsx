@@ -6,7 +6,7 @@ import type { LogRecord } from "../../apps/logs/core/records.ts";
 import { withoutColors } from "../../base/printable.ts";
 import { stream } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Empty, Name, Notice, Page } from "../components/layout.tsx";
+import { Empty, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { sleep, useStream } from "../live.ts";
 import { plainUnits } from "../model/states.ts";
@@ -48,14 +48,7 @@ export function Logs({ name, status, services, mayOperate }: Cluster & { name: s
           textOf={({ name }) => name}
           empty={<Empty title="Nothing runs yet">The logs of services and units appear here.</Empty>}
           columns={[
-            {
-              title: "Name",
-              cell: ({ name }) => (
-                <a href={linkTo("logs", name)}>
-                  <Name text={name} />
-                </a>
-              ),
-            },
+            { title: "Name", cell: ({ name }) => <NameLink href={linkTo("logs", name)} text={name} /> },
             { title: "Kind", cell: ({ kind }) => kind },
           ]}
         />

@@ -6,7 +6,7 @@ import { drainingKey } from "../../units/core/report.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Facts, Name, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Facts, NameLink, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Host, hostsOf, worstFirst } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
@@ -31,9 +31,7 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
               title: "Name",
               cell: ({ id, name, role, address }) => (
                 <>
-                  <a href={linkTo("machines", id)}>
-                    <Name text={name} />
-                  </a>
+                  <NameLink href={linkTo("machines", id)} text={name} />
                   <small>
                     {role}, <span class="amount">{visible(address)}</span>
                   </small>

@@ -10,7 +10,7 @@ import {
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { usePoll, useStream } from "../live.ts";
 import { type State, stateOf } from "../model/states.ts";
@@ -62,9 +62,7 @@ export function Operations({ mayOperate }: Cluster): JSX.Element {
                 {
                   title: "Operation",
                   cell: ({ id, kind, subject }) => (
-                    <a href={linkTo("operations", String(id))}>
-                      <Name text={`${id}: ${kind} ${subject}`} />
-                    </a>
+                    <NameLink href={linkTo("operations", String(id))} text={`${id}: ${kind} ${subject}`} />
                   ),
                 },
                 { title: "State", cell: (each) => <Badge {...operationState(each)} /> },

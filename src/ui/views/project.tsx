@@ -6,7 +6,7 @@ import { localName, projectOf } from "../../apps/spec/names.ts";
 import type { ServiceUsage, Usage } from "../../apps/usage/core/views.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
 import { type Project as ProjectView, projectsOf, total } from "../model/projects.ts";
 import { routeState, serviceState } from "../model/states.ts";
@@ -57,9 +57,7 @@ export function ProjectCard({
     <section class="card project">
       <div class="card-head">
         <h2>
-          <a href={linkTo("projects", name)}>
-            <Name text={name} />
-          </a>
+          <NameLink href={linkTo("projects", name)} text={name} />
         </h2>
         <div class="actions">
           <Badge {...state} />
@@ -76,9 +74,7 @@ export function ProjectCard({
       <ul class="members">
         {services.slice(0, servicesMax).map((service) => (
           <li key={service.name} class={serviceState(service).tone}>
-            <a href={linkTo("services", service.name)}>
-              <Name text={localName(service.name)} />
-            </a>
+            <NameLink href={linkTo("services", service.name)} text={localName(service.name)} />
             <span>
               {service.status}
               {service.mode !== "job" &&

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import type { AddressView, ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Loaded, Name, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Live, usePoll } from "../live.ts";
 import { routeState, worstFirst } from "../model/states.ts";
@@ -131,11 +131,7 @@ export function RouteTable({
         { title: "URL", cell: (view) => <Address {...view} /> },
         showsService && {
           title: "Service",
-          cell: ({ service }) => (
-            <a href={linkTo("services", service)}>
-              <Name text={service} />
-            </a>
-          ),
+          cell: ({ service }) => <NameLink href={linkTo("services", service)} text={service} />,
         },
         { title: "State", cell: (view) => <Badge {...routeState(view)} /> },
         { title: "Certificate", kind: "optional", cell: ({ certificate }) => certificateText(certificate) },

@@ -8,7 +8,18 @@ import type { Usage } from "../../apps/usage/core/views.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Facts, Loaded, Meter, Name, Notice, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  Card,
+  Empty,
+  Facts,
+  Loaded,
+  Meter,
+  Name,
+  NameLink,
+  Notice,
+  Page,
+} from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
 import { failureOf } from "../model/failure.ts";
@@ -217,9 +228,7 @@ function Rollout({
             cell: ({ host, machineId, address }) =>
               machineId && (
                 <>
-                  <a href={linkTo("machines", machineId)}>
-                    <Name text={host ?? machineId} />
-                  </a>
+                  <NameLink href={linkTo("machines", machineId)} text={host ?? machineId} />
                   <small class="amount">{address}</small>
                 </>
               ),

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import type { Usage } from "../../apps/usage/core/views.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Empty, Loaded, Meter, Name, Page } from "../components/layout.tsx";
+import { Badge, Empty, Loaded, Meter, Name, NameLink, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { serviceState, worstFirst } from "../model/states.ts";
 import { Cpu, Memory, useUsage } from "./usage.tsx";
@@ -46,9 +46,7 @@ export function ServiceTable({
           title: "Name",
           cell: ({ name, image }) => (
             <>
-              <a href={linkTo("services", name)}>
-                <Name text={name} />
-              </a>
+              <NameLink href={linkTo("services", name)} text={name} />
               {image && (
                 <small class="optional">
                   <Name text={image} />

@@ -6,7 +6,7 @@ import type { UnitOption } from "../../units/core/unit-file.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Facts, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Facts, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
 import { hostsOf, plainUnits, unitState, worstFirst } from "../model/states.ts";
@@ -60,14 +60,7 @@ export function UnitTable({
       textOf={(unit) => `${unit.name} ${unitState(unit).label}`}
       empty={empty}
       columns={[
-        {
-          title: "Name",
-          cell: ({ name }) => (
-            <a href={linkOf(name)}>
-              <Name text={name} />
-            </a>
-          ),
-        },
+        { title: "Name", cell: ({ name }) => <NameLink href={linkOf(name)} text={name} /> },
         { title: "Status", cell: (unit) => <Badge {...unitState(unit)} /> },
         { title: "Machine", kind: "optional", cell: ({ machine }) => machineLink(machine) },
         { title: "Restarts", kind: "optional", cell: ({ restarts = 0 }) => restarts },

@@ -4,7 +4,7 @@ import type { BackupStatus } from "../../apps/backup/core/views.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Facts, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Badge, Card, Empty, Facts, Loaded, Name, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Live, usePoll } from "../live.ts";
 import { type State, type Tone, worstFirst } from "../model/states.ts";
@@ -81,9 +81,7 @@ function VolumeTable({
           title: "Volume",
           cell: ({ id, problems }) => (
             <>
-              <a href={linkTo("volumes", id)}>
-                <Name text={id} />
-              </a>
+              <NameLink href={linkTo("volumes", id)} text={id} />
               {problems[0] && <small>{visible(problems[0])}</small>}
             </>
           ),
