@@ -1,6 +1,7 @@
 /** What a command line gave, after environment and defaults. */
 
 import { durationOf } from "../../../base/duration.ts";
+import { badArguments } from "./exit.ts";
 import { type Flag, isYes, type Parsed, safeNumber, wholeValue } from "./flags.ts";
 
 export class Given {
@@ -32,6 +33,12 @@ export class Given {
 
   ms(name: string): number {
     return durationOf(this.text(name)).ms;
+  }
+
+  /** The only word. Throws CtlError with `complaint` if it is missing, or not alone. */
+  onlyWord(complaint: string): string {
+    if (this.words.length !== 1) throw badArguments(complaint);
+    return this.words[0]!;
   }
 
   /** Whether it was given at all. */

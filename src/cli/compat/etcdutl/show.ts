@@ -1,6 +1,6 @@
 /** The one line that a command of `etcdutl` has to tell, in the form that `--write-out` names. */
 import type { Call } from "../etcdctl/command.ts";
-import { badArguments, CtlError, exitCode } from "../etcdctl/exit.ts";
+import { CtlError, exitCode } from "../etcdctl/exit.ts";
 import { framed } from "../etcdctl/print/table.ts";
 
 export interface Line {
@@ -37,7 +37,5 @@ function printed({ json, fields, row }: Line, form: string): string {
 
 /** Throws CtlError unless there is exactly one argument. */
 export function onlyWord({ given }: Call, command: string): string {
-  const [word, ...more] = given.words;
-  if (word === undefined || more.length > 0) throw badArguments(`${command} requires exactly one argument`);
-  return word;
+  return given.onlyWord(`${command} requires exactly one argument`);
 }

@@ -4,10 +4,9 @@ import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";
 import { withServers } from "../servers.ts";
-import { nameOf } from "./user.ts";
 
 export const handleUserGet: Handler = async (call) => {
-  const name = nameOf(call, "user get command requires user name as its argument");
+  const name = call.given.onlyWord("user get command requires user name as its argument");
   const detail = call.given.yes("detail");
   const found = await withServers(call, async ({ kv, options }) => {
     const user = await kv.call("UserGet", { name }, options);

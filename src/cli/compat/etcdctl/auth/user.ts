@@ -19,9 +19,7 @@ export async function changed(
 
 export const handleUserAdd: Handler = async (call) => {
   const { given } = call;
-  const [word, ...more] = given.words;
-  if (word === undefined || more.length > 0)
-    throw badArguments("user add command requires user name as its argument");
+  const word = given.onlyWord("user add command requires user name as its argument");
   const noPassword = given.yes("no-password");
   const { name, password } = noPassword ? { name: word, password: "" } : await newUser(call, word);
   const request = { name, password, options: { no_password: noPassword }, hashedPassword: "" };
@@ -44,7 +42,7 @@ async function passwordFor({ given, terminal }: Call, name: string): Promise<str
 }
 
 export const handleUserPassword: Handler = async (call) => {
-  const name = nameOf(call, "user passwd command requires user name as its argument");
+  const name = call.given.onlyWord("user passwd command requires user name as its argument");
   const request = { name, password: await passwordFor(call, name), hashedPassword: "" };
   return changed(call, "Password updated", ({ kv, options }) =>
     kv.call("UserChangePassword", request, options),
@@ -52,7 +50,7 @@ export const handleUserPassword: Handler = async (call) => {
 };
 
 export const handleUserDelete: Handler = async (call) => {
-  const name = nameOf(call, "user delete command requires user name as its argument");
+  const name = call.given.onlyWord("user delete command requires user name as its argument");
   return changed(call, `User ${name} deleted`, ({ kv, options }) => kv.call("UserDelete", { name }, options));
 };
 
@@ -73,10 +71,3 @@ export const handleUserRevoke: Handler = async (call) => {
     kv.call("UserRevokeRole", { name, role }, options),
   );
 };
-
-/** The only word. Throws CtlError with `complaint` if it is not there, or not alone. */
-export function nameOf({ given }: Call, complaint: string): string {
-  const [name, ...more] = given.words;
-  if (name === undefined || more.length > 0) throw badArguments(complaint);
-  return name;
-}

@@ -34,9 +34,7 @@ export const handleMemberPromote: Handler = async (call) => {
 };
 
 function idOf({ given }: Call): bigint {
-  const [text, ...more] = given.words;
-  if (text === undefined || more.length > 0) throw badArguments("member ID is not provided");
-  return parseMemberId(text);
+  return parseMemberId(given.onlyWord("member ID is not provided"));
 }
 
 async function change(

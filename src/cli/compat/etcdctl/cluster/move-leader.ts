@@ -6,8 +6,7 @@ import { show } from "../print/show.ts";
 import { targetOf, withTarget } from "../servers.ts";
 
 export const handleMoveLeader: Handler = async (call) => {
-  const [text, ...more] = call.given.words;
-  if (text === undefined || more.length > 0) throw badArguments("move-leader command needs 1 argument");
+  const text = call.given.onlyWord("move-leader command needs 1 argument");
   const problem = hexProblem(text, "ParseUint", 64);
   if (problem) throw badArguments(problem);
   const targetID = BigInt(`0x${text}`);

@@ -1,13 +1,12 @@
 /** `etcdctl compaction`. */
 import type { Handler } from "../command.ts";
-import { badArguments, CtlError, exitCode } from "../exit.ts";
+import { CtlError, exitCode } from "../exit.ts";
 import { parseProblem, safeNumber } from "../flags.ts";
 import { withServers } from "../servers.ts";
 
 export const handleCompaction: Handler = async (call) => {
   const { given, terminal } = call;
-  const [text, ...more] = given.words;
-  if (text === undefined || more.length > 0) throw badArguments("compaction command needs 1 argument");
+  const text = given.onlyWord("compaction command needs 1 argument");
   if (!/^[+-]?\d+$/.test(text)) throw new CtlError(exitCode.failed, parseProblem("ParseInt", text));
   const physical = given.yes("physical");
   await withServers(

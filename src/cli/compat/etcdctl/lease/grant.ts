@@ -7,8 +7,7 @@ import { withServers } from "../servers.ts";
 import { sayingWhat } from "./saying-what.ts";
 
 export const handleGrant: Handler = async (call) => {
-  const [ttl, ...more] = call.given.words;
-  if (ttl === undefined || more.length > 0) throw badArguments("lease grant command needs TTL argument");
+  const ttl = call.given.onlyWord("lease grant command needs TTL argument");
   if (!/^[+-]?\d+$/.test(ttl)) throw badArguments(`bad TTL (${parseProblem("ParseInt", ttl)})`);
   const granted = await withServers(
     call,

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { KvError } from "../../../../store/errors.ts";
 import type { Handler } from "../command.ts";
-import { badArguments, CtlError, exitCode } from "../exit.ts";
+import { CtlError, exitCode } from "../exit.ts";
 import { leaseId, parseLeaseId } from "../ids.ts";
 import { show } from "../print/show.ts";
 import { refusalOf } from "../refusal.ts";
@@ -10,9 +10,7 @@ import { withServers } from "../servers.ts";
 
 export const handleKeepAlive: Handler = async (call) => {
   const { given, terminal } = call;
-  const [text, ...more] = given.words;
-  if (text === undefined || more.length > 0)
-    throw badArguments("lease keep-alive command needs lease ID as argument");
+  const text = given.onlyWord("lease keep-alive command needs lease ID as argument");
   const ID = parseLeaseId(text);
   const once = given.yes("once");
   await withServers(call, async ({ kv, options }) => {

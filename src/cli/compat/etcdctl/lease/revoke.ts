@@ -1,14 +1,12 @@
 /** `etcdctl lease revoke`. */
 import type { Handler } from "../command.ts";
-import { badArguments } from "../exit.ts";
 import { leaseId, parseLeaseId } from "../ids.ts";
 import { show } from "../print/show.ts";
 import { withServers } from "../servers.ts";
 import { sayingWhat } from "./saying-what.ts";
 
 export const handleRevoke: Handler = async (call) => {
-  const [text, ...more] = call.given.words;
-  if (text === undefined || more.length > 0) throw badArguments("lease revoke command needs 1 argument");
+  const text = call.given.onlyWord("lease revoke command needs 1 argument");
   const ID = parseLeaseId(text);
   const answer = await withServers(
     call,

@@ -31,9 +31,7 @@ interface Plan {
 
 export const handleMakeMirror: Handler = async (call) => {
   const { given, terminal } = call;
-  const [endpoint, ...more] = given.words;
-  if (endpoint === undefined || more.length > 0)
-    throw badArguments("make-mirror takes one destination argument");
+  const endpoint = given.onlyWord("make-mirror takes one destination argument");
   const destination = given.text("dest-prefix");
   const bare = given.yes("no-dest-prefix");
   if (bare && destination !== "")

@@ -3,13 +3,12 @@ import { AgentError } from "../../../../base/errors.ts";
 import { KvError } from "../../../../store/errors.ts";
 import { savedText, saveSnapshot } from "../../../snapshot/save.ts";
 import type { Call, Handler } from "../command.ts";
-import { badArguments, CtlError, exitCode } from "../exit.ts";
+import { CtlError, exitCode } from "../exit.ts";
 import { refusalOf, sayWhy } from "../refusal.ts";
 import { endpointsOf, withServers } from "../servers.ts";
 
 export const handleSave: Handler = async (call) => {
-  const [file, ...more] = call.given.words;
-  if (file === undefined || more.length > 0) throw badArguments("snapshot save expects one argument");
+  const file = call.given.onlyWord("snapshot save expects one argument");
   const endpoints = await endpointsOf(call);
   if (endpoints.length > 1)
     throw new CtlError(
