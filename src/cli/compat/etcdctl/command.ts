@@ -11,8 +11,8 @@ export interface Call {
   readonly terminal: Terminal;
 }
 
-/** Ends with exit code 0 unless it gives another. Throws CtlError, KvError. */
-export type Handler = (call: Call) => Promise<number | undefined>;
+/** The exit code is 0 unless it throws. Throws CtlError, Told, KvError. */
+export type Handler = (call: Call) => Promise<void>;
 
 interface Common {
   readonly name: string;

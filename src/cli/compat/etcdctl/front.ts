@@ -101,7 +101,8 @@ async function run(
     const connected = command.isOffline ? parsed : withDefaultConnection(parsed, terminal.environment);
     if (connected.values.get("credentials") !== parsed.values.get("credentials"))
       caller.announce?.(command, connected.values, terminal);
-    return (await handle({ given: new Given(line.flags, connected), terminal })) ?? 0;
+    await handle({ given: new Given(line.flags, connected), terminal });
+    return 0;
   } catch (error) {
     if (error instanceof CtlError) {
       terminal.complain(`Error: ${error.message}`);

@@ -15,7 +15,6 @@ export const handleDefrag: Handler = async ({ given, terminal }) => {
   await withMemberFiles(path, (storage) => storage.compactFiles());
   // Where etcdutl has its log.
   terminal.complain(`finished defragmenting directory ${path}`);
-  return undefined;
 };
 
 export const handleHashKv: Handler = async (call) => {
@@ -32,7 +31,6 @@ export const handleHashKv: Handler = async (call) => {
       "compact revision": String(compactRevision),
     },
   });
-  return undefined;
 };
 
 export const handleMigrate: Handler = async () => {

@@ -19,7 +19,8 @@ export const etcdutlFront: Front = async (words, terminal) => {
     const parsed = parseFlags(rest, flags);
     if ("commands" in command || isYes(parsed.values.get("help") ?? "false")) return showHelp(path, terminal);
     const handle = await command.load();
-    return (await handle({ given: new Given(flags, parsed), terminal })) ?? 0;
+    await handle({ given: new Given(flags, parsed), terminal });
+    return 0;
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
     const message = error instanceof KvError ? statusOfKvError(error).message : error.message;

@@ -20,7 +20,6 @@ export const handleStatus: Handler = async (call) => {
       version,
     },
   });
-  return undefined;
 };
 
 export const handleRestore: Handler = async (call) => {
@@ -28,5 +27,4 @@ export const handleRestore: Handler = async (call) => {
   const restored = await restoreLikeEtcd(file, restoreChoices(call.given, etcdutlRestoreFlags));
   // Where etcdutl has its log.
   call.terminal.complain(restoredText(restored));
-  return undefined;
 };

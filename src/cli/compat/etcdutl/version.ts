@@ -5,5 +5,4 @@ import type { Handler } from "../etcdctl/command.ts";
 export const handleVersion: Handler = async ({ terminal }) => {
   const [major, minor] = serverVersion.split(".");
   terminal.out(`etcdutl version: ${serverVersion}\nAPI version: ${major}.${minor}\n`);
-  return undefined;
 };

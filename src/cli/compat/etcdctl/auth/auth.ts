@@ -9,14 +9,12 @@ export const handleEnable: Handler = async (call) => {
   refuseWords(call, "enable");
   await withServers(call, enable, { patient: true });
   call.terminal.out("Authentication Enabled\n");
-  return undefined;
 };
 
 export const handleDisable: Handler = async (call) => {
   refuseWords(call, "disable");
   await withServers(call, ({ kv, options }) => kv.call("AuthDisable", {}, options), { patient: true });
   call.terminal.out("Authentication Disabled\n");
-  return undefined;
 };
 
 export const handleStatus: Handler = async (call) => {
@@ -26,7 +24,6 @@ export const handleStatus: Handler = async (call) => {
     "authStatus",
     await withServers(call, ({ kv, options }) => kv.call("AuthStatus", {}, options)),
   );
-  return undefined;
 };
 
 /** A user root who has not got the role of that name gets it on the way: nobody could turn auth off again without. */

@@ -19,11 +19,9 @@ export const handleRoleGet: Handler = async (call) => {
   const name = call.given.onlyWord("role get command requires role name as its argument");
   const answer = await withServers(call, ({ kv, options }) => kv.call("RoleGet", { role: name }, options));
   await show(call, "role", { ...answer, name });
-  return undefined;
 };
 
 export const handleRoleList: Handler = async (call) => {
   if (call.given.words.length > 0) throw badArguments("role list command requires no arguments");
   await show(call, "roles", await withServers(call, ({ kv, options }) => kv.call("RoleList", {}, options)));
-  return undefined;
 };

@@ -17,7 +17,7 @@ export const handleUserGet: Handler = async (call) => {
   });
   if (!detail) {
     await show(call, "user", { ...found.user, name });
-    return undefined;
+    return;
   }
   // The name is told in this form whatever the form of the roles.
   call.terminal.out(escaping`User: ${name}\n`);
@@ -25,11 +25,9 @@ export const handleUserGet: Handler = async (call) => {
     call.terminal.out("\n");
     await show(call, "role", role);
   }
-  return undefined;
 };
 
 export const handleUserList: Handler = async (call) => {
   if (call.given.words.length > 0) throw badArguments("user list command requires no arguments");
   await show(call, "users", await withServers(call, ({ kv, options }) => kv.call("UserList", {}, options)));
-  return undefined;
 };

@@ -12,7 +12,7 @@ export async function changed(
   call: Call,
   text: string,
   work: (servers: Servers) => Promise<AuthResponse>,
-): Promise<undefined> {
+): Promise<void> {
   const answer = await withServers(call, work, { patient: true });
   await show(call, "done", { ...answer, text });
 }

@@ -42,7 +42,6 @@ export const handleDataScale: Handler = async (call) => {
   if (!sayRefusals(call, outcome)) throw new Told();
   const megabytes = ((after - before) / 1024 / 1024).toFixed(2);
   terminal.out(`PASS: Approximate system memory used : ${megabytes} MB.\n`);
-  return undefined;
 };
 
 /** From the server's metrics. Throws Told, having said so, if they do not tell. */

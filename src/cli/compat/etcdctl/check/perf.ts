@@ -41,7 +41,6 @@ export const handlePerf: Handler = async (call) => {
   const seconds = secondsSince();
   await tidyUp(call, target, prefix);
   if (!judge(call, outcome, { seconds, writesPerSecond })) throw new Told();
-  return undefined;
 };
 
 /** Gives out moments at an even rate until `end`. */

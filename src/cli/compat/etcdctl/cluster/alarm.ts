@@ -10,7 +10,6 @@ const all = { action: AlarmAction.GET, memberID: 0n, alarm: AlarmType.NONE };
 export const handleAlarmList: Handler = async (call) => {
   if (call.given.words.length > 0) throw badArguments("alarm list command accepts no arguments");
   await show(call, "alarms", await withServers(call, ({ kv, options }) => kv.call("Alarm", all, options)));
-  return undefined;
 };
 
 export const handleAlarmDisarm: Handler = async (call) => {
@@ -25,5 +24,4 @@ export const handleAlarmDisarm: Handler = async (call) => {
   });
   // Several answers in one: no single header fits.
   await show(call, "alarms", { header: undefined, alarms: disarmed });
-  return undefined;
 };

@@ -20,5 +20,4 @@ export const handleDefrag: Handler = async (call) => {
     else terminal.out(`Finished defragmenting ${member}\n`);
   }
   if (refused) throw new Told();
-  return undefined;
 };

@@ -17,7 +17,7 @@ function targetOf({ given }: Call): string {
   return version;
 }
 
-async function ask(call: Call, verb: "validate" | "enable" | "cancel", version: string): Promise<undefined> {
+async function ask(call: Call, verb: "validate" | "enable" | "cancel", version: string): Promise<void> {
   const action = {
     validate: DowngradeAction.VALIDATE,
     enable: DowngradeAction.ENABLE,
@@ -28,5 +28,4 @@ async function ask(call: Call, verb: "validate" | "enable" | "cancel", version: 
   );
   const text = `Downgrade ${verb} success, cluster version ${answer.version}`;
   await show(call, "downgrade", { ...answer, text });
-  return undefined;
 }

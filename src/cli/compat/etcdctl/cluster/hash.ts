@@ -21,5 +21,4 @@ export const handleHash: Handler = async (call) => {
   }
   await show(call, "endpointHash", all);
   if (refusal !== undefined) throw new CtlError(exitCode.failed, refusal);
-  return undefined;
 };

@@ -27,7 +27,6 @@ export const handleHealth: Handler = async (call) => {
   await Promise.all((await everyEndpoint(call)).map(ask));
   if (given.text("write-out") !== "simple") await show(call, "endpointHealth", all);
   if (all.some(({ health }) => !health)) throw new CtlError(exitCode.failed, "unhealthy cluster");
-  return undefined;
 };
 
 async function healthOf(call: Call, target: Target): Promise<EndpointHealth> {

@@ -22,7 +22,6 @@ export const handleMemberAdd: Handler = async (call) => {
     { patient: true },
   );
   await show(call, "memberAdded", { ...added, text: textOf(name, added) });
-  return undefined;
 };
 
 function textOf(name: string, { header, member, members }: MemberAddResponse): string {

@@ -42,7 +42,7 @@ async function change(
   id: bigint,
   done: string,
   work: (servers: Servers) => Promise<MemberUpdateResponse>,
-): Promise<undefined> {
+): Promise<void> {
   const answer = await withServers(call, work, { patient: true });
   const text = `Member ${inSentence(id)} ${done} cluster ${inSentence(answer.header?.cluster_id)}`;
   await show(call, "memberChanged", { ...answer, text });

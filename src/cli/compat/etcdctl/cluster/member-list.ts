@@ -5,5 +5,4 @@ import { withServers } from "../servers.ts";
 
 export const handleMemberList: Handler = async (call) => {
   await show(call, "members", await withServers(call, ({ kv, options }) => kv.memberList({}, options)));
-  return undefined;
 };

@@ -20,7 +20,7 @@ export const handleMoveLeader: Handler = async (call) => {
     if (moved === null) continue;
     const sentence = `Leadership transferred from ${moved.leader.toString(16)} to ${targetID.toString(16)}`;
     await show(call, "leaderMoved", { ...moved.answer, text: sentence });
-    return undefined;
+    return;
   }
   throw badArguments(`no leader endpoint given at [${target.endpoints.join(" ")}]`);
 };

@@ -17,5 +17,4 @@ export const handleStatus: Handler = async (call) => {
   }
   await show(call, "endpointStatus", all);
   if (refused) throw new Told();
-  return undefined;
 };

@@ -24,7 +24,6 @@ export const handleElect: Handler = async (call) => {
       ? follow(call, servers, bytesOf(name))
       : campaign(call, servers, { name: bytesOf(name), value: bytesOf(proposal) }),
   );
-  return undefined;
 };
 
 function campaign(

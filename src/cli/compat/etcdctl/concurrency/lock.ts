@@ -16,7 +16,6 @@ export const handleLock: Handler = async (call) => {
   await withServers(call, (servers) =>
     withSession(servers, ttl > 0 ? ttl : 60, (session) => hold(call, session, bytesOf(name), program)),
   );
-  return undefined;
 };
 
 async function hold(

@@ -17,5 +17,4 @@ export const handleCompaction: Handler = async (call) => {
     },
   );
   terminal.out(`compacted revision ${Number(text)}\n`);
-  return undefined;
 };

@@ -7,5 +7,4 @@ import { delRequest } from "./requests.ts";
 export const handleDel: Handler = async (call) => {
   const request = delRequest(call.given);
   await show(call, "del", await withServers(call, ({ kv, options }) => kv.deleteRange(request, options)));
-  return undefined;
 };

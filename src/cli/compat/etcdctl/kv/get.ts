@@ -16,5 +16,4 @@ export const handleGet: Handler = async (call) => {
     throw badArguments("print-value-only is only for `--write-out=simple`");
   const response = await withServers(call, ({ kv, options }) => kv.range(request, options));
   await show(call, "get", { ...response, valuesOnly });
-  return undefined;
 };

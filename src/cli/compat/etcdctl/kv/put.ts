@@ -8,5 +8,4 @@ import { putRequest } from "./requests.ts";
 export const handlePut: Handler = async (call) => {
   const request = await putRequest(call.given, () => wholeInput(call.terminal));
   await show(call, "put", await withServers(call, ({ kv, options }) => kv.put(request, options)));
-  return undefined;
 };

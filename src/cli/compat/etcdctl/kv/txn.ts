@@ -17,7 +17,6 @@ export const handleTxn: Handler = async (call) => {
   };
   const response = await withServers(call, ({ kv, options }) => kv.txn(txn, options), { patient: true });
   await show(call, "txn", response);
-  return undefined;
 };
 
 /** Lines up to an empty one. */

@@ -15,5 +15,4 @@ export const handleGrant: Handler = async (call) => {
     { patient: true },
   );
   await show(call, "leaseGrant", granted);
-  return undefined;
 };

@@ -35,5 +35,4 @@ export const handleKeepAlive: Handler = async (call) => {
       await pause((answer.TTL * 1000) / 3);
     }
   });
-  return undefined;
 };

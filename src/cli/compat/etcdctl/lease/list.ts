@@ -5,5 +5,4 @@ import { withServers } from "../servers.ts";
 
 export const handleList: Handler = async (call) => {
   await show(call, "leases", await withServers(call, ({ kv, options }) => kv.leaseLeases({}, options)));
-  return undefined;
 };

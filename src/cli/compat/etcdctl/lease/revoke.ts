@@ -14,5 +14,4 @@ export const handleRevoke: Handler = async (call) => {
     { patient: true },
   );
   await show(call, "done", { ...answer, text: `lease ${leaseId(ID)} revoked` });
-  return undefined;
 };

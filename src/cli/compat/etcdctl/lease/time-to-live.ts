@@ -10,5 +10,4 @@ export const handleTimeToLive: Handler = async (call) => {
   const request = { ID: parseLeaseId(text), keys: given.yes("keys") };
   const answer = await withServers(call, ({ kv, options }) => kv.leaseTimeToLive(request, options));
   await show(call, "leaseTimeToLive", { ...answer, keysAsked: request.keys });
-  return undefined;
 };

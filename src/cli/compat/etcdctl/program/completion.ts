@@ -13,7 +13,6 @@ export function completionFor(shell: string, root: Command): Handler {
   return async ({ terminal }) => {
     const all = choices(root, "", []);
     terminal.out(shell === "fish" ? fish(all) : shell === "zsh" ? zsh(all) : bash(all));
-    return undefined;
   };
 }
 

@@ -15,7 +15,6 @@ export const handleMigrate: Handler = async ({ given, terminal }) => {
       `${directory} contains no member data; pass the data directory with --data-dir`,
     );
   terminal.out("nothing to migrate: the v2 and v3 APIs serve the same keys\n");
-  return undefined;
 };
 
 /** Only etcd's own program can read an old member of etcd. */

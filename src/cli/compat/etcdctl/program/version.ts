@@ -4,5 +4,4 @@ import type { Handler } from "../command.ts";
 
 export const handleVersion: Handler = async ({ terminal }) => {
   terminal.out(`etcdctl version: ${serverVersion}\nAPI version: ${clusterVersion.replace(/\.\d+$/, "")}\n`);
-  return undefined;
 };

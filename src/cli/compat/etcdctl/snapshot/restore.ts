@@ -8,5 +8,4 @@ export const handleRestore: Handler = async ({ given, terminal }) => {
   const restored = await restoreLikeEtcd(file, restoreChoices(given, restoreFlags));
   // Where etcdctl has its log.
   terminal.complain(restoredText(restored));
-  return undefined;
 };

@@ -19,7 +19,6 @@ export const handleSave: Handler = async (call) => {
     throw interrupted(error, call);
   });
   call.terminal.out(savedText(file));
-  return undefined;
 };
 
 /** Once the line is understood, whatever goes wrong has this exit code. */

@@ -6,5 +6,4 @@ import { show } from "../print/show.ts";
 export const handleStatus: Handler = async (call) => {
   const file = call.given.onlyWord("snapshot status requires exactly one argument");
   await show(call, "snapshotStatus", snapshotStatus(file));
-  return undefined;
 };

@@ -37,7 +37,6 @@ export const handleBackup: Handler = async (call) => {
       "initial-advertise-peer-urls": peerURLs.join(","),
     });
     terminal.complain(restoredText(restored));
-    return undefined;
   } catch (error) {
     throw error instanceof AgentError ? plain(error.message) : error;
   } finally {

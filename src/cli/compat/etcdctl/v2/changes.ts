@@ -30,10 +30,10 @@ export async function* changesOf(call: Call, key: string): AsyncGenerator<KeyAns
 }
 
 /** Control-C is how a person ends a command that goes on, and no failure. `work` is given up then. */
-export async function untilInterrupted(work: Promise<undefined>): Promise<undefined> {
+export async function untilInterrupted(work: Promise<void>): Promise<void> {
   let stop = (): void => {};
-  const interrupted = new Promise<undefined>((resolve) => {
-    stop = () => resolve(undefined);
+  const interrupted = new Promise<void>((resolve) => {
+    stop = () => resolve();
     process.once("SIGINT", stop);
   });
   try {

@@ -16,7 +16,6 @@ const putDirectory =
     });
     // A directory has no value that could be printed.
     if (call.given.text("output") !== "simple") showAnswer(call, answer);
-    return undefined;
   };
 
 export const handleMkdir = putDirectory(false);

@@ -19,7 +19,7 @@ function wordsOf({ given: { words, separator } }: Call): Words {
   return { key: words[keyAt]!, program: [program, ...rest] };
 }
 
-async function execWatch(call: Call, { key, program }: Words): Promise<undefined> {
+async function execWatch(call: Call, { key, program }: Words): Promise<void> {
   const { terminal } = call;
   for await (const { action, node } of changesOf(call, key)) {
     if (node.dir) {

@@ -5,7 +5,7 @@
 import { serverVersion } from "../../../../api/ops/version.ts";
 import type { Terminal } from "../../../terminal.ts";
 import type { Command } from "../command.ts";
-import { CtlError } from "../exit.ts";
+import { CtlError, Told } from "../exit.ts";
 import { type Flag, FlagError, helpFlag, isYes, type Parsed } from "../flags.ts";
 import { Given } from "../given.ts";
 import { v2Root } from "./commands.ts";
@@ -66,8 +66,10 @@ async function runCommand(
   );
   try {
     const handle = await command.load();
-    return (await handle({ given: new Given([...v2GlobalFlags, ...flags], all), terminal })) ?? 0;
+    await handle({ given: new Given([...v2GlobalFlags, ...flags], all), terminal });
+    return 0;
   } catch (error) {
+    if (error instanceof Told) return error.detail.exit;
     if (!(error instanceof V2Failure || error instanceof CtlError)) throw error;
     terminal.complain(...error.message.split("\n"));
     return error.detail.exit;

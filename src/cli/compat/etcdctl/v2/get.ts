@@ -9,5 +9,4 @@ export const handleGet: Handler = async (call) => {
   const answer = await ask(call, { method: "GET", key: keyOf(call), query });
   if (answer.node.dir) throw new V2Failure(v2Exit.badArguments, `${answer.node.key ?? ""}: is a directory`);
   showAnswer(call, answer);
-  return undefined;
 };

@@ -3,6 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { escaping } from "../../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
+import { Told } from "../exit.ts";
 import { untilInterrupted } from "./changes.ts";
 import type { V2Cluster } from "./cluster.ts";
 import { failed } from "./cluster-error.ts";
@@ -14,7 +15,8 @@ const everySeconds = 10;
 
 export const handleClusterHealth: Handler = async (call) => {
   const cluster = await connect(call, { sync: false });
-  return call.given.yes("forever") ? untilInterrupted(checkForEver(call, cluster)) : check(call, cluster);
+  if (call.given.yes("forever")) return untilInterrupted(checkForEver(call, cluster));
+  if (!(await check(call, cluster))) throw new Told(v2Exit.unhealthy);
 };
 
 async function checkForEver(call: Call, cluster: V2Cluster): Promise<never> {
@@ -26,8 +28,8 @@ async function checkForEver(call: Call, cluster: V2Cluster): Promise<never> {
   }
 }
 
-/** Gives the exit code. */
-async function check(call: Call, cluster: V2Cluster): Promise<number> {
+/** True if all members are healthy. */
+async function check(call: Call, cluster: V2Cluster): Promise<boolean> {
   const members = await membersOf(cluster).catch((error: unknown) => {
     call.terminal.out("cluster may be unhealthy: failed to list members\n");
     throw failed(v2Exit.refused, error);
@@ -36,7 +38,7 @@ async function check(call: Call, cluster: V2Cluster): Promise<number> {
   for (const member of members) if (await isHealthy(call, cluster, member)) healthy++;
   const verdict = healthy === members.length ? "healthy" : healthy > 0 ? "degraded" : "unavailable";
   call.terminal.out(`cluster is ${verdict}\n`);
-  return healthy === members.length ? 0 : v2Exit.unhealthy;
+  return healthy === members.length;
 }
 
 /** The first of its URLs that answers decides. */

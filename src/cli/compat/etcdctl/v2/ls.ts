@@ -15,7 +15,6 @@ export const handleLs: Handler = async (call) => {
   if (given.text("output") !== "simple") showAnswer(call, answer);
   else if (answer.node.dir) terminal.out(namesBelow(answer.node, given.yes("p") ? "/" : ""));
   else terminal.out(escaping`${answer.node.key ?? ""}\n`);
-  return undefined;
 };
 
 function namesBelow({ nodes = [] }: V2Node, slash: string): string {

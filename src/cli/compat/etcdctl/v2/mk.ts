@@ -10,5 +10,4 @@ export const handleMk: Handler = async (call) => {
     ? await ask(call, { method: "POST", key, query: {}, form, once: true })
     : await ask(call, { method: "PUT", key, query: { prevExist: false }, form, once: true });
   showAnswer(call, answer);
-  return undefined;
 };

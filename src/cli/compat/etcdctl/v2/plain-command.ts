@@ -12,7 +12,6 @@ export function admin(work: (call: Call) => Promise<void>): Handler {
   return async (call) => {
     try {
       await work(call);
-      return undefined;
     } catch (error) {
       if (error instanceof ClusterError || error instanceof AnswerError) throw plain(messageOf(error));
       throw error;

@@ -17,7 +17,7 @@ export const handleRm: Handler = (call) => {
 
 export const handleRmdir: Handler = (call) => remove(call, { dir: true });
 
-async function remove(call: Call, query: KeyRequest["query"]): Promise<undefined> {
+async function remove(call: Call, query: KeyRequest["query"]): Promise<void> {
   const answer = await ask(call, { method: "DELETE", key: keyOf(call), query, once: true });
   if (!answer.node.dir || call.given.text("output") !== "simple") showAnswer(call, answer);
 }

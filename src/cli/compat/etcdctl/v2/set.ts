@@ -18,5 +18,4 @@ export const handleSet: Handler = async (call) => {
     once: prevValue !== undefined || prevIndex !== undefined,
   });
   showAnswer(call, answer);
-  return undefined;
 };

@@ -7,5 +7,4 @@ export const handleUpdate: Handler = async (call) => {
   const key = keyOf(call);
   const form = { value: await valueFor(call), ttl: ttlOf(call) };
   showAnswer(call, await ask(call, { method: "PUT", key, query: { prevExist: true }, form }));
-  return undefined;
 };

@@ -7,7 +7,7 @@ import { showAnswer } from "./print.ts";
 
 export const handleWatch: Handler = (call) => untilInterrupted(watch(call, keyOf(call)));
 
-async function watch(call: Call, key: string): Promise<undefined> {
+async function watch(call: Call, key: string): Promise<void> {
   const { given, terminal } = call;
   for await (const change of changesOf(call, key)) {
     if (change.node.dir) continue;
