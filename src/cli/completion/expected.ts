@@ -86,7 +86,7 @@ function ownNode(command: Command, path: string): Node {
 }
 
 function storeNode(command: StoreCommand, inherited: readonly StoreFlag[]): Node {
-  const flags = [...inherited, ...command.flags];
+  const flags = [...inherited, ...(command.flags ?? [])];
   const formats = { words: ["simple", "table", "json", "fields", "protobuf"] };
   return {
     name: command.name,

@@ -22,12 +22,12 @@ interface Common {
   /** Command lines without the leading `etcdctl`, each with what it does. */
   readonly examples: ReadonlyArray<readonly [line: string, effect: string]>;
   /** For all commands below a group, too. */
-  readonly flags: readonly Flag[];
+  readonly flags?: readonly Flag[];
 }
 
 export interface Action extends Common {
   /** The words that it takes, as its usage shows them: `<key> [range_end]`. */
-  readonly takes: string;
+  readonly takes?: string;
   /** It contacts no server. */
   readonly isOffline?: true;
   load(): Promise<Handler>;
@@ -38,6 +38,11 @@ export interface Group extends Common {
 }
 
 export type Command = Action | Group;
+
+/** The flags of a command and of the groups above it. */
+export function flagsOf(path: readonly Command[]): Flag[] {
+  return path.flatMap(({ flags = [] }) => flags);
+}
 
 // How flags are written in the tables of commands.
 

@@ -16,7 +16,6 @@ import { snapshot } from "./snapshot/index.ts";
 export const rootCommand: Group = {
   name: "etcdctl",
   summary: "Read and write keys and manage the cluster, with etcd's v3 command line.",
-  flags: [],
   examples: [
     ["put greeting hello", "Write a key"],
     ["get --prefix '' --keys-only", "List all keys"],

@@ -5,7 +5,7 @@
 import { AgentError } from "../../../base/errors.ts";
 import { KvError } from "../../../store/errors.ts";
 import type { Front, Terminal } from "../../terminal.ts";
-import type { Command, Group } from "./command.ts";
+import { type Command, flagsOf, type Group } from "./command.ts";
 import { rootCommand } from "./commands.ts";
 import { CtlError, exitCode, Told } from "./exit.ts";
 import { type Found, findCommand } from "./find.ts";
@@ -67,7 +67,7 @@ export async function runLine(line: readonly string[], terminal: Terminal, calle
     return error.detail.exit;
   }
   const { command, path, rest } = found;
-  const flags = [...caller.flags, ...path.flatMap((each) => each.flags), helpFlag];
+  const flags = [...caller.flags, ...flagsOf(path), helpFlag];
   let parsed: Parsed;
   try {
     if (path[0]?.name === "help") return await helpOn(rest, terminal, caller);

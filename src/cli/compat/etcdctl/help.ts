@@ -1,5 +1,5 @@
 /** The text of `--help`: what the command does, how it is written, examples, flags. */
-import type { Command, Group } from "./command.ts";
+import { type Command, flagsOf, type Group } from "./command.ts";
 import { type Flag, helpFlag } from "./flags.ts";
 import { globalFlags } from "./global-flags.ts";
 
@@ -19,7 +19,7 @@ export function helpOf(
   if ("commands" in command) sections.push(`Commands:\n${columns(commandRows(command))}`);
   const examples = command.examples.map(([words, effect]) => [`${root.name} ${words}`, effect]);
   if (examples.length > 0) sections.push(`Examples:\n${columns(examples)}`);
-  sections.push(`Options:\n${columns([...path.flatMap(({ flags }) => flags), helpFlag].map(flagRow))}`);
+  sections.push(`Options:\n${columns([...flagsOf(path), helpFlag].map(flagRow))}`);
   sections.push(`Global options${remark}:\n${columns(common.map(flagRow))}`);
   return sections.join("\n\n");
 }

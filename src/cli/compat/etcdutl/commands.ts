@@ -20,14 +20,12 @@ export const rootCommand: Group = {
     {
       name: "snapshot",
       summary: "Inspect and restore snapshots",
-      flags: [],
       examples: [["snapshot restore backup.db --data-dir data", "Restore a one-member cluster"]],
       commands: [
         {
           name: "status",
           takes: "FILE",
           summary: "Show the hash, revision, key count and size of a snapshot file",
-          flags: [],
           examples: [["snapshot status backup.db -w json", "Print the status as JSON"]],
           load: async () => (await import("./snapshot.ts")).handleStatus,
         },
@@ -48,7 +46,6 @@ export const rootCommand: Group = {
     },
     {
       name: "defrag",
-      takes: "",
       summary: "Release the disk space of deleted data",
       flags: [text("data-dir", "Path to the data directory of a stopped member")],
       examples: [["defrag --data-dir default.etcd", "Defragment a stopped member"]],
@@ -67,7 +64,6 @@ export const rootCommand: Group = {
     },
     {
       name: "migrate",
-      takes: "",
       summary: "Not needed: newer releases read the data directories of older ones",
       flags: [
         text("data-dir", "Path to the data directory"),
@@ -79,9 +75,7 @@ export const rootCommand: Group = {
     },
     {
       name: "version",
-      takes: "",
       summary: "Print the version",
-      flags: [],
       examples: [],
       load: async () => (await import("./version.ts")).handleVersion,
     },

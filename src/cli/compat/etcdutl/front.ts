@@ -3,7 +3,7 @@ import { AgentError } from "../../../base/errors.ts";
 import { KvError } from "../../../store/errors.ts";
 import { statusOfKvError } from "../../../store/wire/status.ts";
 import type { Front, Terminal } from "../../terminal.ts";
-import type { Command } from "../etcdctl/command.ts";
+import { type Command, flagsOf } from "../etcdctl/command.ts";
 import { CtlError, exitCode } from "../etcdctl/exit.ts";
 import { findCommand } from "../etcdctl/find.ts";
 import { helpFlag, isYes, parseFlags } from "../etcdctl/flags.ts";
@@ -15,7 +15,7 @@ export const etcdutlFront: Front = async (words, terminal) => {
   try {
     const asked = words[0] === "help" ? [...words.slice(1), "--help"] : words;
     const { command, path, rest } = findCommand(rootCommand, asked, [formFlag, helpFlag]);
-    const flags = [formFlag, ...path.flatMap((each) => each.flags), helpFlag];
+    const flags = [formFlag, ...flagsOf(path), helpFlag];
     const parsed = parseFlags(rest, flags);
     if ("commands" in command || isYes(parsed.values.get("help") ?? "false")) return showHelp(path, terminal);
     const handle = await command.load();

@@ -4,14 +4,11 @@ import type { Group } from "../command.ts";
 export const auth: Group = {
   name: "auth",
   summary: "Enable or disable authentication",
-  flags: [],
   examples: [["auth enable", "Enable authentication; first create the user root and grant it the root role"]],
   commands: [
     {
       name: "enable",
-      takes: "",
       summary: "Enable authentication",
-      flags: [],
       examples: [
         ["auth enable", "Enable authentication; first create the user root and grant it the root role"],
       ],
@@ -19,17 +16,13 @@ export const auth: Group = {
     },
     {
       name: "disable",
-      takes: "",
       summary: "Disable authentication, which gives every client full access",
-      flags: [],
       examples: [["--user root auth disable", "Disable authentication, prompting for root's password"]],
       load: async () => (await import("./auth.ts")).handleDisable,
     },
     {
       name: "status",
-      takes: "",
       summary: "Show whether authentication is enabled",
-      flags: [],
       examples: [
         ["auth status", "Show the status and the auth revision, which counts changes to users and roles"],
       ],

@@ -10,7 +10,6 @@ const fromInput = yes(
 export const user: Group = {
   name: "user",
   summary: "Manage users and their roles",
-  flags: [],
   examples: [["user add anna", "Create a user, prompting for the password"]],
   commands: [
     {
@@ -34,7 +33,6 @@ export const user: Group = {
       name: "delete",
       takes: "NAME",
       summary: "Delete a user",
-      flags: [],
       examples: [["user delete anna", "Delete the user anna"]],
       load: async () => (await import("./user.ts")).handleUserDelete,
     },
@@ -48,9 +46,7 @@ export const user: Group = {
     },
     {
       name: "list",
-      takes: "",
       summary: "List all users",
-      flags: [],
       examples: [["user list", "Print one user per line"]],
       load: async () => (await import("./user-show.ts")).handleUserList,
     },
@@ -66,7 +62,6 @@ export const user: Group = {
       name: "grant-role",
       takes: "NAME ROLE",
       summary: "Grant a role to a user",
-      flags: [],
       examples: [["user grant-role anna reader", "Grant the role reader to anna"]],
       load: async () => (await import("./user.ts")).handleUserGrant,
     },
@@ -74,7 +69,6 @@ export const user: Group = {
       name: "revoke-role",
       takes: "NAME ROLE",
       summary: "Revoke a role from a user",
-      flags: [],
       examples: [["user revoke-role anna reader", "Revoke the role reader from anna"]],
       load: async () => (await import("./user.ts")).handleUserRevoke,
     },

@@ -11,12 +11,10 @@ const common = (name: string) => [
 export const check: Group = {
   name: "check",
   summary: "Run load tests against the cluster",
-  flags: [],
   examples: [["check perf --load m", "Test 1,000 writes per second for one minute"]],
   commands: [
     {
       name: "perf",
-      takes: "",
       summary: "Write at a fixed rate for one minute, and check throughput and latency",
       flags: common("perf"),
       examples: [["check perf", "Test 150 writes per second; avoid running this beside production traffic"]],
@@ -24,7 +22,6 @@ export const check: Group = {
     },
     {
       name: "datascale",
-      takes: "",
       summary: "Write many keys to the first endpoint, and report the memory used",
       flags: common("datascale"),
       examples: [["check datascale --load m", "Measure the memory used by 100,000 keys"]],

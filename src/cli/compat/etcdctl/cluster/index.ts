@@ -11,9 +11,7 @@ export const endpoint: Group = {
   commands: [
     {
       name: "health",
-      takes: "",
       summary: "Check that each endpoint can serve a read",
-      flags: [],
       examples: [
         ["endpoint health -w json", "Print the result as JSON; exits with 1 if an endpoint is unhealthy"],
       ],
@@ -21,18 +19,15 @@ export const endpoint: Group = {
     },
     {
       name: "status",
-      takes: "",
       summary: `Show the status of each endpoint
 
 The simple format has these comma-separated fields: endpoint, ID, version, size, is leader, is learner,
 raft term, raft index, applied index, errors.`,
-      flags: [],
       examples: [["endpoint status --cluster -w table", "Show the leader and each member's raft index"]],
       load: async () => (await import("./status.ts")).handleStatus,
     },
     {
       name: "hashkv",
-      takes: "",
       summary: "Print a hash of each endpoint's key history, to compare their data",
       flags: [whole("rev", "Highest revision to hash; 0 means the latest")],
       examples: [["endpoint hashkv --cluster --rev 1234", "Compare all members at revision 1234"]],
@@ -46,14 +41,11 @@ const peerUrls = text("peer-urls", "Comma-separated peer URLs of the member");
 export const member: Group = {
   name: "member",
   summary: "Manage cluster membership",
-  flags: [],
   examples: [["member list -w table", "List the members as a table"]],
   commands: [
     {
       name: "list",
-      takes: "",
       summary: "List the members",
-      flags: [],
       examples: [
         ["member list", "Print ID, status, name, peer URLs, client URLs and is learner, separated by commas"],
       ],
@@ -71,7 +63,6 @@ export const member: Group = {
       name: "remove",
       takes: "ID",
       summary: "Permanently remove a member",
-      flags: [],
       examples: [["member remove 8211f1d0f64f3269", "Remove a member by its hexadecimal ID"]],
       load: async () => (await import("./member-change.ts")).handleMemberRemove,
     },
@@ -92,7 +83,6 @@ export const member: Group = {
       name: "promote",
       takes: "ID",
       summary: "Promote a learner to a voting member",
-      flags: [],
       examples: [["member promote 8211f1d0f64f3269", "Promote a learner that has caught up with the leader"]],
       load: async () => (await import("./member-change.ts")).handleMemberPromote,
     },
@@ -103,7 +93,6 @@ export const moveLeader: Action = {
   name: "move-leader",
   takes: "ID",
   summary: "Transfer leadership to another member; --endpoints must include the current leader",
-  flags: [],
   examples: [["move-leader 8211f1d0f64f3269", "Transfer leadership, for example before stopping the leader"]],
   load: async () => (await import("./move-leader.ts")).handleMoveLeader,
 };
@@ -111,7 +100,6 @@ export const moveLeader: Action = {
 export const downgrade: Group = {
   name: "downgrade",
   summary: "Downgrade an etcd cluster to the previous release",
-  flags: [],
   examples: [
     ["downgrade validate 3.4", "Check whether the cluster can downgrade to 3.4, without changing it"],
   ],
@@ -120,7 +108,6 @@ export const downgrade: Group = {
       name: "validate",
       takes: "TARGET_VERSION",
       summary: "Check whether the cluster can downgrade to a version",
-      flags: [],
       examples: [
         ["downgrade validate 3.4", "Check whether the cluster can downgrade to 3.4, without changing it"],
       ],
@@ -130,15 +117,12 @@ export const downgrade: Group = {
       name: "enable",
       takes: "TARGET_VERSION",
       summary: "Start a downgrade. Argosy servers reject this request",
-      flags: [],
       examples: [["downgrade enable 3.4", "Start a downgrade to 3.4, after downgrade validate"]],
       load: async () => (await import("./downgrade.ts")).handleEnable,
     },
     {
       name: "cancel",
-      takes: "",
       summary: "Cancel a downgrade",
-      flags: [],
       examples: [["downgrade cancel", "Cancel the downgrade in progress"]],
       load: async () => (await import("./downgrade.ts")).handleCancel,
     },
@@ -148,22 +132,17 @@ export const downgrade: Group = {
 export const alarm: Group = {
   name: "alarm",
   summary: "Manage the NOSPACE and CORRUPT alarms",
-  flags: [],
   examples: [["alarm list", "Print one active alarm per line; no output means no alarms"]],
   commands: [
     {
       name: "list",
-      takes: "",
       summary: "List all alarms",
-      flags: [],
       examples: [["alarm list", "Print one active alarm per line; no output means no alarms"]],
       load: async () => (await import("./alarm.ts")).handleAlarmList,
     },
     {
       name: "disarm",
-      takes: "",
       summary: "Clear all alarms; fix their cause first",
-      flags: [],
       examples: [["alarm disarm", "Clear the alarms, for example after compaction and defrag"]],
       load: async () => (await import("./alarm.ts")).handleAlarmDisarm,
     },
@@ -172,7 +151,6 @@ export const alarm: Group = {
 
 export const defrag: Action = {
   name: "defrag",
-  takes: "",
   summary: "Release disk space freed by compaction, one endpoint at a time",
   flags: [everyMember, text("data-dir", "Not supported; use etcdutl defrag for a stopped member")],
   examples: [["defrag --cluster", "Defragment every member"]],

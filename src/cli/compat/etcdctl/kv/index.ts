@@ -1,8 +1,7 @@
-import { type Action, whole, yes } from "../command.ts";
+import { type Action, flagsOf, whole, yes } from "../command.ts";
 
 export const txn: Action = {
   name: "txn",
-  takes: "",
   summary: `Run a transaction from standard input
 
 The input has three sections: the conditions, the requests to run if all hold, and the requests to run otherwise.
@@ -40,5 +39,5 @@ The program gets ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and 
     ["watch --prefix /config/", "Watch a prefix until interrupted"],
     ["watch greeting -- sh -c 'echo $ETCD_WATCH_VALUE'", "Run a program for each change"],
   ],
-  load: async () => (await import("./watch.ts")).watchHandler(watch.flags),
+  load: async () => (await import("./watch.ts")).watchHandler(flagsOf([watch])),
 };

@@ -9,6 +9,7 @@ import {
   CompareTarget,
   type RequestOp,
 } from "../../../../store/wire/messages.ts";
+import { flagsOf } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { FlagError, helpFlag, parseFlags, safeNumber } from "../flags.ts";
 import { Given } from "../given.ts";
@@ -71,7 +72,7 @@ export async function parseRequest(line: string): Promise<Init<RequestOp>> {
   if (words.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const command = [get, put, del].find((each) => each.name === name);
   if (!command) throw invalid(`invalid txn request: ${line}`);
-  const flags = [...command.flags, helpFlag];
+  const flags = [...flagsOf([command]), helpFlag];
   try {
     const given = new Given(flags, parseFlags(words, flags));
     if (command === get) return { request_range: getRequest(given) };

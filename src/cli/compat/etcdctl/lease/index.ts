@@ -4,14 +4,12 @@ import { type Group, yes } from "../command.ts";
 export const lease: Group = {
   name: "lease",
   summary: "Manage leases, which delete their keys unless kept alive",
-  flags: [],
   examples: [["lease grant 60", "Create a 60-second lease for use with put --lease ID"]],
   commands: [
     {
       name: "grant",
       takes: "TTL",
       summary: "Create a lease with a TTL in seconds",
-      flags: [],
       examples: [["lease grant 60", "Create a 60-second lease and print its ID"]],
       load: async () => (await import("./grant.ts")).handleGrant,
     },
@@ -19,7 +17,6 @@ export const lease: Group = {
       name: "revoke",
       takes: "ID",
       summary: "Revoke a lease and delete its keys",
-      flags: [],
       examples: [["lease revoke 32695410dcc0ca06", "Revoke a lease by its hexadecimal ID"]],
       load: async () => (await import("./revoke.ts")).handleRevoke,
     },
@@ -33,9 +30,7 @@ export const lease: Group = {
     },
     {
       name: "list",
-      takes: "",
       summary: "List all leases",
-      flags: [],
       examples: [["lease list", "Print one lease ID per line"]],
       load: async () => (await import("./list.ts")).handleList,
     },

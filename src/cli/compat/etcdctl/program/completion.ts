@@ -1,5 +1,5 @@
 /** `etcdctl completion SHELL`: a script with every command and its flags, made from the tables that --help is made from. */
-import type { Command, Handler } from "../command.ts";
+import { type Command, flagsOf, type Handler } from "../command.ts";
 import { helpFlag } from "../flags.ts";
 import { globalFlags } from "../global-flags.ts";
 
@@ -17,7 +17,7 @@ export function completionFor(shell: string, root: Command): Handler {
 }
 
 function choices(command: Command, path: string, flags: readonly string[]): Choice[] {
-  const own = [...flags, ...command.flags.map(({ name }) => `--${name}`)];
+  const own = [...flags, ...flagsOf([command]).map(({ name }) => `--${name}`)];
   if (!("commands" in command)) return [{ path, next: own }];
   const below = command.commands.flatMap((each) => choices(each, `${path} ${each.name}`.trim(), own));
   return [{ path, next: command.commands.map(({ name }) => name) }, ...below];

@@ -3,10 +3,8 @@ import { type Action, type Group, text, yes } from "../command.ts";
 
 const shell = (name: string, example: string, root: () => Group): Action => ({
   name,
-  takes: "",
   isOffline: true,
   summary: `Print the completion script for ${name}`,
-  flags: [],
   examples: [[example, "Install the completion script"]],
   load: async () => (await import("./completion.ts")).completionFor(name, root()),
 });
@@ -15,7 +13,6 @@ const shell = (name: string, example: string, root: () => Group): Action => ({
 export const completion = (root: () => Group): Group => ({
   name: "completion",
   summary: "Generate shell completion scripts",
-  flags: [],
   examples: [["completion bash > /etc/bash_completion.d/etcdctl", "Install bash completion for all users"]],
   commands: [
     shell("bash", "completion bash | source /dev/stdin", root),
@@ -27,9 +24,7 @@ export const completion = (root: () => Group): Group => ({
 export const version: Action = {
   name: "version",
   isOffline: true,
-  takes: "",
   summary: "Print the version",
-  flags: [],
   examples: [["version", "Print the program and API versions"]],
   load: async () => (await import("./version.ts")).handleVersion,
 };
@@ -39,7 +34,6 @@ export const help: Action = {
   name: "help",
   takes: "[COMMAND]",
   summary: "Show the help of a command",
-  flags: [],
   examples: [["help lease grant", "Show the help of lease grant"]],
   load: async () => {
     throw new Error("help must be handled by the entry point");
@@ -48,7 +42,6 @@ export const help: Action = {
 
 export const migrate: Action = {
   name: "migrate",
-  takes: "",
   summary: "Do nothing: the v2 and v3 APIs share one store, so no migration is needed",
   flags: [
     text("data-dir", "Path to the member's data directory"),

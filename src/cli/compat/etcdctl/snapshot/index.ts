@@ -5,14 +5,12 @@ import { restoreFlags } from "./restore-flags.ts";
 export const snapshot: Group = {
   name: "snapshot",
   summary: "Save, inspect and restore snapshots",
-  flags: [],
   examples: [["snapshot save backup.db", "Save a snapshot to backup.db"]],
   commands: [
     {
       name: "save",
       takes: "FILE",
       summary: "Save a point-in-time snapshot of the store to a file",
-      flags: [],
       examples: [["--endpoints 10.0.0.2:2379 snapshot save backup.db", "Save a snapshot from one server"]],
       load: async () => (await import("./save.ts")).handleSave,
     },
@@ -20,7 +18,6 @@ export const snapshot: Group = {
       name: "status",
       takes: "FILE",
       summary: "Show the hash, revision, key count and size of a snapshot file",
-      flags: [],
       examples: [["snapshot status backup.db -w table", "Print the status as a table"]],
       load: async () => (await import("./status.ts")).handleStatus,
     },

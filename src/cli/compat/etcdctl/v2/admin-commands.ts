@@ -4,14 +4,11 @@ import { type Action, type Group, text, yes } from "../command.ts";
 export const member: Group = {
   name: "member",
   summary: "Manage cluster membership",
-  flags: [],
   examples: [["member list", "List the members"]],
   commands: [
     {
       name: "list",
-      takes: "",
       summary: "List the members and show the leader",
-      flags: [],
       examples: [["member list", "List the members"]],
       load: async () => (await import("./member.ts")).handleList,
     },
@@ -19,7 +16,6 @@ export const member: Group = {
       name: "add",
       takes: "NAME PEER-URL",
       summary: "Add a member, and print the environment variables to start it with",
-      flags: [],
       examples: [["member add m4 http://10.0.0.4:2380", "Add m4; do this before starting it"]],
       load: async () => (await import("./member.ts")).handleAdd,
     },
@@ -27,7 +23,6 @@ export const member: Group = {
       name: "remove",
       takes: "ID",
       summary: "Permanently remove a member",
-      flags: [],
       examples: [["member remove 8e9e05c52164694d", "Remove a member by its hexadecimal ID"]],
       load: async () => (await import("./member.ts")).handleRemove,
     },
@@ -35,7 +30,6 @@ export const member: Group = {
       name: "update",
       takes: "ID PEER-URLS",
       summary: "Change a member's peer URLs",
-      flags: [],
       examples: [["member update 8e9e05c52164694d http://10.0.0.5:2380", "Set a new peer URL"]],
       load: async () => (await import("./member.ts")).handleUpdate,
     },
@@ -53,7 +47,6 @@ const roles = text("roles", "Comma-separated role names");
 export const user: Group = {
   name: "user",
   summary: "Manage users and their roles",
-  flags: [],
   examples: [["user grant ann --roles writers", "Grant the role writers to ann"]],
   commands: [
     action("list", "List all users", async () => (await import("./user.ts")).handleList),
@@ -84,7 +77,6 @@ const permission = [
 export const role: Group = {
   name: "role",
   summary: "Manage roles and their permissions",
-  flags: [],
   examples: [["role grant writers --path '/jobs/*' --readwrite", "Grant read and write access to a prefix"]],
   commands: [
     action("list", "List all roles", async () => (await import("./role.ts")).handleList),
@@ -109,7 +101,6 @@ export const role: Group = {
 export const auth: Group = {
   name: "auth",
   summary: "Enable or disable authentication",
-  flags: [],
   examples: [["auth enable", "Enable authentication; first create the user root"]],
   commands: [
     action("enable", "Enable authentication", async () => (await import("./auth.ts")).handleEnable),

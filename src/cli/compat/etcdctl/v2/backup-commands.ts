@@ -3,7 +3,6 @@ import { type Action, text, yes } from "../command.ts";
 
 export const backup: Action = {
   name: "backup",
-  takes: "",
   summary: "Back up a running member's v2 and v3 keys, users and roles to a new data directory",
   flags: [
     text("data-dir", "Path to the member's data directory; it must belong to the cluster at --endpoints"),
@@ -23,7 +22,6 @@ export const backup: Action = {
 
 export const importCommand: Action = {
   name: "import",
-  takes: "",
   summary: "Not supported; use etcdctl 2.3 to import etcd 0.4 snapshots",
   flags: [text("snap", "Path to an etcd 0.4 snapshot")],
   examples: [],

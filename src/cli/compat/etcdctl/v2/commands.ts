@@ -106,7 +106,6 @@ const directories: readonly Action[] = [
     name: "rmdir",
     takes: "KEY",
     summary: "Remove an empty directory or a key",
-    flags: [],
     examples: [["rmdir /jobs", "Remove the directory /jobs"]],
     load: async () => (await import("./rm.ts")).handleRmdir,
   },
@@ -138,7 +137,6 @@ const watching: readonly Action[] = [
 
 const clusterHealth: Action = {
   name: "cluster-health",
-  takes: "",
   summary: "Check the health of each member",
   flags: [short("f", yes("forever", "Repeat the check every 10 seconds until interrupted"))],
   examples: [["cluster-health", "Check the cluster; exits with 5 unless all members are healthy"]],
@@ -149,7 +147,6 @@ export const v2Root: Group = {
   name: "etcdctl",
   summary:
     "Read and write keys with etcd's v2 command line (ETCDCTL_API=2). Unset ETCDCTL_API for the v3 commands, which use the same keys.",
-  flags: [],
   examples: [
     ["set /message Hello", "Write a key"],
     [

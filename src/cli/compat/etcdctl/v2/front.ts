@@ -4,7 +4,7 @@
  */
 import { serverVersion } from "../../../../api/ops/version.ts";
 import type { Terminal } from "../../../terminal.ts";
-import type { Command } from "../command.ts";
+import { type Command, flagsOf } from "../command.ts";
 import { CtlError, Told } from "../exit.ts";
 import { type Flag, FlagError, helpFlag, isYes, type Parsed } from "../flags.ts";
 import { Given } from "../given.ts";
@@ -52,7 +52,7 @@ async function runCommand(
   const { path, rest, wantsHelp } = found;
   const command = path.at(-1)!;
   if (wantsHelp || "commands" in command) return showHelp(path, terminal);
-  const flags = [...command.flags, helpFlag];
+  const flags = [...flagsOf([command]), helpFlag];
   let parsed: Parsed;
   try {
     parsed = parseV2Flags(rest, flags);

@@ -30,11 +30,11 @@ test("every command has help with its flags, and examples that can be read", asy
     const { code, out } = await call([...path, "--help"], {}, { front: etcdctlFront });
     t.equal(code, 0, path.join(" "));
     t.match(out, command.summary);
-    for (const { name } of command.flags) t.match(out, `--${name}`);
+    for (const { name } of command.flags ?? []) t.match(out, `--${name}`);
     for (const [line] of command.examples) {
       const words = wordsOf(line.replace(/ [<>|] .*/, ""));
       const found = findCommand(rootCommand, words, globalFlags);
-      const flags = [...globalFlags, ...found.path.flatMap((each) => each.flags)];
+      const flags = [...globalFlags, ...found.path.flatMap((each) => each.flags ?? [])];
       t.doesNotThrow(() => parseFlags(found.rest, flags), line);
     }
   }

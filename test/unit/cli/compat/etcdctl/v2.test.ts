@@ -46,7 +46,7 @@ test("every command has help with its flags, and examples that name a command", 
     const { code, out } = await v2(`${name} --help`);
     t.equal(code, 0, name);
     t.match(out, command.summary);
-    for (const flag of command.flags) t.match(out, `--${flag.name}`);
+    for (const flag of command.flags ?? []) t.match(out, `--${flag.name}`);
     for (const [line] of command.examples)
       t.ok(
         all.some(([each]) => line.startsWith(each)),
