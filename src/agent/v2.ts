@@ -1,6 +1,6 @@
 /** The v2 API of this agent: over its own member, or passed on to who has one (etcd.md 14). */
 import type { FastifyInstance } from "fastify";
-import { everyMethod } from "../api/ops/go-text.ts";
+import { rawRoute } from "../api/ops/go-text.ts";
 import { Keys } from "../api/v2/keys.ts";
 import { KeysStatistics } from "../api/v2/keys-statistics.ts";
 import { v2Plugin } from "../api/v2/plugin.ts";
@@ -71,20 +71,13 @@ export function relayV2(
 ): HttpRelay {
   // So that the server does not take every client for the one that this agent's certificate names.
   const relay = new HttpRelay({ ...options, headers: { [relayedHeader]: "true" } }, modules);
-  http.route({
-    method: everyMethod,
-    url: "/v2/*",
-    exposeHeadRoute: false,
-    // In a hook: fastify would read the body first.
-    onRequest: async (request, reply) => {
-      if (await modules.uncertified?.isRejected()) {
-        await reply.code(403).send({ message: certificateRequired });
-        return;
-      }
-      reply.hijack();
-      relay.relay(request.raw, reply.raw);
-    },
-    handler: () => {},
+  rawRoute(http, "/v2/*", async (request, reply) => {
+    if (await modules.uncertified?.isRejected()) {
+      await reply.code(403).send({ message: certificateRequired });
+      return;
+    }
+    reply.hijack();
+    relay.relay(request.raw, reply.raw);
   });
   return relay;
 }

@@ -9,7 +9,7 @@ import type { Clock } from "../../base/ports.ts";
 import { ownOpenFilesMax } from "../../host/open-files.ts";
 import { healthChecks, type Probe, runChecks } from "./checks.ts";
 import { debugVars, type RaftStatus } from "./debug-vars.ts";
-import { everyMethod, goError, onlyGet, plainText, queryValues } from "./go-text.ts";
+import { anyMethodRoute, getRoute, goError, plainText, queryValues } from "./go-text.ts";
 import { type HealthSources, healthReason } from "./health.ts";
 import type { HealthObserver } from "./health-metrics.ts";
 import type { MetricRegistry } from "./metric-registry.ts";
@@ -106,20 +106,15 @@ export function metricsRoute(
   complete: (own: string) => Promise<string> = async (own) => own,
 ): void {
   // etcd answers any method here.
-  app.route({
-    method: everyMethod,
-    url,
-    exposeHeadRoute: false,
-    handler: async (request, reply) => {
-      const text = await complete(await modules.registry.renderInSlices(modules.clock)).catch(
-        (error: Error) => error,
-      );
-      if (text instanceof Error) return goError(reply, 500, text.message);
-      reply.type("text/plain; version=0.0.4; charset=utf-8");
-      if (!/\bgzip\b/.test(String(request.headers["accept-encoding"] ?? ""))) return reply.send(text);
-      // In a thread of the pool; the text is long, and says much the same in every line.
-      return reply.header("content-encoding", "gzip").send(await compressed(text));
-    },
+  anyMethodRoute(app, url, async (request, reply) => {
+    const text = await complete(await modules.registry.renderInSlices(modules.clock)).catch(
+      (error: Error) => error,
+    );
+    if (text instanceof Error) return goError(reply, 500, text.message);
+    reply.type("text/plain; version=0.0.4; charset=utf-8");
+    if (!/\bgzip\b/.test(String(request.headers["accept-encoding"] ?? ""))) return reply.send(text);
+    // In a thread of the pool; the text is long, and says much the same in every line.
+    return reply.header("content-encoding", "gzip").send(await compressed(text));
   });
 }
 
@@ -138,10 +133,6 @@ function probeRoute(
     reply.header("x-content-type-options", "nosniff").type(plainText);
     return reply.send(verbose ? `${result.report}ok\n` : "ok\n");
   });
-}
-
-function getRoute(app: FastifyInstance, url: string, handler: RouteHandlerMethod): void {
-  app.route({ method: everyMethod, url, exposeHeadRoute: false, onRequest: onlyGet, handler });
 }
 
 function notFound(app: FastifyInstance): void {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { relayedHeader } from "../../store/kv.ts";
-import { everyMethod, goError } from "../ops/go-text.ts";
+import { goError, rawRoute } from "../ops/go-text.ts";
 import { readBody } from "./body.ts";
 import { isForm, percentDecoded } from "./form.ts";
 import type { Credentials, Keys } from "./keys.ts";
@@ -49,25 +49,18 @@ export function keysRoutes(
     modules.keys.serve(asked, credentialsOf(request, modules), answer);
   };
   for (const url of [prefix, `${prefix}/*`]) {
-    app.route({
-      method: everyMethod,
-      url,
-      exposeHeadRoute: false,
-      // In a hook: fastify would read the body first, and refuse those that it does not know.
-      onRequest: (request, reply) => {
-        if (!methods.includes(request.method)) {
-          goError(reply.header("allow", methods.join(",")), 405, "Method Not Allowed");
-          return;
-        }
-        const clean = cleaned(originForm(request.raw));
-        if (clean !== null) {
-          redirect(reply, clean);
-          return;
-        }
-        reply.hijack();
-        void serve(request.raw, reply.raw);
-      },
-      handler: () => {},
+    rawRoute(app, url, (request, reply) => {
+      if (!methods.includes(request.method)) {
+        goError(reply.header("allow", methods.join(",")), 405, "Method Not Allowed");
+        return;
+      }
+      const clean = cleaned(originForm(request.raw));
+      if (clean !== null) {
+        redirect(reply, clean);
+        return;
+      }
+      reply.hijack();
+      void serve(request.raw, reply.raw);
     });
   }
 }

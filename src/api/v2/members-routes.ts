@@ -6,7 +6,7 @@ import { parseLimitedJson } from "../../base/json.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { KvError } from "../../store/errors.ts";
 import type { Caller, KvClient, Member } from "../../store/kv.ts";
-import { everyMethod, goError, plainText } from "../ops/go-text.ts";
+import { anyMethodRoute, goError, plainText } from "../ops/go-text.ts";
 import { type HttpProblem, problemOf, sendJson, sendProblem } from "./json-answer.ts";
 
 export interface MembersRoutesModules {
@@ -28,28 +28,18 @@ export function membersRoutes(app: FastifyInstance, modules: MembersRoutesModule
     const caller = await modules.callerOf(request);
     return (await modules.kv.memberList({}, { caller })).members;
   };
-  app.route({
-    method: everyMethod,
-    url: "/v2/machines",
-    exposeHeadRoute: false,
-    handler: async (request, reply) => {
-      if (request.method !== "GET" && request.method !== "HEAD")
-        return goError(reply.header("allow", "GET,HEAD"), 405, "Method Not Allowed");
-      try {
-        const urls = (await members(request)).flatMap(({ clientURLs }) => clientURLs);
-        return reply.type(plainText).send(urls.sort().join(", "));
-      } catch (error) {
-        return sendProblem(reply, problemOf(error));
-      }
-    },
+  anyMethodRoute(app, "/v2/machines", async (request, reply) => {
+    if (request.method !== "GET" && request.method !== "HEAD")
+      return goError(reply.header("allow", "GET,HEAD"), 405, "Method Not Allowed");
+    try {
+      const urls = (await members(request)).flatMap(({ clientURLs }) => clientURLs);
+      return reply.type(plainText).send(urls.sort().join(", "));
+    } catch (error) {
+      return sendProblem(reply, problemOf(error));
+    }
   });
   for (const url of ["/v2/members", "/v2/members/*"]) {
-    app.route({
-      method: everyMethod,
-      url,
-      exposeHeadRoute: false,
-      handler: (request, reply) => serve(request, reply, modules, members),
-    });
+    anyMethodRoute(app, url, (request, reply) => serve(request, reply, modules, members));
   }
 }
 

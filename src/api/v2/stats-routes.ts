@@ -1,6 +1,6 @@
 /** /v2/stats (etcd.md 14.7), which tells about this server and is open as /metrics is. */
 import type { FastifyInstance } from "fastify";
-import { everyMethod, onlyGet } from "../ops/go-text.ts";
+import { getRoute } from "../ops/go-text.ts";
 import { goJson } from "./go-json.ts";
 
 /** A follower as the leader sees it; milliseconds. */
@@ -31,18 +31,12 @@ export interface StatsFacts {
 
 export function statsRoutes(app: FastifyInstance, facts: StatsFacts): void {
   const route = (name: string, answer: () => { readonly status?: number; readonly value: object }): void => {
-    app.route({
-      method: everyMethod,
-      url: `/v2/stats/${name}`,
-      exposeHeadRoute: false,
-      onRequest: onlyGet,
-      handler: (_request, reply) => {
-        const { status = 200, value } = answer();
-        return reply
-          .code(status)
-          .header("content-type", "application/json")
-          .send(Buffer.from(goJson(value)));
-      },
+    getRoute(app, `/v2/stats/${name}`, (_request, reply) => {
+      const { status = 200, value } = answer();
+      return reply
+        .code(status)
+        .header("content-type", "application/json")
+        .send(Buffer.from(goJson(value)));
     });
   };
   route("store", () => ({ value: facts.store() }));

@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { AdminClient } from "../../../store/admin.ts";
 import { KvError } from "../../../store/errors.ts";
 import type { Caller } from "../../../store/kv.ts";
-import { everyMethod, goError } from "../../ops/go-text.ts";
+import { anyMethodRoute, goError } from "../../ops/go-text.ts";
 import { type HttpProblem, ProblemError, problemOf, sendJson, sendProblem } from "../json-answer.ts";
 import { AccountCalls, rootName } from "./account-calls.ts";
 import { readRoleBody, readUserBody } from "./bodies.ts";
@@ -76,12 +76,7 @@ const role: Handlers = {
 /** The plugin that this is registered in takes bodies as texts. */
 export function authRoutes(app: FastifyInstance, modules: AuthRoutesModules): void {
   const route = (url: string, handlers: Handlers): void => {
-    app.route({
-      method: everyMethod,
-      url,
-      exposeHeadRoute: false,
-      handler: (request, reply) => serve(request, reply, handlers, modules),
-    });
+    anyMethodRoute(app, url, (request, reply) => serve(request, reply, handlers, modules));
   };
   route("/v2/auth/enable", enable);
   for (const url of ["/v2/auth/users", "/v2/auth/users/"]) route(url, users);
