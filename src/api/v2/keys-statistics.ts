@@ -14,18 +14,12 @@ const names = {
 } as const satisfies Record<"get" | V2Change["operation"], string>;
 
 export class KeysStatistics {
-  readonly #counts: Record<(typeof names)[keyof typeof names], { succeeded: number; failed: number }> = {
-    gets: { succeeded: 0, failed: 0 },
-    sets: { succeeded: 0, failed: 0 },
-    delete: { succeeded: 0, failed: 0 },
-    update: { succeeded: 0, failed: 0 },
-    create: { succeeded: 0, failed: 0 },
-    compareAndSwap: { succeeded: 0, failed: 0 },
-    compareAndDelete: { succeeded: 0, failed: 0 },
-  };
+  readonly #counts = Object.fromEntries(
+    Object.values(names).map((name) => [name, { succeeded: 0, failed: 0 }]),
+  );
 
   count(operation: keyof typeof names, ok: boolean): void {
-    const counts = this.#counts[names[operation]];
+    const counts = this.#counts[names[operation]]!;
     if (ok) counts.succeeded++;
     else counts.failed++;
   }

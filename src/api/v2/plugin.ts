@@ -5,12 +5,12 @@ import { type AuthRoutesModules, authRoutes } from "./auth/routes.ts";
 import type { Callers } from "./keys.ts";
 import { credentialsOf, type KeysRoutesModules, keysRoutes } from "./keys-routes.ts";
 import { type MembersRoutesModules, membersRoutes } from "./members-routes.ts";
-import { type StatsFacts, statsRoutes } from "./stats-routes.ts";
+import { type Stats, statsRoutes } from "./stats-routes.ts";
 
 export type V2PluginModules = KeysRoutesModules &
   Omit<AuthRoutesModules & MembersRoutesModules, "callerOf"> & {
     readonly callers: Callers;
-    readonly stats: StatsFacts;
+    readonly stats: Stats;
   };
 
 /** What a client may send to make a member, a user or a role. */

@@ -1,7 +1,7 @@
 /** What /v2/stats shows of a server (etcd.md 14.7). */
 import type { Keys } from "../../api/v2/keys.ts";
 import type { KeysStatistics } from "../../api/v2/keys-statistics.ts";
-import type { StatsFacts } from "../../api/v2/stats-routes.ts";
+import type { Stats } from "../../api/v2/stats-routes.ts";
 import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Server } from "../server-types.ts";
@@ -14,7 +14,7 @@ export function statsOf(
     readonly statistics: KeysStatistics;
     readonly clock: Clock;
   },
-): StatsFacts {
+): Stats {
   const { server, keys, statistics, clock } = modules;
   const { shell, appends } = server;
   const startedMs = clock.wallMs();
@@ -22,14 +22,22 @@ export function statsOf(
   shell.onLeaderChange(() => {
     leaderSinceMs = clock.wallMs();
   });
+  const id = hex(server.identity.memberId);
   return {
-    self: { name, id: hex(server.identity.memberId) },
-    leader: () => ({ id: shell.leader === null ? "" : hex(shell.leader), sinceMs: leaderSinceMs }),
-    isLeader: () => shell.role === "leader",
-    startedMs,
-    nowMs: () => clock.wallMs(),
-    appends: () => appends,
-    followers: () => appends.followers().map(({ peer, ...follower }) => ({ ...follower, id: hex(peer) })),
+    self: () => ({
+      name,
+      id,
+      state: shell.role === "leader" ? "StateLeader" : "StateFollower",
+      startTime: new Date(startedMs).toISOString(),
+      leaderInfo: {
+        leader: shell.leader === null ? "" : hex(shell.leader),
+        uptime: `${(clock.wallMs() - leaderSinceMs) / 1000}s`,
+        startTime: new Date(leaderSinceMs).toISOString(),
+      },
+      recvAppendRequestCnt: appends.received,
+      sendAppendRequestCnt: appends.sent,
+    }),
+    leader: () => (shell.role === "leader" ? { leader: id, followers: appends.followers() } : null),
     store: () => ({
       ...statistics.all(),
       expireCount: server.leasesExpired(),

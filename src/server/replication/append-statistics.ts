@@ -1,12 +1,6 @@
 /** What /v2/stats tells of a member's appends (etcd.md 14.7): how many there were, and how long each follower takes for one. */
-import type { FollowerFacts } from "../../api/v2/stats-routes.ts";
-import type { MemberId } from "../../base/ids.ts";
+import { hex, type MemberId } from "../../base/ids.ts";
 import type { Message } from "../../raft/message.ts";
-
-/** Milliseconds, over all appends of which one was under way at a time. */
-export interface FollowerStatistics extends Omit<FollowerFacts, "id"> {
-  readonly peer: MemberId;
-}
 
 class Follower {
   sentAt: number | null = null;
@@ -26,6 +20,18 @@ class Follower {
     this.squares += ms * ms;
     this.minimum = Math.min(this.minimum, ms);
     this.maximum = Math.max(this.maximum, ms);
+  }
+
+  /** With etcd's field names. Latency is in milliseconds, over all appends of which one was under way at a time. */
+  view(): object {
+    const { count, current, maximum } = this;
+    const average = count === 0 ? 0 : this.sum / count;
+    const variance = count === 0 ? 0 : Math.max(0, this.squares / count - average ** 2);
+    const minimum = count === 0 ? 0 : this.minimum;
+    return {
+      latency: { current, average, standardDeviation: Math.sqrt(variance), minimum, maximum },
+      counts: { fail: this.failures, success: this.successes },
+    };
   }
 }
 
@@ -57,21 +63,9 @@ export class AppendStatistics {
     else follower.failures++;
   }
 
-  followers(): FollowerStatistics[] {
-    return [...this.#followers].map(
-      ([peer, { successes, failures, count, current, sum, squares, minimum, maximum }]) => {
-        const average = count === 0 ? 0 : sum / count;
-        const variance = count === 0 ? 0 : Math.max(0, squares / count - average ** 2);
-        return {
-          ...{ peer, successes, failures, currentMs: current, averageMs: average },
-          ...{
-            standardDeviationMs: Math.sqrt(variance),
-            minimumMs: count === 0 ? 0 : minimum,
-            maximumMs: maximum,
-          },
-        };
-      },
-    );
+  /** By member ID in hexadecimal. */
+  followers(): Record<string, object> {
+    return Object.fromEntries([...this.#followers].map(([peer, follower]) => [hex(peer), follower.view()]));
   }
 
   #follower(peer: MemberId): Follower {
