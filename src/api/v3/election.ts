@@ -13,7 +13,7 @@ import {
   ResignResponse,
 } from "../../store/wire/concurrency-messages.ts";
 import type { ResponseHeader } from "../../store/wire/messages.ts";
-import type { StreamMethod, UnaryMethod } from "../transport/grpc-method.ts";
+import type { GrpcMethod } from "../transport/grpc-method.ts";
 import { enter, giveUp, leaseOf, leave, onBehalf, stillThere, untilFirst } from "./concurrency/line.ts";
 import { leaderOf, observe } from "./concurrency/observe.ts";
 import { plainly } from "./concurrency/plainly.ts";
@@ -21,54 +21,44 @@ import type { Gate } from "./gate.ts";
 import { answerWithStream } from "./stream.ts";
 import { unary } from "./unary.ts";
 
-/** Waits until nobody is in front. Again with the same lease: holds, and says the new value. */
-export function electionCampaign(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(
-    CampaignRequest,
-    CampaignResponse,
-    gate,
-    (request, options) => plainly(campaign(kv, request, options)),
-    { writes: true },
-  );
-}
-
-export function electionProclaim(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(
-    ProclaimRequest,
-    ProclaimResponse,
-    gate,
-    async ({ leader, value }, options) => {
-      if (!leader) throw new KvError("election.leader-missing");
-      return { header: await plainly(proclaim(kv, leader, value, options)) };
-    },
-    { writes: true },
-  );
-}
-
-export function electionLeader(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(LeaderRequest, LeaderResponse, gate, ({ name }, options) =>
-    plainly(leaderOf(kv, name, options)),
-  );
-}
-
-export function electionObserve(kv: KvClient, gate: Gate): StreamMethod {
-  return answerWithStream(LeaderRequest, LeaderResponse, gate, ({ name }, options) =>
-    observe(kv, name, options),
-  );
-}
-
-/** Who does not lead any more has resigned already. */
-export function electionResign(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(
-    ResignRequest,
-    ResignResponse,
-    gate,
-    async ({ leader }, options) => {
-      if (!leader) throw new KvError("election.leader-missing");
-      return { header: await plainly(leave(kv, { key: leader.key, revision: leader.rev }, options)) };
-    },
-    { writes: true },
-  );
+export function electionMethods(kv: KvClient, gate: Gate): Record<string, GrpcMethod> {
+  return {
+    // Waits until nobody is in front. Again with the same lease: holds, and says the new value.
+    Campaign: unary(
+      CampaignRequest,
+      CampaignResponse,
+      gate,
+      (request, options) => plainly(campaign(kv, request, options)),
+      { writes: true },
+    ),
+    Proclaim: unary(
+      ProclaimRequest,
+      ProclaimResponse,
+      gate,
+      async ({ leader, value }, options) => {
+        if (!leader) throw new KvError("election.leader-missing");
+        return { header: await plainly(proclaim(kv, leader, value, options)) };
+      },
+      { writes: true },
+    ),
+    Leader: unary(LeaderRequest, LeaderResponse, gate, ({ name }, options) =>
+      plainly(leaderOf(kv, name, options)),
+    ),
+    Observe: answerWithStream(LeaderRequest, LeaderResponse, gate, ({ name }, options) =>
+      observe(kv, name, options),
+    ),
+    // Who does not lead any more has resigned already.
+    Resign: unary(
+      ResignRequest,
+      ResignResponse,
+      gate,
+      async ({ leader }, options) => {
+        if (!leader) throw new KvError("election.leader-missing");
+        return { header: await plainly(leave(kv, { key: leader.key, revision: leader.rev }, options)) };
+      },
+      { writes: true },
+    ),
+  };
 }
 
 async function campaign(

@@ -6,7 +6,7 @@ import {
   UnlockRequest,
   UnlockResponse,
 } from "../../store/wire/concurrency-messages.ts";
-import type { UnaryMethod } from "../transport/grpc-method.ts";
+import type { GrpcMethod } from "../transport/grpc-method.ts";
 import { enter, leaseOf, onBehalf, untilFirst } from "./concurrency/line.ts";
 import { plainly } from "./concurrency/plainly.ts";
 import type { Gate } from "./gate.ts";
@@ -14,29 +14,28 @@ import { unary } from "./unary.ts";
 
 const noValue = new Uint8Array(0);
 
-/** Waits for as long as the client does; a lock that its lease holds already is answered at once. */
-export function lock(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(
-    LockRequest,
-    LockResponse,
-    gate,
-    (request, options) => plainly(acquire(kv, request, options)),
-    { writes: true },
-  );
-}
-
-/** Deletes the key that Lock gave; one that is gone already is no error. */
-export function unlock(kv: KvClient, gate: Gate): UnaryMethod {
-  return unary(
-    UnlockRequest,
-    UnlockResponse,
-    gate,
-    async ({ key }, options) => {
-      const { header } = await plainly(kv.deleteRange({ key }, onBehalf(options)));
-      return { header };
-    },
-    { writes: true },
-  );
+export function lockMethods(kv: KvClient, gate: Gate): Record<string, GrpcMethod> {
+  return {
+    // Waits for as long as the client does; a lock that its lease holds already is answered at once.
+    Lock: unary(
+      LockRequest,
+      LockResponse,
+      gate,
+      (request, options) => plainly(acquire(kv, request, options)),
+      { writes: true },
+    ),
+    // Deletes the key that Lock gave; one that is gone already is no error.
+    Unlock: unary(
+      UnlockRequest,
+      UnlockResponse,
+      gate,
+      async ({ key }, options) => {
+        const { header } = await plainly(kv.deleteRange({ key }, onBehalf(options)));
+        return { header };
+      },
+      { writes: true },
+    ),
+  };
 }
 
 async function acquire(kv: KvClient, request: LockRequest, options: CallOptions): Promise<LockResponse> {

@@ -1,8 +1,9 @@
 /** Duplicate fields are decoded as protobuf specifies, and never leave the API layer. */
 
 import { test } from "tap";
+import type { UnaryMethod } from "../../../src/api/transport/grpc-method.ts";
 import { gateElsewhere } from "../../../src/api/v3/gate.ts";
-import { kvTxn } from "../../../src/api/v3/kv.ts";
+import { kvMethods } from "../../../src/api/v3/kv.ts";
 import { AssertionFailure } from "../../../src/base/assert.ts";
 import { ProclaimRequest } from "../../../src/store/wire/concurrency-messages.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
@@ -68,7 +69,11 @@ test("the bytes for the log or the next server have one meaning", async (t) => {
         return {};
       },
     };
-    await callUnary(kvTxn(kv, gateElsewhere), { message, path: "", metadata: new Map() });
+    await callUnary(kvMethods(kv, gateElsewhere).Txn as UnaryMethod, {
+      message,
+      path: "",
+      metadata: new Map(),
+    });
     return bytes;
   };
   t.same(await passedOn(hiddenPut("a", "b")), success(txn(success(put("x")))));
