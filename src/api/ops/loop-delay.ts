@@ -5,7 +5,7 @@
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
-import { alignedTick } from "../../base/repeat.ts";
+import { alignedTick, repeat } from "../../base/repeat.ts";
 import type { MetricRegistry } from "./metric-registry.ts";
 
 /** The time between two samples while the event loop is busy, and while it is idle and the agent should sleep. */
@@ -25,15 +25,17 @@ export type DelayHistogram = Pick<RecordableHistogram, "count" | "max" | "percen
 /** Delays by the minute. */
 export class LoopDelay {
   readonly #histogram: DelayHistogram;
-  readonly #clock: Clock;
   #window: readonly number[] | null = null;
   #longest = 0;
-  #turn: Timer;
+  readonly close: () => void;
 
   constructor(modules: { readonly histogram: DelayHistogram; readonly clock: Clock }) {
     this.#histogram = modules.histogram;
-    this.#clock = modules.clock;
-    this.#turn = this.#next();
+    this.close = repeat(modules.clock, windowMs, () => {
+      this.longest();
+      this.#window = this.#read();
+      this.#histogram.reset();
+    });
   }
 
   /** Delay in seconds of each of `percents`, in the last whole minute. */
@@ -47,22 +49,9 @@ export class LoopDelay {
     return this.#longest;
   }
 
-  close(): void {
-    this.#turn.cancel();
-  }
-
   #read(): number[] {
     const { count } = this.#histogram;
     return percents.map((percent) => (count === 0 ? 0 : seconds(this.#histogram.percentile(percent))));
-  }
-
-  #next(): Timer {
-    return this.#clock.at(Instant(this.#clock.now() + windowMs), () => {
-      this.longest();
-      this.#window = this.#read();
-      this.#histogram.reset();
-      this.#turn = this.#next();
-    });
   }
 }
 
