@@ -13,7 +13,7 @@ import { gateElsewhere } from "../api/v3/gate.ts";
 import { clusterMemberList } from "../api/v3/member.ts";
 import { v3Methods } from "../api/v3/methods.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import { Scope } from "../base/scope.ts";
+import { openInScope, type Scope } from "../base/scope.ts";
 import { NamespacedKv } from "../client/proxy/namespaced-kv.ts";
 import { ProxyList } from "../client/proxy/proxy-list.ts";
 import { serverMetrics } from "../client/proxy/server-metrics.ts";
@@ -50,13 +50,7 @@ export async function openProxy(
   modules: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<OpenProxy> {
   assertTlsUsable(config.agent);
-  const scope = new Scope();
-  try {
-    return await open(config, modules, scope);
-  } catch (error) {
-    await scope.close();
-    throw error;
-  }
+  return openInScope((scope) => open(config, modules, scope));
 }
 
 async function open(

@@ -9,7 +9,7 @@ import { ClientListener, type ListenAddress } from "../api/listener.ts";
 import { serveRoutes, unknownRoutes } from "../api/serve-routes.ts";
 import { AgentError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import { Scope } from "../base/scope.ts";
+import { openInScope, type Scope } from "../base/scope.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { type Login, SignedInKv } from "../client/signed-in-kv.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -50,13 +50,7 @@ const connectionsMax = 100;
 export function networkAlone(options: AloneOptions): StartAgent {
   return async (config, modules) => {
     if (options.health) await assertListenable(options.health.flag ?? "", options.health);
-    const scope = new Scope();
-    try {
-      return await open(options, config, modules, scope);
-    } catch (error) {
-      await scope.close();
-      throw error;
-    }
+    return openInScope((scope) => open(options, config, modules, scope));
   };
 }
 

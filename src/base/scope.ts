@@ -42,3 +42,14 @@ export class Scope implements AsyncDisposable {
     if (failures.length > 1) throw new AggregateError(failures, "multiple resources failed to close");
   }
 }
+
+/** Runs `open` with a new scope, and closes that scope if `open` fails. */
+export async function openInScope<Opened>(open: (scope: Scope) => Promise<Opened>): Promise<Opened> {
+  const scope = new Scope();
+  try {
+    return await open(scope);
+  } catch (error) {
+    await scope.close();
+    throw error;
+  }
+}

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { closeSync } from "node:fs";
 import { createServer, isIPv6, type Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
-import { Scope } from "../../../base/scope.ts";
+import { openInScope, type Scope } from "../../../base/scope.ts";
 import { onReadable } from "../../../host/libc.ts";
 import { addressText } from "../../../network/core/address.ts";
 import type { Responder } from "./responder.ts";
@@ -31,17 +31,13 @@ const slotBytes = 1280;
 const knownClientsMax = 4096;
 
 /** Rejects with the errno's name as `code`. */
-export async function listen(options: ListenerOptions, responder: Responder): Promise<Listener> {
-  const scope = new Scope();
-  try {
+export function listen(options: ListenerOptions, responder: Responder): Promise<Listener> {
+  return openInScope(async (scope) => {
     // TCP first: the UDP sockets share their port, and would not notice another server that does the same.
     const port = await listenTcp(options, responder, scope);
     listenUdp({ ...options, port }, responder, scope);
     return { port, close: () => scope.close() };
-  } catch (error) {
-    await scope.close();
-    throw error;
-  }
+  });
 }
 
 function listenUdp({ address, port, isAllowed }: ListenerOptions, responder: Responder, scope: Scope): void {
