@@ -47,6 +47,11 @@ export function jsonOrNull(text: string | null | undefined): ReturnType<typeof J
   }
 }
 
+/** Null if the text is not JSON or exceeds the limits. */
+export function limitedJsonOrNull(text: string): ReturnType<typeof JSON.parse> {
+  return jsonExcess(text) ? null : jsonOrNull(text);
+}
+
 export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

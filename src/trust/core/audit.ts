@@ -3,7 +3,7 @@
 import { type Access, type ChangeNote, type Described, isReading } from "../../api/core/access.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { hex } from "../../base/ids.ts";
-import { parseLimitedJson } from "../../base/json.ts";
+import { limitedJsonOrNull } from "../../base/json.ts";
 import type { Init, RequestOp } from "../../store/kv.ts";
 import { hostNameOf } from "./identity.ts";
 import { reservedPrefixes } from "./roles.ts";
@@ -120,9 +120,5 @@ function textOf(value: unknown): string {
 }
 
 function parsed(body: unknown): unknown {
-  try {
-    return typeof body === "string" ? parseLimitedJson(body) : body;
-  } catch {
-    return null;
-  }
+  return typeof body === "string" ? limitedJsonOrNull(body) : body;
 }

@@ -1,8 +1,10 @@
 /** The files that make a data directory part of a secured cluster (docs/internals/format-trust.md). */
+
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
+import { jsonOrNull } from "../../base/json.ts";
 import type { Logger } from "../../base/ports.ts";
 import { replaceFile, UnsafePathError } from "../../host/replace-file.ts";
 import { type Dialing, dialing } from "../../host/tls/dialing.ts";
@@ -57,13 +59,7 @@ export class HostFiles {
   /** Null if the directory is not part of a secured cluster. Throws TrustError. */
   settings(): HostSettings | null {
     if (!existsSync(this.settingsPath)) return null;
-    let settings: Partial<HostSettings> | null;
-    try {
-      settings = JSON.parse(this.#read(this.settingsPath));
-    } catch (cause) {
-      if (cause instanceof TrustError) throw cause;
-      settings = null;
-    }
+    const settings: Partial<HostSettings> | null = jsonOrNull(this.#read(this.settingsPath));
     if (Number(settings?.format) > 1)
       throw new TrustError(
         "trust.invalid",

@@ -1,7 +1,7 @@
 /** HTTPS requests to a CA, with limits on their time and size, and its errors in words. */
 
 import type { IncomingHttpHeaders } from "node:http";
-import { parseLimitedJson } from "../../../base/json.ts";
+import { limitedJsonOrNull } from "../../../base/json.ts";
 import { printable } from "../../../base/printable.ts";
 import {
   type HttpClient,
@@ -72,11 +72,7 @@ export function asDocument(value: unknown): Document {
 
 /** Empty unless the body is a JSON object. */
 export function documentOf({ text }: AcmeResponse): Document {
-  try {
-    return asDocument(parseLimitedJson(text));
-  } catch {
-    return {};
-  }
+  return asDocument(limitedJsonOrNull(text));
 }
 
 export function urlOf(value: unknown, what: string): string {

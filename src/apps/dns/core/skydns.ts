@@ -1,6 +1,6 @@
 /** The keys under /skydns/, in SkyDNS's format: /skydns/local/skydns/db/1 holds a JSON record for 1.db.skydns.local. */
 
-import { parseLimitedJson } from "../../../base/json.ts";
+import { isObject, limitedJsonOrNull } from "../../../base/json.ts";
 import { skydnsPrefix } from "../../../network/core/skydns-prefix.ts";
 import {
   addressRecord,
@@ -219,13 +219,9 @@ function targetOf({ name, host, isAddress, targetStrip }: Entry): string {
 
 /** Like Go's JSON decoder, ignores the case of field names. */
 function fieldsOf(text: string): Record<string, unknown> | null {
-  try {
-    const value: unknown = parseLimitedJson(text);
-    if (typeof value !== "object" || value === null || Array.isArray(value)) return null;
-    return Object.fromEntries(Object.entries(value).map(([name, field]) => [name.toLowerCase(), field]));
-  } catch {
-    return null;
-  }
+  const value: unknown = limitedJsonOrNull(text);
+  if (!isObject(value)) return null;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name.toLowerCase(), field]));
 }
 
 function nameOf(value: unknown): string {

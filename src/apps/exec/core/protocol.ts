@@ -7,7 +7,7 @@
  * A text message is JSON. A binary message is data, after one byte that names its stream. As in SSH, data has a window, so both ends always
  * read the socket: a signal or a lost connection is noticed even while the command reads no input.
  */
-import { parseLimitedJson } from "../../../base/json.ts";
+import { limitedJsonOrNull } from "../../../base/json.ts";
 
 export const sessionProtocol = "argosy.session.v1";
 /** A browser cannot set headers, so the dashboard offers its token to `agent ui` as a second subprotocol with this prefix. */
@@ -139,12 +139,8 @@ export function decode(frame: string | Uint8Array): Message | null {
     const isValid = frame.length > 1 && frame.length <= 1 + sessionLimits.dataBytes && frame[0]! <= 2;
     return isValid ? { type: "data", stream: frame[0] as Stream, bytes: frame.subarray(1), frame } : null;
   }
-  try {
-    const message = parseLimitedJson(frame);
-    return checks.get(message?.type)?.(message) ? message : null;
-  } catch {
-    return null;
-  }
+  const message = limitedJsonOrNull(frame);
+  return checks.get(message?.type)?.(message) ? message : null;
 }
 
 export function isStart(message: Message): message is Start {

@@ -1,7 +1,7 @@
 /** Manifests and indexes of the OCI image specification, and Docker's equivalents. All of them are untrusted input. */
 
 import { utf8 } from "../../../base/bytes.ts";
-import { parseLimitedJson } from "../../../base/json.ts";
+import { limitedJsonOrNull } from "../../../base/json.ts";
 import { isDigest } from "../../spec/image.ts";
 import { ImageError } from "./errors.ts";
 
@@ -84,11 +84,7 @@ export function nestedIndex(): ImageError {
 }
 
 function jsonOf(bytes: Uint8Array): Json | null {
-  try {
-    return parseLimitedJson(utf8.decode(bytes));
-  } catch {
-    return null;
-  }
+  return limitedJsonOrNull(utf8.decode(bytes));
 }
 
 /** Throws `images.invalid`. */
