@@ -9,6 +9,7 @@ import { backoffMs } from "../../../base/backoff.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { Commands } from "../../../host/command/commands.ts";
@@ -81,7 +82,7 @@ export class Reconciler {
   readonly #reachability = new Reachability();
   readonly #prober: Prober;
   readonly #targets = new SharedRun(() => this.#applyTargets());
-  readonly #routes = new SharedRun(() => this.#inTurn(() => this.#applyRoutes()));
+  readonly #routes = new SharedRun(() => this.#processQueue.run(() => this.#applyRoutes()));
   readonly #counting = new SharedRun(() => this.#count());
   readonly #ending = new SharedRun(() => this.#endOldRequests());
   /** The backends with Primary= at the last `#endOldRequests`. Null if that failed. */
@@ -91,7 +92,8 @@ export class Reconciler {
   /** The state without its targets. */
   #fingerprint = "";
   #queue: Promise<unknown>;
-  #processQueue: Promise<void> = Promise.resolve();
+  /** A reload spans several calls of `#exclusive`, and its master must not be replaced in between. */
+  readonly #processQueue = new SerialQueue();
   #isAdopted = false;
   /** Null while a tick runs. */
   #timer: Timer | null = null;
@@ -131,7 +133,7 @@ export class Reconciler {
     this.#updater = new ImageUpdater({
       ...shared,
       haproxy: this.#haproxy,
-      exclusive: (work) => this.#inTurn(() => this.#exclusive(work)),
+      exclusive: (work) => this.#processQueue.run(() => this.#exclusive(work)),
     });
     this.#scheduleTick();
   }
@@ -201,13 +203,6 @@ export class Reconciler {
       return work();
     });
     this.#queue = result.catch(() => {});
-    return result;
-  }
-
-  /** A reload spans several calls of `#exclusive`, and its master must not be replaced in between. */
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const result = this.#processQueue.then(work);
-    this.#processQueue = result.catch(() => {});
     return result;
   }
 
