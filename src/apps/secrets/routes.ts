@@ -21,7 +21,7 @@ import { utf8 } from "../../base/bytes.ts";
 import { AgentError } from "../../base/errors.ts";
 import type { KvClient } from "../../store/kv.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
-import { serviceErrors } from "../services/api/errors.ts";
+import { serviceErrors, withoutBody } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
 import { conflict, ServiceError } from "../spec/errors.ts";
@@ -68,7 +68,10 @@ const value = where(text("czNjcmV0", `At most ${secretLimits.valueBytes} bytes`)
 export const secretRoutes = {
   tag: "Services",
   ...serviceErrors,
-  onError: (reply, error) => serviceErrors.onError(reply, withoutBody(error)),
+  onError(reply, error) {
+    const isTooLarge = (error as { statusCode?: number }).statusCode === 413;
+    return serviceErrors.onError(reply, isTooLarge ? secretTooLarge() : withoutBody(error, "a JSON object"));
+  },
   routes: [
     route("GET /argosy/v1/secrets", {
       summary: "List secrets, without their values",
@@ -216,13 +219,4 @@ function decoded(value: string): Uint8Array {
   const bytes = Buffer.from(value, "base64");
   if (bytes.toString("base64") === value) return bytes;
   throw new ServiceError("services.invalid", 'the request field "value" must be a string in base64');
-}
-
-/** A parser's message may quote the body. */
-function withoutBody(error: unknown): unknown {
-  const status = (error as { statusCode?: number }).statusCode ?? 500;
-  if (status === 413) return secretTooLarge();
-  return status < 500
-    ? new ServiceError("services.invalid", "the request body must be a JSON object")
-    : error;
 }

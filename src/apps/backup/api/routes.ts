@@ -13,7 +13,7 @@ import {
 import { flag, list, nullable, object, optional, text, time, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { operationId, waitOf, waitQuery } from "../../operations/api/schemas.ts";
-import { serviceErrors } from "../../services/api/errors.ts";
+import { serviceErrors, withoutBody } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
@@ -40,14 +40,8 @@ const at = optional(time);
 export const backupRoutes = {
   tag: "Volumes",
   ...serviceErrors,
-  // A parser's message may quote the credentials in the body.
   onError: (reply, error) =>
-    serviceErrors.onError(
-      reply,
-      ((error as { statusCode?: number }).statusCode ?? 500) < 500
-        ? new ServiceError("services.invalid", "the request body must be a JSON object of at most 64 KiB")
-        : error,
-    ),
+    serviceErrors.onError(reply, withoutBody(error, "a JSON object of at most 64 KiB")),
   confine: ({ leader }, grant) => ({
     leader: {
       call: (operation: string, ...args: unknown[]) => leader.call("confined", grant, operation, args),

@@ -2,11 +2,10 @@
 import { operators, readsUnits, viewers } from "../../../api/core/access.ts";
 import { choice, list, nullable, object, text, time, view } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
-import { serviceErrors } from "../../services/api/errors.ts";
+import { serviceErrors, withoutBody } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { type CertificateView, certificateSources, certificateStates } from "../core/views.ts";
 import type { CertificateOperations } from "../shell/operations.ts";
 
@@ -37,14 +36,8 @@ export const certificateSchema = view<CertificateView>("Certificate", {
 export const certificateRoutes = {
   tag: "Services",
   ...serviceErrors,
-  // A parser's message may quote the key in the body.
   onError: (reply, error) =>
-    serviceErrors.onError(
-      reply,
-      ((error as { statusCode?: number }).statusCode ?? 500) < 500
-        ? new ServiceError("services.invalid", "the request body must be a JSON object of at most 256 KiB")
-        : error,
-    ),
+    serviceErrors.onError(reply, withoutBody(error, "a JSON object of at most 256 KiB")),
   routes: [
     route("GET /argosy/v1/certificates", {
       summary: "List the certificates of the ingress",

@@ -25,9 +25,8 @@ import {
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
-import { serviceErrors } from "../../services/api/errors.ts";
+import { serviceErrors, withoutBody } from "../../services/api/errors.ts";
 import { closed, host, name as service } from "../../services/api/schemas.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { assertProject, hasProject, projectOfImage, projectOfRepository } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import { ImageError, statusOfImageError } from "../core/errors.ts";
@@ -55,14 +54,6 @@ export const imageErrors = {
   },
 };
 
-/** A JSON parser's message may quote the password. */
-function withoutBody(error: unknown): unknown {
-  const isParsers = ((error as { statusCode?: number }).statusCode ?? 500) < 500;
-  return isParsers
-    ? new ServiceError("services.invalid", "the request body must be a JSON object of at most 32 KiB")
-    : error;
-}
-
 /** A deployer sees the images that were pushed to its projects. */
 function listFor(grant: Grant | undefined, all: ImageList): ImageList {
   if (!grant) return all;
@@ -79,7 +70,8 @@ function listFor(grant: Grant | undefined, all: ImageList): ImageList {
 export const imageRoutes = {
   tag: "Images",
   ...imageErrors,
-  onError: (reply, error) => imageErrors.onError(reply, withoutBody(error)),
+  onError: (reply, error) =>
+    imageErrors.onError(reply, withoutBody(error, "a JSON object of at most 32 KiB")),
   routes: [
     route("GET /argosy/v1/images", {
       summary: "List the images of kept versions, and the pushed images",

@@ -13,3 +13,9 @@ export const serviceErrors = {
   },
   invalid: (message: string): Error => new ServiceError("services.invalid", message),
 };
+
+/** Replaces an error of the body parser, whose message may quote a secret in the body. */
+export function withoutBody(error: unknown, expected: string): unknown {
+  if (((error as { statusCode?: number }).statusCode ?? 500) >= 500) return error;
+  return new ServiceError("services.invalid", `the request body must be ${expected}`);
+}
