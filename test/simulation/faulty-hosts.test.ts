@@ -143,6 +143,34 @@ test("a replica that has filled its disk gets no spare, and the problem names it
   t.same([world.hostsOf("worker"), world.serving("web").includes(host)], [host, false]);
 });
 
+const publish = [{ hostPort: 80, port: 80, protocol: "tcp", localOnly: false }];
+const on = (value) => [{ section: "X-Fleet", name: "MachineID", value }];
+
+test("a project that a broken link has taken down keeps nothing on that host", async (t) => {
+  const world = await healthWorld(t, {
+    services: [
+      spec("front", "good", { publish, unit: on("h1") }),
+      spec("mailer", "good", { unit: on("h3") }),
+    ],
+  });
+  world.links.set("h3", "blocked");
+  await world.run(namedMs + 5000);
+  t.same([world.cutOff(), world.serving("web").includes("h3")], ["h3", false]);
+});
+
+test("a broken link does not send traffic back to a full disk on that host", async (t) => {
+  const world = await healthWorld(t, {
+    services: [spec("archive", "good", { replicas: 3 }), spec("blog", "good", { publish, unit: on("h3") })],
+  });
+  world.sideDisks.set("h3", ["archive"]);
+  world.badDisks.set("h3", "full");
+  await world.run(namedMs);
+  world.links.set("h3", "blocked");
+  await world.run(namedMs + 10_000);
+  t.match(world.message("h3"), "over the overlay");
+  t.same([world.serving("archive").includes("h3"), world.serving("web").includes("h3")], [false, true]);
+});
+
 test("another cause is another problem, with its own start", async (t) => {
   const world = await healthWorld(t);
   const since = () => world.states().hosts[0].fault.since;

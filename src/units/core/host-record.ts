@@ -19,6 +19,8 @@ export interface StoredFault {
   readonly path?: string | undefined;
   /** Present if only these services use the faulty disk. An eviction then affects no others. */
   readonly services?: readonly string[] | undefined;
+  /** With a broken link, the services on a disk that has a fault too. They are evicted in any case. */
+  readonly diskUsers?: readonly string[] | undefined;
   /** The replica that has filled the disk. */
   readonly filledBy?: string | undefined;
   /** The public IPs at the other ends of its failing links. */
@@ -82,9 +84,9 @@ export function currentHostStates({ engine, records }: Registry): HostStates {
 function isHost(host: StoredHost): boolean {
   if (!isObject(host) || typeof host.id !== "string") return false;
   if (!host.fault) return true;
-  const { peers, keeps, cutOff, reconnected, services = [] } = host.fault;
+  const { peers, keeps, cutOff, reconnected, services = [], diskUsers = [] } = host.fault;
   return (
-    [peers, keeps, cutOff, reconnected, services].every(Array.isArray) &&
+    [peers, keeps, cutOff, reconnected, services, diskUsers].every(Array.isArray) &&
     cutOff.every((each) => Array.isArray(each?.addresses))
   );
 }

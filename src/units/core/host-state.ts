@@ -43,15 +43,17 @@ export interface Workload {
 /** A faulty host that the cluster, or else the workload, can do without. */
 export function isEvicted(id: string, { table }: Pick<Hosts, "table">, workload?: Workload): boolean {
   const fault = table.storedHost(id)?.fault;
+  const includes = (service: string): boolean => workload?.services.includes(service) ?? false;
+  if (fault?.diskUsers?.some(includes)) return true;
   if (!fault?.isEvicted) return false;
   if (!workload) return !fault.services;
-  const isAffected = fault.services?.some((service) => workload.services.includes(service)) ?? true;
-  return isAffected && !fault.keeps.includes(workload.project);
+  return (fault.services?.some(includes) ?? true) && !fault.keeps.includes(workload.project);
 }
 
-/** Whether its replicas work, but not all hosts can reach them. */
-export function hasBrokenLink(id: string, { table }: Pick<Hosts, "table">): boolean {
-  return Boolean(table.storedHost(id)?.fault?.peers.length);
+/** Whether the service's replicas on it work, but not all hosts can reach them. */
+export function hasBrokenLink(id: string, service: string, { table }: Pick<Hosts, "table">): boolean {
+  const fault = table.storedHost(id)?.fault;
+  return Boolean(fault?.peers.length) && !fault!.diskUsers?.includes(service);
 }
 
 /** Whether the host's members of a service with Primary= are cut off from the overlay and the store. */

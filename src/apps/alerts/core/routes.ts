@@ -90,8 +90,9 @@ export function* routeFindings(
 }
 
 /** True for a route that a proxy could not load. That ends without requests. */
-export function isRejection({ id }: Pick<Finding, "id">): boolean {
-  return id.startsWith(rejectionPrefix);
+export function isRejection({ id, command }: Pick<Finding, "id" | "command">): boolean {
+  // Release 0.5.0 gave it the ID of a route with failing requests.
+  return id.startsWith(rejectionPrefix) || command === "agent route list";
 }
 
 /** The IDs of the routes that are not seen to work. Repeats count here, because one success does not end the outage of a single client. */

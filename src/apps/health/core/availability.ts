@@ -53,7 +53,10 @@ export function compareActions({ hosts, holder, projects }: Situation): Comparis
   const score = (services: readonly PlacedService[], isWithdrawn: boolean): number =>
     mean(hosts, (side) => servedShare(services, side, isWithdrawn)) +
     (address ? addressWeight * servedShare(services, address, isWithdrawn) : 0);
-  return { stranded, keeps: named((services) => score(services, false) >= score(services, true)) };
+  // A project that serves nothing cannot be harmed, and a failover may repair it.
+  const isKept = (services: readonly PlacedService[]): boolean =>
+    score(services, false) > 0 && score(services, false) >= score(services, true);
+  return { stranded, keeps: named(isKept) };
 }
 
 /** The share of the requests to a host on the side `entry` that succeed. `isWithdrawn`: the faulty host's replicas get no traffic from others. */

@@ -93,7 +93,14 @@ function nextStates(step: Step): HostStates {
       : [...toEvict(wholly!, step), ...partly!.filter((each) => isOwnFault(each, partly!))];
   const evicted = new Map(chosen.map(({ id, fault }) => [id, fault!]));
   const withActions = ({ id, fault }: StoredHost): StoredFault | undefined =>
-    fault && { ...fault, ...(evicted.has(id) ? actionsOn(id, fault, evicted, step) : noActions) };
+    fault && {
+      ...fault,
+      ...(evicted.has(id) ? actionsOn(id, fault, evicted, step) : noActions),
+      diskUsers:
+        reportOnly || fault.peers.length === 0
+          ? undefined
+          : step.cluster.table.descriptionOf(id)?.checks?.disk?.services,
+    };
   return { reportOnly, hosts: states.map((host) => ({ ...host, fault: withActions(host) })) };
 }
 

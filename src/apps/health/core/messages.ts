@@ -41,8 +41,13 @@ function listText(names: readonly string[]): string {
 export function faultMessage(name: string, fault: StoredFault, { reportOnly }: HostStates): string {
   if (fault.isRecovering)
     return `host ${name} passes its checks again, and returns once it is stable; agent machine undrain ${name} ends the wait`;
-  if (fault.services) return `host ${name} is faulty for ${listText(fault.services)}: ${fault.message}`;
+  if (fault.services && fault.isEvicted)
+    return `host ${name} is faulty for ${listText(fault.services)}: ${fault.message}`;
   if (fault.isEvicted) return `host ${name} is faulty and evicted: ${fault.message}`;
-  const reason = reportOnly ? "eviction is off" : "too few hosts are healthy";
+  const reason = reportOnly
+    ? "eviction is off"
+    : fault.services
+      ? "another host has the same fault"
+      : "too few hosts are healthy";
   return `host ${name} is faulty, and stays in use because ${reason}: ${fault.message}`;
 }

@@ -1,5 +1,5 @@
 /** Finds the replica that has filled a disk with the files of its container, because a spare would do the same on another host. */
-import { statfs } from "node:fs/promises";
+import { stat, statfs } from "node:fs/promises";
 import { Commands } from "../../../host/command/commands.ts";
 import type { DiskReport } from "../../../units/core/host-checks.ts";
 import type { ReplicaUnit } from "../../replicas/core/unit.ts";
@@ -24,7 +24,7 @@ export function fillerSearch(
     const current = search;
     if (current.checks++ % measureEvery === 0)
       void largestOn(disk.path, units()).then(
-        (unit) => Object.assign(current, { isDone: true, unit }),
+        (unit) => Object.assign(current, { isDone: true, unit: unit ?? current.unit }),
         () => Object.assign(current, { isDone: true }),
       );
     return current.isDone ? { ...disk, filledBy: current.unit } : undefined;
@@ -33,6 +33,9 @@ export function fillerSearch(
 
 async function largestOn(path: string, units: readonly ReplicaUnit[]): Promise<string | undefined> {
   const owners = new Map(units.flatMap((unit) => ownFilesOf(unit).map((each) => [each, unit.name])));
+  const { dev } = await stat(path);
+  for (const each of owners.keys())
+    if ((await stat(each).catch(() => null))?.dev !== dev) owners.delete(each);
   const sizes = await diskUsage([...owners.keys()], "--block-size=1", measureMs, new Commands());
   const [largest] = [...sizes].sort(([, a], [, b]) => b - a);
   const { blocks, bsize } = await statfs(path);

@@ -23,9 +23,9 @@ function mountExclusions(path: string): string[] {
   const [root, pid = "self"] = /^\/proc\/(\d+)\/root/.exec(path) ?? [""];
   return readOrEmpty(`/proc/${pid}/mountinfo`)
     .split("\n")
-    .map((line) => root + (line.split(" ")[4] ?? "/"))
+    .map((line) => root + unescaped(line.split(" ")[4] ?? "/"))
     .filter((point) => point.startsWith(path.replace(/\/?$/, "/")) && !point.endsWith("/"))
-    .map((point) => `--exclude=${unescaped(point).replace(/[*?[\\]/g, "\\$&")}`);
+    .map((point) => `--exclude=${point.replace(/[*?[\\]/g, "\\$&")}`);
 }
 
 function unescaped(field: string): string {

@@ -153,7 +153,7 @@ export function updateEndpoints(plan: Plan): void {
     ? [primary]
     : receiversOf(serving.filter(isUnchecked), silent.filter(isUnchecked), before, plan);
   // Clients may still reach a host that is cut off from the replicas of the others.
-  const cutOff = serving.filter(([{ machine }]) => hasBrokenLink(machine!, plan.cluster));
+  const cutOff = serving.filter(([{ machine }]) => hasBrokenLink(machine!, name, plan.cluster));
   const others = primaryOnly
     ? []
     : [...new Set([...silent, ...cutOff])].filter((entry) => !best.includes(entry));

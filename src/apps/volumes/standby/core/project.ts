@@ -37,7 +37,10 @@ export function belongsInPool(volume: Volume, catalog: Catalog): boolean {
 export function isLost(machine: string, project: string, cluster: Cluster): boolean {
   return (
     isGone(machine, cluster) ||
-    isEvicted(machine, cluster, { project, services: cluster.catalog.inProject(project) })
+    isEvicted(machine, cluster, {
+      project,
+      services: standbyServices(project, cluster.catalog).map(({ name }) => name),
+    })
   );
 }
 
