@@ -22,7 +22,7 @@ export function withReleaseCauses(findings: readonly Finding[], { catalog }: Clu
   return findings.map((finding) => {
     const { id, kind, subject, causedBy } = finding;
     const cause = causes.get(subject);
-    if (!cause || cause === id || causedBy !== null) return finding;
+    if (!cause || cause === id || causedBy) return finding;
     const state = catalog.state(subject);
     // Once the earlier version is back, a service's problems are its own.
     const isBack = state?.rollout.phase === "rolled-back" && state.stable !== null && kind !== "job-failed";

@@ -16,8 +16,6 @@ export function faultyHosts(cluster: Cluster): Map<string, Finding> {
     kind: "host-faulty",
     severity: "critical",
     subject: hostName(machine, cluster),
-    project: null,
-    causedBy: null,
     command: "agent status",
   });
   // The verdict cannot be stored if the store needs this very disk.
@@ -47,14 +45,7 @@ export function* reportedProblems(
     const { name, checks } = report.machine;
     if (!checks || !hasRecentReport(id, cluster)) continue;
     heard.add(name);
-    const common = {
-      severity: "critical",
-      subject: name,
-      project: null,
-      causedBy: null,
-      command: "agent status",
-      holdMs: 30_000,
-    } as const;
+    const common = { severity: "critical", subject: name, command: "agent status", holdMs: 30_000 } as const;
     for (const { kind, cause, ...problem } of checks.problems ?? [])
       yield {
         ...common,

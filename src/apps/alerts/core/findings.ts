@@ -1,7 +1,10 @@
 /** The result of looking at the cluster once. */
 import type { ClusterProblem } from "./views.ts";
 
-export interface Finding extends Omit<ClusterProblem, "since"> {
+/** The fields that are null unless a finding sets them. */
+type Relations = Pick<ClusterProblem, "project" | "causedBy">;
+
+export interface Finding extends Omit<ClusterProblem, "since" | keyof Relations>, Partial<Relations> {
   /** Absent unless the cluster has a record of it. */
   readonly since?: number;
   /** How long it must last before it is worth a message. */
@@ -9,7 +12,7 @@ export interface Finding extends Omit<ClusterProblem, "since"> {
 }
 
 export interface Observation {
-  readonly findings: readonly Finding[];
+  readonly findings: readonly (Finding & Relations)[];
   /** The IDs of problems that can be neither confirmed nor ruled out now, such as those of a host that has not reported yet. They stay as they were, and are not resolved. */
   readonly undecided: ReadonlySet<string>;
   /** The IDs of announced problems whose subject is not seen to work now. They stay, unless it has been seen to work before. */

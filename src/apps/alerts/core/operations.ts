@@ -30,7 +30,6 @@ export function operationFindings({ catalog, wallMs }: Cluster): Finding[] {
       // Its problem may quote restic, or name the services of another project.
       message: `${operationTitle(operation)} failed`,
       command: `agent operation status ${operation.id}`,
-      causedBy: null,
       since: operation.finishedAt!,
       holdMs: 60_000,
     }));

@@ -97,6 +97,8 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   return {
     findings: findings.map((each) => ({
       ...each,
+      project: each.project ?? null,
+      causedBy: each.causedBy ?? null,
       message: clipped(each.message),
       holdMs: urgent.has(each.id) ? Math.min(each.holdMs, hostHoldMs.usual) : each.holdMs,
     })),
@@ -110,12 +112,11 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
   const { catalog, table, wallMs } = cluster;
   for (const { name, machineId, state, lastContactMs } of hosts) {
     const machine = table.machines.get(machineId)?.report.machine;
-    const ofHost = { subject: name, project: null, causedBy: null };
     if (state === "unknown") yield hostProblemId(name);
     if (state === "down") {
       const isDrained = catalog.registry.metadataOf({ id: machineId, metadata: {} })[drainingKey] === "true";
       yield {
-        ...{ ...ofHost, id: hostProblemId(name), kind: "host-lost", command: "agent status" },
+        ...{ subject: name, id: hostProblemId(name), kind: "host-lost", command: "agent status" },
         severity: isDrained ? "warning" : "critical",
         message: `${isDrained ? "drained host" : "host"} ${name} is down`,
         since: wallMs - (lastContactMs ?? 0),
@@ -124,8 +125,8 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
     }
     if (machine?.ingress?.problem && state !== "down")
       yield {
-        ...ofHost,
         id: `proxy:${name}`,
+        subject: name,
         kind: "proxy-failed",
         severity: "critical",
         message: `the proxy on ${name} does not serve the current routes: ${machine.ingress.problem}`,
@@ -137,7 +138,7 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
     const [fullest] = (machine?.fullDisks ?? []).toSorted((a, b) => b.percent - a.percent);
     if (fullest && fullest.percent >= diskPercent.warning)
       yield {
-        ...{ ...ofHost, id, kind: "disk-filling", command: "agent top hosts", holdMs: minuteMs },
+        ...{ subject: name, id, kind: "disk-filling", command: "agent top hosts", holdMs: minuteMs },
         severity: fullest.percent >= diskPercent.critical ? "critical" : "warning",
         message: `the file system of ${fullest.path} on ${name} is ${fullest.percent}% full`,
       };
@@ -148,18 +149,18 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
 
 function alarmFindings({ alarms }: Facts): Finding[] {
   return [...new Set(alarms)].map((alarm) => ({
-    ...{ id: `store:${alarm}`, kind: "store-alarm", severity: "critical", subject: "store", project: null },
+    ...{ id: `store:${alarm}`, kind: "store-alarm", severity: "critical", subject: "store" },
     message: `the store has the alarm ${alarm} and rejects writes`,
-    ...{ command: "agent alarm list", causedBy: null, holdMs: 0 },
+    ...{ command: "agent alarm list", holdMs: 0 },
   }));
 }
 
 function* upgradeFindings({ upgradeProblem }: Facts): Generator<Finding> {
   if (upgradeProblem === undefined) return;
   yield {
-    ...{ id: "upgrade", kind: "upgrade-stopped", severity: "warning", subject: "upgrade", project: null },
+    ...{ id: "upgrade", kind: "upgrade-stopped", severity: "warning", subject: "upgrade" },
     message: `the upgrade has stopped: ${upgradeProblem}`,
-    ...{ command: "agent upgrade --status", causedBy: null, holdMs: 0 },
+    ...{ command: "agent upgrade --status", holdMs: 0 },
   };
 }
 
@@ -170,7 +171,7 @@ function* credentialFindings({ credentials = [], cluster: { wallMs } }: Facts): 
     yield {
       ...{ id: `credentials:${name}`, kind: "certificate-expiring", severity: "warning", subject: name },
       message: `the credentials ${name} expire at ${new Date(expires).toISOString().slice(0, 16)}Z`,
-      ...{ command: `agent credentials renew ${name}`, project: null, causedBy: null, holdMs: minuteMs },
+      ...{ command: `agent credentials renew ${name}`, holdMs: minuteMs },
     };
   }
 }
@@ -179,9 +180,9 @@ function webhookFindings({ webhooks = [] }: Facts): Finding[] {
   return webhooks
     .filter(({ lastError }) => lastError !== null)
     .map(({ name }) => ({
-      ...{ id: `alert:${name}`, kind: "alert-failing", severity: "warning", subject: name, project: null },
+      ...{ id: `alert:${name}`, kind: "alert-failing", severity: "warning", subject: name },
       message: `the last request to the alert ${name} failed`,
-      ...{ command: `agent alert test ${name}`, causedBy: null, holdMs: 30 * minuteMs },
+      ...{ command: `agent alert test ${name}`, holdMs: 30 * minuteMs },
     }));
 }
 
@@ -215,7 +216,7 @@ function* certificateFindings(
     if (state === "unused") continue;
     const subject = names[0]!;
     const id = `certificate:${source === "uploaded" ? "uploaded:" : ""}${subject}`;
-    const common = { id, subject, project: null, causedBy: null, command: "agent certificate list" };
+    const common = { id, subject, command: "agent certificate list" };
     const name = `the certificate of ${subject}`;
     const leftMs = (expiresAt ?? Number.POSITIVE_INFINITY) - wallMs;
     const isRenewed = renewAt !== null && renewAt > wallMs - 60 * minuteMs;

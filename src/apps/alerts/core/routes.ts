@@ -36,10 +36,8 @@ export function* routeFindings(
       kind: "proxy-failed",
       severity: "critical",
       subject: "ingress",
-      project: null,
       message: `no route is served, because no running host has the metadata ${settings.hosts}`,
       command: "agent ingress status",
-      causedBy: null,
       holdMs: holdMs.proxy,
     };
   const rejecting = new Map(
@@ -54,7 +52,6 @@ export function* routeFindings(
       severity: "critical",
       subject,
       project: projectOf(service),
-      causedBy: null,
     } as const;
     if (rejecting.has(subject)) {
       const message = `the proxy on ${rejecting.get(subject)} cannot load the route ${subject}`;
@@ -138,10 +135,8 @@ export function* addressFindings(cluster: Cluster): Generator<Finding | string> 
     kind: "address-failed",
     severity: "critical",
     subject: view.address ?? "ingress",
-    project: null,
     message: view.problem,
     command: "agent ingress status",
-    causedBy: null,
     holdMs: holdMs.address,
   };
 }

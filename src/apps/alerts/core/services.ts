@@ -38,8 +38,8 @@ export function serviceFindings(stored: ServiceState, context: Context): (Findin
   );
 }
 
-function about(name: string): Pick<Finding, "subject" | "project" | "command" | "causedBy"> {
-  return { subject: name, project: projectOf(name), command: `agent service status ${name}`, causedBy: null };
+function about(name: string): Pick<Finding, "subject" | "project" | "command"> {
+  return { subject: name, project: projectOf(name), command: `agent service status ${name}` };
 }
 
 function isRolling({ rollout: { phase } }: ServiceState): boolean {

@@ -5,7 +5,7 @@
  *     absent --found--> pending --lasts for its hold--> announced --absent for a minute--> resolved
  *        ^-----gone-------'
  */
-import { type Finding, hasRecordedStart, type Observation } from "./findings.ts";
+import { hasRecordedStart, type Observation } from "./findings.ts";
 import type { ClusterProblem } from "./views.ts";
 
 export interface Change {
@@ -131,7 +131,7 @@ export class Tracker {
 
 /** A replacement that is still starting elsewhere no longer points at the lost host, but is still its consequence. */
 function causeOf(
-  { causedBy, kind }: Omit<Finding, "holdMs">,
+  { causedBy, kind }: Pick<ClusterProblem, "causedBy" | "kind">,
   before: ClusterProblem | undefined,
   isOpen: (id: string) => boolean,
 ): string | null {

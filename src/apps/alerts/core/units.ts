@@ -19,16 +19,7 @@ export function* unitFindings(cluster: Cluster): Steps<Finding[]> {
     if (findings.length === findingsMax) break;
     const { name, desired, requirements } = unit;
     const fault = desired === "launched" && !requirements.replica && faultOf(unit, cluster);
-    if (fault)
-      findings.push({
-        ...fault,
-        id: `unit:${name}`,
-        severity: "warning",
-        subject: name,
-        project: null,
-        causedBy: null,
-        holdMs,
-      });
+    if (fault) findings.push({ ...fault, id: `unit:${name}`, severity: "warning", subject: name, holdMs });
   }
   return findings;
 }
