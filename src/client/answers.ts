@@ -4,7 +4,7 @@ import type { CallEnd } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import type { CallMetadata } from "./metadata.ts";
 
-const canceled: CallEnd = { status: { code: GrpcCode.CANCELED, message: "canceled" }, fate: "lost" };
+export const canceled: CallEnd = { status: { code: GrpcCode.CANCELED, message: "canceled" }, fate: "lost" };
 
 /** Gives the messages, returns how the call ended; never throws. Giving the iteration up cancels the call. */
 export async function* answers(

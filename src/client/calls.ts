@@ -11,7 +11,7 @@ import { NotProposedError } from "../store/errors.ts";
 import { type CallOptions, KvError } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import { diskFull, kvErrorOfStatus, serverBehind } from "../store/wire/status.ts";
-import { answers } from "./answers.ts";
+import { answers, canceled } from "./answers.ts";
 import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
 import type { CallEnd } from "./grpc-call.ts";
@@ -100,7 +100,7 @@ export class Calls {
             yield next.value;
           }
         } finally {
-          if (!next.done) await pieces.return(canceledEnd);
+          if (!next.done) await pieces.return(canceled);
         }
         if (next.value.fate === "answered" && next.value.status.code === GrpcCode.OK) return;
         if (begun) throw kvErrorOfStatus(next.value.status);
@@ -184,5 +184,3 @@ export class Calls {
     });
   }
 }
-
-const canceledEnd: CallEnd = { status: { code: GrpcCode.CANCELED, message: "canceled" }, fate: "lost" };

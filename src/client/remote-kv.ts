@@ -45,6 +45,47 @@ export class RemoteKv implements KvClient, AdminClient {
   readonly #closed = new AbortController();
   readonly #calls: Calls;
 
+  readonly range = this.#rpc("read", "KV/Range", wire.RangeRequest, wire.RangeResponse);
+  readonly put = this.#rpc("write", "KV/Put", wire.PutRequest, wire.PutResponse);
+  readonly deleteRange = this.#rpc(
+    "write",
+    "KV/DeleteRange",
+    wire.DeleteRangeRequest,
+    wire.DeleteRangeResponse,
+  );
+  readonly compact = this.#rpc("write", "KV/Compact", wire.CompactionRequest, wire.CompactionResponse);
+  readonly leaseGrant = this.#rpc(
+    "write",
+    "Lease/LeaseGrant",
+    wire.LeaseGrantRequest,
+    wire.LeaseGrantResponse,
+  );
+  readonly leaseRevoke = this.#rpc(
+    "write",
+    "Lease/LeaseRevoke",
+    wire.LeaseRevokeRequest,
+    wire.LeaseRevokeResponse,
+  );
+  readonly leaseTimeToLive = this.#rpc(
+    "read",
+    "Lease/LeaseTimeToLive",
+    wire.LeaseTimeToLiveRequest,
+    wire.LeaseTimeToLiveResponse,
+  );
+  readonly leaseLeases = this.#rpc(
+    "read",
+    "Lease/LeaseLeases",
+    wire.LeaseLeasesRequest,
+    wire.LeaseLeasesResponse,
+  );
+  readonly memberList = this.#rpc(
+    "read",
+    "Cluster/MemberList",
+    wire.MemberListRequest,
+    wire.MemberListResponse,
+  );
+  readonly status = this.#rpc("read", "Maintenance/Status", wire.StatusRequest, wire.StatusResponse);
+
   /** Connects at the first call. Throws RemoteKvError for a malformed endpoint. */
   constructor(options: RemoteKvOptions, modules: { clock: Clock; logger: Logger }) {
     this.#clock = modules.clock;
@@ -79,9 +120,6 @@ export class RemoteKv implements KvClient, AdminClient {
     );
   }
 
-  range(request: Init<wire.RangeRequest>, options?: CallOptions): Promise<wire.RangeResponse> {
-    return this.#call("read", "KV/Range", wire.RangeRequest, wire.RangeResponse, request, options);
-  }
   startRange(request: wire.RangeRequest, options: CallOptions, reply: Reply<Pieces>): void {
     this.#relay("read", "Range", options.raw ?? wire.RangeRequest.encode(request), options, reply);
   }
@@ -111,33 +149,8 @@ export class RemoteKv implements KvClient, AdminClient {
       response.then((bytes) => [bytes]),
     );
   }
-  put(request: Init<wire.PutRequest>, options?: CallOptions): Promise<wire.PutResponse> {
-    return this.#call("write", "KV/Put", wire.PutRequest, wire.PutResponse, request, options);
-  }
-  deleteRange(
-    request: Init<wire.DeleteRangeRequest>,
-    options?: CallOptions,
-  ): Promise<wire.DeleteRangeResponse> {
-    const [input, output] = [wire.DeleteRangeRequest, wire.DeleteRangeResponse];
-    return this.#call("write", "KV/DeleteRange", input, output, request, options);
-  }
   txn(request: Init<wire.TxnRequest>, options?: CallOptions): Promise<wire.TxnResponse> {
-    return this.#call(txnKind(request), "KV/Txn", wire.TxnRequest, wire.TxnResponse, request, options);
-  }
-  compact(request: Init<wire.CompactionRequest>, options?: CallOptions): Promise<wire.CompactionResponse> {
-    const [input, output] = [wire.CompactionRequest, wire.CompactionResponse];
-    return this.#call("write", "KV/Compact", input, output, request, options);
-  }
-  leaseGrant(request: Init<wire.LeaseGrantRequest>, options?: CallOptions): Promise<wire.LeaseGrantResponse> {
-    const [input, output] = [wire.LeaseGrantRequest, wire.LeaseGrantResponse];
-    return this.#call("write", "Lease/LeaseGrant", input, output, request, options);
-  }
-  leaseRevoke(
-    request: Init<wire.LeaseRevokeRequest>,
-    options?: CallOptions,
-  ): Promise<wire.LeaseRevokeResponse> {
-    const [input, output] = [wire.LeaseRevokeRequest, wire.LeaseRevokeResponse];
-    return this.#call("write", "Lease/LeaseRevoke", input, output, request, options);
+    return this.#rpc(txnKind(request), "KV/Txn", wire.TxnRequest, wire.TxnResponse)(request, options);
   }
   /** A stream of one request; may be sent again, since a second keepalive does no harm. */
   leaseKeepAlive(
@@ -145,35 +158,7 @@ export class RemoteKv implements KvClient, AdminClient {
     options?: CallOptions,
   ): Promise<wire.LeaseKeepAliveResponse> {
     const [input, output] = [wire.LeaseKeepAliveRequest, wire.LeaseKeepAliveResponse];
-    return this.#call("read", "Lease/LeaseKeepAlive", input, output, request, options);
-  }
-  leaseTimeToLive(
-    request: Init<wire.LeaseTimeToLiveRequest>,
-    options?: CallOptions,
-  ): Promise<wire.LeaseTimeToLiveResponse> {
-    const [input, output] = [wire.LeaseTimeToLiveRequest, wire.LeaseTimeToLiveResponse];
-    return this.#call("read", "Lease/LeaseTimeToLive", input, output, request, options);
-  }
-  leaseLeases(
-    request: Init<wire.LeaseLeasesRequest>,
-    options?: CallOptions,
-  ): Promise<wire.LeaseLeasesResponse> {
-    const [input, output] = [wire.LeaseLeasesRequest, wire.LeaseLeasesResponse];
-    return this.#call("read", "Lease/LeaseLeases", input, output, request, options);
-  }
-  memberList(request: Init<wire.MemberListRequest>, options?: CallOptions): Promise<wire.MemberListResponse> {
-    const [input, output] = [wire.MemberListRequest, wire.MemberListResponse];
-    return this.#call("read", "Cluster/MemberList", input, output, request, options);
-  }
-  status(request: Init<wire.StatusRequest>, options?: CallOptions): Promise<wire.StatusResponse> {
-    return this.#call(
-      "read",
-      "Maintenance/Status",
-      wire.StatusRequest,
-      wire.StatusResponse,
-      request,
-      options,
-    );
+    return this.#rpc("read", "Lease/LeaseKeepAlive", input, output)(request, options);
   }
 
   /** Older servers have no such rpc; there the answer comes in one piece, which is the same answer. */
@@ -207,7 +192,7 @@ export class RemoteKv implements KvClient, AdminClient {
       Codec<AdminResponse<Name>>,
     ];
     const given = request as Init<AdminRequest<Name>>;
-    return this.#call(adminKind(name), `${row.service}/${name}`, input, output, given, options);
+    return this.#rpc(adminKind(name), `${row.service}/${name}`, input, output)(given, options);
   }
 
   async *snapshot(options: CallOptions = {}): AsyncIterable<SnapshotResponse> {
@@ -233,15 +218,10 @@ export class RemoteKv implements KvClient, AdminClient {
     this.#connections.close();
   }
 
-  async #call<Request, Response>(
-    kind: CallKind,
-    method: string,
-    input: Codec<Request>,
-    output: Codec<Response>,
-    request: Init<Request>,
-    options: CallOptions = {},
-  ): Promise<Response> {
-    const message = options.raw ?? input.encode(request);
-    return output.decode(await this.#calls.unary(kind, `/etcdserverpb.${method}`, message, options));
+  #rpc<Request, Response>(kind: CallKind, method: string, input: Codec<Request>, output: Codec<Response>) {
+    return async (request: Init<Request>, options: CallOptions = {}): Promise<Response> => {
+      const message = options.raw ?? input.encode(request);
+      return output.decode(await this.#calls.unary(kind, `/etcdserverpb.${method}`, message, options));
+    };
   }
 }

@@ -10,11 +10,18 @@ import {
 import type * as wire from "../../store/wire/messages.ts";
 import { Namespace } from "./namespace.ts";
 
-type Options = CallOptions | undefined;
-
 export class NamespacedKv implements KvClient {
   readonly #namespace: Namespace;
   readonly #kv: KvClient;
+
+  // These calls name no keys.
+  readonly compact: KvClient["compact"] = (...call) => this.#kv.compact(...call);
+  readonly leaseGrant: KvClient["leaseGrant"] = (...call) => this.#kv.leaseGrant(...call);
+  readonly leaseRevoke: KvClient["leaseRevoke"] = (...call) => this.#kv.leaseRevoke(...call);
+  readonly leaseKeepAlive: KvClient["leaseKeepAlive"] = (...call) => this.#kv.leaseKeepAlive(...call);
+  readonly leaseLeases: KvClient["leaseLeases"] = (...call) => this.#kv.leaseLeases(...call);
+  readonly memberList: KvClient["memberList"] = (...call) => this.#kv.memberList(...call);
+  readonly status: KvClient["status"] = (...call) => this.#kv.status(...call);
 
   constructor(options: { readonly prefix: string }, modules: { readonly kv: KvClient }) {
     this.#namespace = new Namespace(options.prefix);
@@ -51,28 +58,6 @@ export class NamespacedKv implements KvClient {
     return this.#namespace.txnResponse(await this.#kv.txn(this.#namespace.txn(request), changed(options)));
   }
 
-  compact(request: Init<wire.CompactionRequest>, options?: CallOptions): Promise<wire.CompactionResponse> {
-    return this.#kv.compact(request, options);
-  }
-
-  leaseGrant(request: Init<wire.LeaseGrantRequest>, options?: CallOptions): Promise<wire.LeaseGrantResponse> {
-    return this.#kv.leaseGrant(request, options);
-  }
-
-  leaseRevoke(
-    request: Init<wire.LeaseRevokeRequest>,
-    options?: CallOptions,
-  ): Promise<wire.LeaseRevokeResponse> {
-    return this.#kv.leaseRevoke(request, options);
-  }
-
-  leaseKeepAlive(
-    request: Init<wire.LeaseKeepAliveRequest>,
-    options: Options,
-  ): Promise<wire.LeaseKeepAliveResponse> {
-    return this.#kv.leaseKeepAlive(request, options);
-  }
-
   async leaseTimeToLive(
     request: Init<wire.LeaseTimeToLiveRequest>,
     options?: CallOptions,
@@ -80,21 +65,6 @@ export class NamespacedKv implements KvClient {
     const response = await this.#kv.leaseTimeToLive(request, options);
     const keys = response.keys.filter((key) => this.#namespace.holds(key));
     return { ...response, keys: keys.map((key) => this.#namespace.outside(key)) };
-  }
-
-  leaseLeases(
-    request: Init<wire.LeaseLeasesRequest>,
-    options?: CallOptions,
-  ): Promise<wire.LeaseLeasesResponse> {
-    return this.#kv.leaseLeases(request, options);
-  }
-
-  memberList(request: Init<wire.MemberListRequest>, options?: CallOptions): Promise<wire.MemberListResponse> {
-    return this.#kv.memberList(request, options);
-  }
-
-  status(request: Init<wire.StatusRequest>, options?: CallOptions): Promise<wire.StatusResponse> {
-    return this.#kv.status(request, options);
   }
 
   openWatch(sink: WatchSink, options?: Pick<CallOptions, "caller">): WatchStream {
@@ -137,7 +107,6 @@ function assertKeys({ success = [], failure = [] }: Init<wire.TxnRequest>): void
 }
 
 /** The bytes that came are those of another request. */
-function changed(options: Options): CallOptions {
-  const { caller, signal, memory } = options ?? {};
+function changed({ caller, signal, memory }: CallOptions = {}): CallOptions {
   return { ...(caller ? { caller } : {}), ...(signal ? { signal } : {}), ...(memory ? { memory } : {}) };
 }
