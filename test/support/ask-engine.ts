@@ -12,13 +12,13 @@ export async function askEngine(units: UnitsService, url: string): Promise<unkno
 async function answerOf(units: UnitsService, path: string, query: URLSearchParams): Promise<unknown> {
   const list = query.get("list");
   if (path === "machines") {
-    const machines = await units.ownMachines({ withLost: query.has("lost") });
+    const machines = await units.access.ownMachines({ withLost: query.has("lost") });
     return machines && { machines };
   }
   if (path === "states")
-    return units.ownStates(list === null ? null : Number(list), Number(query.get("from")));
-  if (path === "units") return units.ownUnitFacts(query.get("names")!.split(","));
+    return units.access.ownStates(list === null ? null : Number(list), Number(query.get("from")));
+  if (path === "units") return units.access.ownUnitFacts(query.get("names")!.split(","));
   const [, name] = /^units\/(.+)\/explanation$/.exec(path) ?? [];
-  if (name !== undefined) return units.ownExplanation(decodeURIComponent(name));
+  if (name !== undefined) return units.access.ownExplanation(decodeURIComponent(name));
   throw new Error(`nobody answers ${path}`);
 }

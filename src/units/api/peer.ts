@@ -70,7 +70,7 @@ export const engineRoutes = {
       roles: hosts,
       response: undescribed<{ machines: readonly MachineView[] }>(),
       async handle({ query }, { units }, reply) {
-        const machines = await units.ownMachines({ withLost: "lost" in query });
+        const machines = await units.access.ownMachines({ withLost: "lost" in query });
         if (!machines) return replyError(reply, 503, elsewhere);
         if (!("addresses" in query)) return { machines };
         return reply.send({ machines: machines.map(({ name, primaryIp }) => ({ name, primaryIp })) });
@@ -81,7 +81,10 @@ export const engineRoutes = {
       ...engine,
       async handle({ query }, { units }, reply) {
         const { list, from } = query as { list?: string; from?: string };
-        const piece = await units.ownStates(list === undefined ? null : Number(list), Number(from ?? 0));
+        const piece = await units.access.ownStates(
+          list === undefined ? null : Number(list),
+          Number(from ?? 0),
+        );
         return piece ?? replyError(reply, 503, elsewhere);
       },
     }),
@@ -91,7 +94,7 @@ export const engineRoutes = {
       async handle({ query }, { units }, reply) {
         const { names } = query as { names?: unknown };
         // Commas cannot be in names.
-        const facts = await units.ownUnitFacts(typeof names === "string" ? names.split(",") : []);
+        const facts = await units.access.ownUnitFacts(typeof names === "string" ? names.split(",") : []);
         return facts ?? replyError(reply, 503, elsewhere);
       },
     }),
@@ -99,14 +102,14 @@ export const engineRoutes = {
       summary: "Get the leader's explanation of a placement",
       ...engine,
       handle: async ({ params }, { units }, reply) =>
-        (await units.ownExplanation(params.name)) ?? replyError(reply, 503, elsewhere),
+        (await units.access.ownExplanation(params.name)) ?? replyError(reply, 503, elsewhere),
     }),
     route("GET /argosy/v1/engine/units/:name/settled", {
       summary: "Wait on the leader until a unit has settled",
       ...engine,
       async handle({ params, query }, { units }, reply) {
         // Two agents that each take the other for the leader must not ask in a circle.
-        if (!(await units.ownUnitFacts([params.name]))) return replyError(reply, 503, elsewhere);
+        if (!(await units.access.ownUnitFacts([params.name]))) return replyError(reply, 503, elsewhere);
         return settleWithin(units, params.name, query);
       },
     }),

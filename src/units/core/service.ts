@@ -102,7 +102,11 @@ export interface UnitsService {
   report(report: MachineReport): Promise<ReportAnswer>;
   /** The size limit for the machine's next report, as JSON. */
   reportBytesMax(machine: string): number;
-  /** Machines that the engine on this agent knows; null, as with all that follows, when the engine is elsewhere. */
+  readonly access: OwnEngineAccess;
+}
+
+/** What the engine on this agent knows. Every result is null when the engine is elsewhere. */
+export interface OwnEngineAccess {
   ownMachines(query?: MachineQuery): Promise<readonly MachineView[] | null>;
   /** Begins a list of all states, or goes on with it at `from`; null, too, if that list is not known any more. */
   ownStates(list: number | null, from: number): Promise<StatePiece | null>;

@@ -17,9 +17,7 @@ import type {
   MachineQuery,
   MachineView,
   MetadataChange,
-  StatePiece,
   UnitChange,
-  UnitFacts,
   UnitStateView,
   UnitsService,
   UnitView,
@@ -36,19 +34,22 @@ import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
 
-export interface UnitsOptions
-  extends Pick<
-    MachineDescription,
-    | "version"
-    | "memberId"
-    | "clientUrl"
-    | "offer"
-    | "balancer"
-    | "ingress"
-    | "ingressAddress"
-    | "fullDisks"
-    | "checks"
-  > {
+/** The options that go into the machine's description if they are set. */
+const optionalFields = [
+  "version",
+  "memberId",
+  "clientUrl",
+  "offer",
+  "balancer",
+  "ingress",
+  "ingressAddress",
+  "fullDisks",
+  "checks",
+] as const;
+
+type OptionalFields = Pick<MachineDescription, (typeof optionalFields)[number]>;
+
+export interface UnitsOptions extends OptionalFields {
   readonly machineId: string;
   /** Random, made once per boot and data directory: tells two hosts with one machine id apart. */
   readonly incarnation: string;
@@ -90,7 +91,7 @@ export class UnitsModule implements UnitsService {
   readonly view: RegistryView;
   readonly #store: UnitStore;
   readonly #order: NameOrder;
-  readonly #access: EngineAccess;
+  readonly access: EngineAccess;
   #driver: UnitDriver | null;
   #machine: MachineLoop | null = null;
   #engine: EngineLoop | null = null;
@@ -108,7 +109,7 @@ export class UnitsModule implements UnitsService {
     this.view = new RegistryView({ kv, clock, logger });
     this.#store = new UnitStore({ kv });
     this.#order = new NameOrder({ clock });
-    this.#access = new EngineAccess(options, {
+    this.access = new EngineAccess(options, {
       ...modules,
       own: () => this.#engine,
       isFenced: () => this.#machine?.isFenced === true,
@@ -139,19 +140,7 @@ export class UnitsModule implements UnitsService {
 
   /** What can change while the agent runs. */
   describe(
-    description: Partial<
-      Pick<
-        UnitsOptions,
-        | "primaryIp"
-        | "metadata"
-        | "offer"
-        | "balancer"
-        | "ingress"
-        | "ingressAddress"
-        | "fullDisks"
-        | "checks"
-      >
-    >,
+    description: OptionalFields & Partial<Pick<UnitsOptions, "primaryIp" | "metadata">>,
     isUrgent = true,
   ): void {
     this.#options = { ...this.#options, ...description };
@@ -170,40 +159,12 @@ export class UnitsModule implements UnitsService {
   }
 
   #description(): MachineDescription {
-    const {
-      machineId: id,
-      name,
-      primaryIp,
-      metadata,
-      version,
-      memberId,
-      clientUrl,
-      offer,
-      balancer,
-      ingress,
-      ingressAddress,
-      fullDisks,
-      checks,
-    } = this.#options;
-    const agent = {
-      ...(version !== undefined && { version }),
-      ...(memberId !== undefined && { memberId }),
-      ...(clientUrl && { clientUrl }),
-    };
-    return {
-      id,
-      name,
-      primaryIp,
-      metadata,
-      draining: false,
-      ...agent,
-      ...(offer && { offer }),
-      ...(balancer && { balancer }),
-      ...(ingress && { ingress }),
-      ...(ingressAddress && { ingressAddress }),
-      ...(fullDisks && { fullDisks }),
-      ...(checks && { checks }),
-    };
+    const options = { ...this.#options, clientUrl: this.#options.clientUrl || undefined };
+    const { machineId: id, name, primaryIp, metadata } = options;
+    const given = optionalFields
+      .map((field) => [field, options[field]])
+      .filter(([, value]) => value !== undefined);
+    return { id, name, primaryIp, metadata, draining: false, ...Object.fromEntries(given) };
   }
 
   /** Hands this machine's units over to the others; see leaveMachine. Resolves at once where none are run. */
@@ -230,7 +191,7 @@ export class UnitsModule implements UnitsService {
 
   /** Sends the final report that a lost machine did not send, which takes it off the engine's list. */
   async #reportLeft({ id, name, primaryIp }: MachineView): Promise<void> {
-    await this.#access.report({
+    await this.access.report({
       machine: { id, name, primaryIp, metadata: {}, draining: true },
       incarnation: "forgotten",
       ttlMs: this.#options.agentTtlMs,
@@ -288,43 +249,27 @@ export class UnitsModule implements UnitsService {
   }
 
   machines(query?: MachineQuery): Promise<readonly MachineView[]> {
-    return this.#access.machines(query);
+    return this.access.machines(query);
   }
 
   machineAddresses(): Promise<readonly Pick<MachineView, "name" | "primaryIp">[]> {
-    return this.#access.machineAddresses();
+    return this.access.machineAddresses();
   }
 
   states(): Promise<readonly UnitStateView[]> {
-    return this.#access.states();
+    return this.access.states();
   }
 
   statesOf(names: readonly string[]): Promise<readonly UnitStateView[]> {
-    return this.#access.statesOf(names);
+    return this.access.statesOf(names);
   }
 
   explain(name: string): Promise<UnitExplanation | null> {
-    return this.#access.explain(name);
+    return this.access.explain(name);
   }
 
   settled(name: string, withinMs: number): Promise<void> {
-    return this.#access.settled(name, withinMs);
-  }
-
-  ownStates(list: number | null, from: number): Promise<StatePiece | null> {
-    return this.#access.ownStates(list, from);
-  }
-
-  ownMachines(query?: MachineQuery): Promise<readonly MachineView[] | null> {
-    return this.#access.ownMachines(query);
-  }
-
-  ownUnitFacts(names: readonly string[]): Promise<UnitFacts | null> {
-    return this.#access.ownUnitFacts(names);
-  }
-
-  ownExplanation(name: string): Promise<{ explanation: UnitExplanation | null } | null> {
-    return this.#access.ownExplanation(name);
+    return this.access.settled(name, withinMs);
   }
 
   async putUnit(
@@ -371,7 +316,7 @@ export class UnitsModule implements UnitsService {
       const modules = { ...this.#modules, view: this.view, onSuperseded: () => this.#lookAgain() };
       this.#engine = leads ? new EngineLoop(options, modules) : null;
     }
-    if (leader) this.#access.leaderIs(leader.url);
+    if (leader) this.access.leaderIs(leader.url);
     // It has to hear of this machine before it can give it units, or may count on those it has.
     if (leader && leader.url !== this.#leaderSeen) this.#machine?.leaderChanged();
     this.#leaderSeen = leader?.url ?? null;
@@ -403,7 +348,7 @@ export class UnitsModule implements UnitsService {
         view: this.view,
         clock,
         logger,
-        send: (report) => this.#access.report(report),
+        send: (report) => this.access.report(report),
         lost: () => this.#lostDriver(),
       },
     );
@@ -450,7 +395,7 @@ export class UnitsModule implements UnitsService {
       return await read();
     } catch {
       const { registry } = this.view;
-      const followedTo = Math.max(this.#access.lastRevision, registry.resetRevision);
+      const followedTo = Math.max(this.access.lastRevision, registry.resetRevision);
       return names.flatMap((name) => presumedStates(registry, name, followedTo));
     }
   }
