@@ -2,8 +2,8 @@
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { within } from "../../base/within.ts";
 import type { UnitDriver } from "../core/driver.ts";
 import { connectDbus, type DbusConnection } from "./dbus/connection.ts";
 import { openSystemdDriver } from "./driver.ts";
@@ -58,9 +58,12 @@ export async function probeSystemd(
       launchedDirectory: join(options.unitsDirectory, "..", "launched"),
       systemdDirectory,
     };
-    const { clock } = modules;
-    const opening = openSystemdDriver(directories, { connection, clock, lock });
-    return { driver: await withDeadline(opening, { connection, clock, withinMs: options.withinMs }) };
+    const opened = { connection, clock: modules.clock, lock };
+    return await within(modules.clock, options.withinMs, async (deadline) => {
+      // Closing the connection ends every call that waits.
+      deadline.addEventListener("abort", () => opened.connection.close());
+      return { driver: await openSystemdDriver(directories, opened) };
+    });
   } catch (error) {
     connection?.close();
     await lock?.release();
@@ -78,19 +81,6 @@ export async function isHostStopping(): Promise<boolean> {
     return false;
   } finally {
     connection.close();
-  }
-}
-
-/** Closes the connection when time is up, which ends every call that waits. */
-async function withDeadline<Result>(
-  work: Promise<Result>,
-  { connection, clock, withinMs }: { connection: DbusConnection; clock: Clock; withinMs: number },
-): Promise<Result> {
-  const timer = clock.at(Instant(clock.now() + withinMs), () => connection.close());
-  try {
-    return await work;
-  } finally {
-    timer.cancel();
   }
 }
 
