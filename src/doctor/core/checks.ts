@@ -40,6 +40,12 @@ class Report {
     if (isUnknown(fact)) this.skipped.push(fact.unknown);
     return !isUnknown(fact);
   }
+
+  result(id: string, summary = ""): CheckResult {
+    const { findings, warnings, skipped } = this;
+    const status = findings.length > 0 ? "failed" : skipped.length > 0 ? "skipped" : "passed";
+    return { id, status, summary: status === "passed" ? summary : "", findings, warnings, skipped };
+  }
 }
 
 /** Returns the summary for the case that it passes. */
@@ -458,27 +464,18 @@ export function diagnose(facts: Facts): CheckResult[] {
     const report = new Report();
     const isUnfounded = facts.areFlagsAssumed && ["ports", "certificates", "authentication"].includes(id);
     if (isUnfounded) report.skipped.push("the flags of the stopped agent are unknown; pass them after --");
-    const summary = isUnfounded ? "" : check(facts, report);
-    const { findings, warnings, skipped } = report;
-    const status = findings.length > 0 ? "failed" : skipped.length > 0 ? "skipped" : "passed";
-    return { id, status, summary: status === "passed" ? summary : "", findings, warnings, skipped };
+    return report.result(id, isUnfounded ? "" : check(facts, report));
   });
 }
 
 /** The results when the agent's configuration cannot be read, which every check needs. */
 export function withoutConfiguration(finding: Finding): CheckResult[] {
-  return Object.keys(checks).map((id) =>
-    id === "agent"
-      ? { id, status: "failed", summary: "", findings: [finding], warnings: [], skipped: [] }
-      : {
-          id,
-          status: "skipped",
-          summary: "",
-          findings: [],
-          warnings: [],
-          skipped: ["the configuration is unknown"],
-        },
-  );
+  return Object.keys(checks).map((id) => {
+    const report = new Report();
+    if (id === "agent") report.findings.push(finding);
+    else report.skipped.push("the configuration is unknown");
+    return report.result(id);
+  });
 }
 
 function networkFinding({ problem, advice }: Problem): Finding {
