@@ -2,7 +2,7 @@
 
 import { type FileHandle, open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf, messageOf } from "../../../base/errors.ts";
+import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
 import {
   type LogLine as FileLine,
   LineDecoder,
@@ -67,7 +67,7 @@ export class LogFilesReader implements LogReader {
 
   async #units(): Promise<string[]> {
     const { directory, target } = this.#options;
-    const files = (await readdir(directory).catch(nullIfMissing)) ?? [];
+    const files = (await unlessMissing(readdir(directory))) ?? [];
     const units = new Set(
       files.map((file) => file.replace(/\.1$/, "")).filter((unit) => covers(target, unit)),
     );
@@ -85,7 +85,7 @@ interface OpenFile {
 async function openFiles(currentPath: string, files: OpenFile[]): Promise<void> {
   // In this order, a rotation between the two calls opens one file twice instead of missing one.
   for (const path of [currentPath, `${currentPath}.1`]) {
-    const handle = await open(path).catch(nullIfMissing);
+    const handle = await unlessMissing(open(path));
     const { ino: inode = 0, size = 0 } = (await handle?.stat()) ?? {};
     if (handle) files.unshift({ handle, inode, size });
   }
@@ -133,7 +133,7 @@ class UnitLog {
   /** Passes on the lines of the newest `bytes` that are unread. If there were more, gives the time at which the lines resume. */
   async read(bytes: number, take: (lines: readonly FileLine[]) => void): Promise<number | null> {
     const isFirst = this.#inode === null;
-    const current = await stat(this.#path).catch(nullIfMissing);
+    const current = await unlessMissing(stat(this.#path));
     const isIdle = current?.ino === this.#inode && current.size === this.#offset;
     const files: OpenFile[] = [];
     try {
@@ -179,9 +179,4 @@ class UnitLog {
     }
     return skippedUntil;
   }
-}
-
-function nullIfMissing(error: unknown): null {
-  if (errnoOf(error) === "ENOENT") return null;
-  throw error;
 }

@@ -36,14 +36,12 @@ const heartbeatMs = 2000;
 export class LogStreams {
   readonly #machineId: string;
   readonly #modules: LogStreamsModules;
-  readonly #pass: PassHolder;
   /** The holder of each open stream. */
   readonly #open: Record<"cluster" | "host", (string | undefined)[]> = { cluster: [], host: [] };
 
   constructor(options: { readonly machineId: string }, modules: LogStreamsModules) {
     this.#machineId = options.machineId;
     this.#modules = modules;
-    this.#pass = modules.pass;
   }
 
   async ofCluster(typed: string, given: Query, grant?: Grant): Promise<Readable> {
@@ -53,7 +51,7 @@ export class LogStreams {
     const isOwn = ({ machineId }: AgentHost): boolean => machineId === this.#machineId;
     const streamOf: MergeModules["streamOf"] = async (host, own, signal, emit) => {
       if (isOwn(host)) return streamHostLogs({ target, query: own, signal }, emit, this.#modules);
-      for await (const records of remoteRecords({ host, name, query: own, signal }, this.#pass))
+      for await (const records of remoteRecords({ host, name, query: own, signal }, this.#modules.pass))
         for (const record of records) await emit(record);
     };
     return this.#serve("cluster", holder, async (emit, signal) => {
@@ -62,7 +60,7 @@ export class LogStreams {
       const recordsOf = (host: AgentHost) =>
         isOwn(host)
           ? searchHost(request, this.#modules.openReader)
-          : remoteRecords({ ...request, host, name }, this.#pass);
+          : remoteRecords({ ...request, host, name }, this.#modules.pass);
       await emitAll(searchCluster(request, { ...this.#modules, recordsOf }), emit, signal);
     });
   }
