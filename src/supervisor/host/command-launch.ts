@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import { access, constants, readFile } from "node:fs/promises";
+import { access, constants, glob, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
@@ -16,8 +16,15 @@ import { parseEnvironmentFile } from "../core/directives/environment-file.ts";
 import type { Assignment, ExecSettings, OutputSetting } from "../core/directives/exec-settings.ts";
 import { argvOf } from "../core/directives/variables.ts";
 import { type Account, type Accounts, readAccounts } from "./accounts.ts";
-import { DirectoryProblem, makeDirectories } from "./exec-directories.ts";
-import { exitStatus, type Identity, type Launch, type Output, type PassedSockets } from "./launch.ts";
+import { makeDirectories } from "./exec-directories.ts";
+import {
+  exitStatus,
+  type Identity,
+  type Launch,
+  type Output,
+  type PassedSockets,
+  SetupFailure,
+} from "./launch.ts";
 import { kernelLimits } from "./resource-limits.ts";
 
 export interface CommandContext {
@@ -35,16 +42,6 @@ export interface CommandContext {
   readonly rooted: boolean;
   /** Reports a problem in an environment file. */
   readonly warn: (fields: object, message: string) => void;
-}
-
-/** Ends the command with this status before its program begins. */
-class Refusal extends Error {
-  readonly status: number;
-
-  constructor(status: number) {
-    super(`exit status ${status}`);
-    this.status = status;
-  }
 }
 
 export async function launchOf(context: CommandContext): Promise<Launch> {
@@ -76,7 +73,7 @@ export async function launchOf(context: CommandContext): Promise<Launch> {
   try {
     return { ...base, ...(await personal(context, base.rootDirectory)) };
   } catch (error) {
-    if (error instanceof Refusal) return { ...base, failure: error.status };
+    if (error instanceof SetupFailure) return { ...base, failure: error.status };
     throw error;
   }
 }
@@ -88,12 +85,10 @@ async function personal(
 ): Promise<Partial<Launch>> {
   const accounts = await readAccounts();
   const account = exec.user === null ? null : accounts.user(exec.user);
-  if (account === undefined) throw new Refusal(exitStatus.user);
+  if (account === undefined) throw new SetupFailure(exitStatus.user);
   const identity = identityOf(exec, accounts, account);
   const owner = { uid: identity?.uid ?? 0, gid: identity?.gid ?? 0 };
-  const directories = await makeDirectories(exec.directories, owner).catch((error) => {
-    throw error instanceof DirectoryProblem ? new Refusal(error.status) : error;
-  });
+  const directories = await makeDirectories(exec.directories, owner);
   const given = new Map([["PATH", searchPath.join(":")], ...localeOf(), ...directories]);
   for (const [name, value] of account ? personOf(account) : []) given.set(name, value);
   for (const [name, value] of variables) given.set(name, value);
@@ -114,7 +109,7 @@ function identityOf(exec: ExecSettings, accounts: Accounts, account: Account | n
   if (account === null && exec.group === null && exec.supplementaryGroups.length === 0) return null;
   const gidOf = (name: string): number => {
     const gid = accounts.gid(name);
-    if (gid === undefined) throw new Refusal(exitStatus.group);
+    if (gid === undefined) throw new SetupFailure(exitStatus.group);
     return gid;
   };
   const gid = exec.group === null ? (account?.gid ?? process.getgid!()) : gidOf(exec.group);
@@ -124,12 +119,7 @@ function identityOf(exec: ExecSettings, accounts: Accounts, account: Account | n
 }
 
 function personOf({ name, home, shell }: Account): Array<[string, string]> {
-  return [
-    ["USER", name],
-    ["LOGNAME", name],
-    ["HOME", home],
-    ["SHELL", shell],
-  ];
+  return Object.entries({ USER: name, LOGNAME: name, HOME: home, SHELL: shell });
 }
 
 function localeOf(): Array<[string, string]> {
@@ -147,7 +137,7 @@ async function environmentFiles(exec: ExecSettings, warn: CommandContext["warn"]
         if (!optional || errnoOf(error) !== "ENOENT")
           warn({ file, problem: messageOf(error) }, "failed to read environment file");
         // systemd has no status of its own for this; the start fails for want of a resource.
-        if (!optional) throw new Refusal(exitStatus.exec);
+        if (!optional) throw new SetupFailure(exitStatus.exec);
       }
     }
   }
@@ -178,7 +168,6 @@ async function readEnvironmentFile(file: string, warn: CommandContext["warn"]): 
 
 async function filesLike(pattern: string): Promise<string[]> {
   if (!/[*?[]/.test(pattern)) return [pattern];
-  const { glob } = await import("node:fs/promises");
   const files: string[] = [];
   for await (const file of glob(pattern)) files.push(file);
   return files.length > 0 ? files.sort() : [pattern];

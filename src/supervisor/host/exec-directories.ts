@@ -3,7 +3,7 @@ import { constants } from "node:fs";
 import { lstat, mkdir, open, readlink, realpath, rm, symlink } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import type { DirectorySetting } from "../core/directives/exec-settings.ts";
-import { exitStatus } from "./launch.ts";
+import { exitStatus, SetupFailure } from "./launch.ts";
 
 const kinds = {
   runtime: { root: "/run", variable: "RUNTIME_DIRECTORY", status: exitStatus.runtimeDirectory },
@@ -17,17 +17,7 @@ const kinds = {
   },
 } as const;
 
-/** A directory could not be made; the command ends with this status. */
-export class DirectoryProblem extends Error {
-  readonly status: number;
-
-  constructor(status: number, cause: unknown) {
-    super("failed to create a directory for the unit", { cause });
-    this.status = status;
-  }
-}
-
-/** Answers the variables that tell the command of them. Rejects with DirectoryProblem. */
+/** Answers the variables that tell the command of them. Rejects with SetupFailure. */
 export async function makeDirectories(
   directories: readonly DirectorySetting[],
   owner: { readonly uid: number; readonly gid: number },
@@ -45,7 +35,7 @@ export async function makeDirectories(
       });
       for (const link of links) await linkTo(directory, join(root, link));
     } catch (error) {
-      throw new DirectoryProblem(status, error);
+      throw new SetupFailure(status, { cause: error });
     }
     variables.set(variable, [...(variables.get(variable) ?? []), directory]);
   }
@@ -60,14 +50,10 @@ async function give(
   directory: string,
   { mode, owner }: { mode: number; owner: { readonly uid: number; readonly gid: number } | null },
 ): Promise<void> {
-  const handle = await open(directory, constants.O_RDONLY | constants.O_DIRECTORY);
-  try {
-    if ((await readlink(`/proc/self/fd/${handle.fd}`)) !== directory) return;
-    await handle.chmod(mode);
-    if (owner) await handle.chown(owner.uid, owner.gid);
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(directory, constants.O_RDONLY | constants.O_DIRECTORY);
+  if ((await readlink(`/proc/self/fd/${handle.fd}`)) !== directory) return;
+  await handle.chmod(mode);
+  if (owner) await handle.chown(owner.uid, owner.gid);
 }
 
 async function linkTo(target: string, link: string): Promise<void> {

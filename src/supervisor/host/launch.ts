@@ -51,6 +51,16 @@ export const exitStatus = {
   fenced: 254,
 } as const;
 
+/** A step failed before there was a process. The command ends with this status. */
+export class SetupFailure extends Error {
+  readonly status: number;
+
+  constructor(status: number, options?: ErrorOptions) {
+    super(`exit status ${status}`, options);
+    this.status = status;
+  }
+}
+
 export interface Identity {
   readonly uid: number;
   readonly gid: number;
