@@ -1,5 +1,6 @@
 /** The tests behind ConditionX= and AssertX= (fleet.md 11.5) on hosts without systemd. */
 
+import { existsSync } from "node:fs";
 import { access, constants, glob, lstat, readdir, readFile, stat } from "node:fs/promises";
 import { availableParallelism, totalmem } from "node:os";
 import { dirname } from "node:path";
@@ -118,8 +119,9 @@ const tests: Readonly<Record<string, Test>> = {
   User: isUser,
   Group: (parameter, { group }) => parameter === group.name || parameter === String(group.gid),
   ControlGroupController: async (parameter) => {
-    if (parameter === "v1" || parameter === "v2") return (await isUnified()) === (parameter === "v2");
-    const present = (await text("/sys/fs/cgroup/cgroup.controllers")).trim().split(" ");
+    const path = "/sys/fs/cgroup/cgroup.controllers";
+    if (parameter === "v1" || parameter === "v2") return existsSync(path) === (parameter === "v2");
+    const present = (await text(path)).trim().split(" ");
     return parameter.split(" ").every((controller) => present.includes(controller));
   },
   // A machine that does not know runs on the mains; pressure is not measured.
@@ -128,10 +130,3 @@ const tests: Readonly<Record<string, Test>> = {
   CPUPressure: () => true,
   IOPressure: () => true,
 };
-
-async function isUnified(): Promise<boolean> {
-  return stat("/sys/fs/cgroup/cgroup.controllers").then(
-    () => true,
-    () => false,
-  );
-}

@@ -11,39 +11,27 @@ import type { ControlAnswer, ControlRequest } from "./unit-facts.ts";
 const requestBytesMax = 4096;
 const connectionsMax = 64;
 
-export class ControlSocket {
-  readonly #server: Server;
-
-  private constructor(server: Server) {
-    this.#server = server;
+/** Never rejects: units run without it, too. */
+export async function openControlSocket(
+  path: string,
+  answer: (request: ControlRequest) => Promise<ControlAnswer>,
+  logger: Logger,
+): Promise<Server> {
+  const server = createServer({ allowHalfOpen: true }, (socket) => void serve(socket, answer));
+  server.maxConnections = connectionsMax;
+  try {
+    // Whoever has the lock of the directory may take the place of a socket that nobody listens to.
+    await rm(path, { force: true });
+    await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
+    await chmod(path, 0o600);
+  } catch (error) {
+    logger.warn(
+      { path, problem: messageOf(error) },
+      "failed to open control socket; systemctl cannot reach this agent",
+    );
   }
-
-  /** Never rejects: units run without it, too. */
-  static async open(
-    path: string,
-    answer: (request: ControlRequest) => Promise<ControlAnswer>,
-    logger: Logger,
-  ): Promise<ControlSocket> {
-    const server = createServer({ allowHalfOpen: true }, (socket) => void serve(socket, answer));
-    server.maxConnections = connectionsMax;
-    try {
-      // Whoever has the lock of the directory may take the place of a socket that nobody listens to.
-      await rm(path, { force: true });
-      await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
-      await chmod(path, 0o600);
-    } catch (error) {
-      logger.warn(
-        { path, problem: messageOf(error) },
-        "failed to open control socket; systemctl cannot reach this agent",
-      );
-    }
-    server.unref();
-    return new ControlSocket(server);
-  }
-
-  close(): void {
-    this.#server.close();
-  }
+  server.unref();
+  return server;
 }
 
 async function serve(

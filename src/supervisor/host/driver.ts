@@ -9,7 +9,7 @@ import { isRejectedByDrivers } from "../../units/core/unit-name.ts";
 import type { HostLock } from "../../units/systemd/host-lock.ts";
 import { Control } from "./control.ts";
 import { removeControlGroups } from "./control-group-tree.ts";
-import { ControlSocket } from "./control-socket.ts";
+import { openControlSocket } from "./control-socket.ts";
 import type { Launches } from "./launches.ts";
 import { Supervisor, type SupervisorModules, type SupervisorOptions } from "./supervisor.ts";
 
@@ -24,15 +24,13 @@ export class EmbeddedDriver implements UnitDriver {
   readonly supervisor: Supervisor;
   readonly #options: SupervisorOptions;
   readonly #modules: EmbeddedDriverModules;
-  #control: ControlSocket | null = null;
-  readonly #directory: string;
+  #control: { close(): void } | null = null;
   #listener: ((event: DriverEvent) => void) | null = null;
   #closed = false;
 
   constructor(options: SupervisorOptions, modules: EmbeddedDriverModules) {
     this.#options = options;
     this.#modules = modules;
-    this.#directory = options.directory;
     this.supervisor = new Supervisor(options, modules, {
       stateChanged: (unit, state) => this.#listener?.({ type: "state", unit, state }),
       fenced: () => this.#listener?.({ type: "fenced" }),
@@ -56,11 +54,7 @@ export class EmbeddedDriver implements UnitDriver {
     await writeFile(join(directory, "logs"), logDirectory);
     const control = new Control(this.supervisor, join(directory, "units"));
     const path = join(directory, "control");
-    this.#control = await ControlSocket.open(
-      path,
-      (request) => control.answer(request),
-      this.#modules.logger,
-    );
+    this.#control = await openControlSocket(path, (request) => control.answer(request), this.#modules.logger);
   }
 
   shimsOf(unit: string): readonly number[] {
@@ -113,7 +107,7 @@ export class EmbeddedDriver implements UnitDriver {
     await this.#letGo();
     if (!unused) return;
     await removeControlGroups(this.#modules.groups);
-    await rm(this.#directory, { recursive: true, force: true });
+    await rm(this.#options.directory, { recursive: true, force: true });
   }
 
   /** What runs goes on running, and what is remembered of it stays. */

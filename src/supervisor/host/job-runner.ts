@@ -23,8 +23,8 @@ export interface JobRunnerModules {
   readonly cameToNothing: (unit: string) => void;
 }
 
-/** What units of a host with systemd count on, and what the host outside of a container does. */
-export const usuallyAssumed: readonly string[] = [
+/** Patterns of units that count as active if there is none of that name: those of a host with systemd, or of the host outside a container. */
+const usuallyAssumed: readonly string[] = [
   ..."docker.service docker.socket containerd.service etcd.service etcd2.service fleet.service fleet.socket".split(
     " ",
   ),
@@ -39,7 +39,6 @@ export const usuallyAssumed: readonly string[] = [
 
 export class JobRunner {
   readonly #modules: JobRunnerModules;
-  readonly #assumed: readonly string[];
   readonly #relations = new Relations();
   readonly #jobs: Jobs;
   /** Units whose conditions are being tested for a start. */
@@ -48,9 +47,7 @@ export class JobRunner {
   readonly #news: Array<() => readonly JobEffect[]> = [];
   #busy = false;
 
-  /** `assumed` are patterns of units that count as active if there is none of that name. */
-  constructor(assumed: readonly string[], modules: JobRunnerModules) {
-    this.#assumed = assumed;
+  constructor(modules: JobRunnerModules) {
     this.#modules = modules;
     this.#jobs = new Jobs({
       relations: this.#relations,
@@ -150,7 +147,7 @@ export class JobRunner {
   #presenceOf(unit: string): Presence {
     const loaded = this.#modules.loaded(unit);
     if (loaded) return loaded.load === "loaded" ? "usable" : "unusable";
-    return this.#assumed.some((pattern) => globMatches(pattern, unit)) ? "assumed" : "missing";
+    return usuallyAssumed.some((pattern) => globMatches(pattern, unit)) ? "assumed" : "missing";
   }
 
   #newsOf(unit: string): UnitNews {

@@ -1,6 +1,5 @@
-/** What the kernel tells of processes, in /proc. Whoever has ended meanwhile is told of as if he had never been. */
-import { readFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
+import { readOrEmpty } from "../../host/read-file.ts";
 
 export interface ProcessStat {
   /** At most 15 bytes of it. */
@@ -29,11 +28,7 @@ export async function statOf(pid: number): Promise<ProcessStat | null> {
 
 /** As `statOf`, for whoever cannot wait. */
 export function statNow(pid: number): ProcessStat | null {
-  try {
-    return parseStat(readFileSync(`/proc/${pid}/stat`, "latin1"));
-  } catch {
-    return null;
-  }
+  return parseStat(readOrEmpty(`/proc/${pid}/stat`));
 }
 
 /** `4711 (any name) S 1 4711 4711 ...`; the name may hold parentheses and blanks, too. */

@@ -340,9 +340,8 @@ export class ServiceRunner implements UnitRunner {
   }
 
   async #signal(effect: Extract<ServiceEffect, { type: "signal" }>): Promise<void> {
-    const { table, launches } = this.#modules;
+    const { table } = this.#modules;
     const { group } = this.#options.place();
-    const keepers = (): number[] => launches.keepersOf(this.#launches.values());
     const send = (pid: number): void => {
       signal(pid, effect.signal);
       if (effect.hangup) signal(pid, sighup);
@@ -350,13 +349,13 @@ export class ServiceRunner implements UnitRunner {
     };
     for (const pid of effect.pids) if (pid > 0) send(pid);
     if (!effect.rest) return;
-    if (effect.signal === sigkill) return killAll(group, keepers, table);
-    for (const pid of await processesOf(group, keepers(), table)) if (!effect.pids.includes(pid)) send(pid);
+    if (effect.signal === sigkill) return killAll(group, () => this.shims, table);
+    for (const pid of await processesOf(group, this.shims, table)) if (!effect.pids.includes(pid)) send(pid);
   }
 
   async #findMain(pidFile: string | null): Promise<void> {
-    const { launches, table } = this.#modules;
-    const keepers = launches.keepersOf(this.#launches.values());
+    const { table } = this.#modules;
+    const keepers = this.shims;
     const ours = await table.below(keepers);
     let pid: number | null = null;
     if (pidFile === null) {
@@ -401,7 +400,7 @@ export class ServiceRunner implements UnitRunner {
   #owns(pid: number): boolean {
     const { main, control } = this.#service.data;
     const own = [main?.pid, control?.pid].filter((known) => typeof known === "number");
-    return descendsFrom(pid, [...own, ...this.#modules.launches.keepersOf(this.#launches.values())]);
+    return descendsFrom(pid, [...own, ...this.shims]);
   }
 
   #cleanUp(restarting: boolean): void {

@@ -10,7 +10,7 @@ import { loadUnit } from "../core/directives/load-unit.ts";
 import type { LoadedUnit } from "../core/directives/loaded-unit.ts";
 import type { JobType } from "../core/jobs/transaction.ts";
 import { Fence } from "./fence.ts";
-import { JobRunner, usuallyAssumed } from "./job-runner.ts";
+import { JobRunner } from "./job-runner.ts";
 import { LogKeeper } from "./log-keeper.ts";
 import type { ProgramRunner } from "./program-runner.ts";
 import { RunnerMaker, type RunnerMakerOptions, type RunnerModules } from "./runner-maker.ts";
@@ -57,7 +57,7 @@ export class Supervisor {
       clock: modules.clock,
       speaking: () => this.#running(),
     });
-    this.#jobs = new JobRunner(usuallyAssumed, {
+    this.#jobs = new JobRunner({
       host: modules.host,
       logger: modules.logger,
       loaded: (name) => this.#units.get(name)?.loaded,

@@ -1,10 +1,11 @@
 /** The shell of one timer's state machine (supervisor/core/timer): its clocks, its memory, and the unit that it starts. */
 import { createHash } from "node:crypto";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Timer } from "../../base/ports.ts";
+import { readOrEmpty } from "../../host/read-file.ts";
 import type { TimerSettings } from "../core/directives/timer-keys.ts";
 import {
   activeStateOfTimer,
@@ -134,12 +135,8 @@ export class TimerRunner implements TriggerRunner {
   }
 
   #readStamp(): number | null {
-    try {
-      const wallMs = Number(readFileSync(this.#options.stampFile, "utf8"));
-      return wallMs > 0 ? wallMs : null;
-    } catch {
-      return null;
-    }
+    const wallMs = Number(readOrEmpty(this.#options.stampFile));
+    return wallMs > 0 ? wallMs : null;
   }
 
   #writeStamp(wallMs: number): void {

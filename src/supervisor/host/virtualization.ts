@@ -1,13 +1,9 @@
 /** What this host runs in, in systemd's words: for ConditionVirtualization=. */
-import { readFile, stat } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { parseBoolean } from "../core/directives/values.ts";
 
 const read = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );
 
 /** Vendors of machines that are programs, as their firmware names them. */
 const vendors: readonly [pattern: RegExp, word: string][] = [
@@ -28,8 +24,8 @@ async function container(): Promise<string | null> {
   // Whoever starts a container is asked to say so to its first process.
   const said = /(?:^|\0)container=([^\0]+)/.exec(await read("/proc/1/environ"))?.[1];
   if (said !== undefined) return said;
-  if (await exists("/.dockerenv")) return "docker";
-  return (await exists("/run/.containerenv")) ? "podman" : null;
+  if (existsSync("/.dockerenv")) return "docker";
+  return existsSync("/run/.containerenv") ? "podman" : null;
 }
 
 async function virtualMachine(): Promise<string | null> {
