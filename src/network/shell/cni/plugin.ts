@@ -4,6 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { errnoOf } from "../../../base/errors.ts";
+import { SerialQueue } from "../../../base/serial-queue.ts";
 import { addressDirectoryOf, type BridgeNetwork, parseBridgeNetwork } from "../../core/cni/bridge-network.ts";
 import { type Attachment, type CniCall, parseCall } from "../../core/cni/call.ts";
 import { CniError, cniError } from "../../core/cni/errors.ts";
@@ -30,8 +31,7 @@ export interface CniPluginModules {
 export class CniPlugin {
   readonly #subnetFile: string;
   readonly #modules: CniPluginModules;
-  /** The last call for each interface of a container that is not answered yet. */
-  readonly #turns = new Map<string, Promise<CniReply>>();
+  readonly #queue = new SerialQueue();
 
   /** `subnetFile` counts where a configuration names no other. */
   constructor(options: { subnetFile: string }, modules: CniPluginModules) {
@@ -45,14 +45,8 @@ export class CniPlugin {
    */
   async answer(request: CniRequest): Promise<CniReply> {
     const { CNI_CONTAINERID: container, CNI_IFNAME: ifname } = request.environment;
-    if (!container) return await this.#judge(request);
-    const place = `${container}:${ifname}`;
-    const before = this.#turns.get(place);
-    const turn = before ? before.then(() => this.#judge(request)) : this.#judge(request);
-    this.#turns.set(place, turn);
-    const reply = await turn;
-    if (this.#turns.get(place) === turn) this.#turns.delete(place);
-    return reply;
+    if (!container) return this.#judge(request);
+    return this.#queue.run(() => this.#judge(request), `${container}:${ifname}`);
   }
 
   async #judge(request: CniRequest): Promise<CniReply> {
