@@ -18,13 +18,7 @@ import type { LinkAddress } from "./netlink/address.ts";
 import type { Link } from "./netlink/link.ts";
 import { isDefault, type LinkRoute, tableMain } from "./netlink/route.ts";
 import type { Rtnetlink } from "./netlink/rtnetlink.ts";
-import {
-  addressTable,
-  connectedRouteTables,
-  defaultRouteTables,
-  linkTable,
-  type Table,
-} from "./netlink/tables.ts";
+import { addressTable, connectedRouteTables, defaultRouteTables, linkTable } from "./netlink/tables.ts";
 
 /** What the choice is made from. */
 export interface HostView {
@@ -156,15 +150,9 @@ export function* findExternal(
   const byRoute = ifaces.length === 0 && patterns.length === 0 && reach === undefined;
   const links = yield* netlink.listSteps(linkTable);
   const addresses = (yield* netlink.listSteps(addressTable(0))).filter(({ isIngress }) => !isIngress);
-  const routes = byRoute ? yield* readAll(netlink, defaultRouteTables) : [];
+  const routes = byRoute ? yield* netlink.listSteps(...defaultRouteTables) : [];
   const verdict = chooseExternal({ links, addresses, routes, reaching }, choice);
   if (!verdict.ok) return verdict;
-  const connected = yield* readAll(netlink, connectedRouteTables(verdict.external.index));
+  const connected = yield* netlink.listSteps(...connectedRouteTables(verdict.external.index));
   return { ok: true, external: { ...verdict.external, neighbourhood: neighbourhoodOf(connected) } };
-}
-
-function* readAll(netlink: Rtnetlink, tables: readonly Table<LinkRoute>[]): Steps<LinkRoute[]> {
-  const routes: LinkRoute[] = [];
-  for (const table of tables) routes.push(...(yield* netlink.listSteps(table)));
-  return routes;
 }

@@ -40,7 +40,7 @@ function* readDevice(netlink: Rtnetlink, { index, name: device }: Link): Steps<K
   const addresses = yield* netlink.listSteps(addressTable(index));
   const neighbours = yield* netlink.listSteps(neighbourTable(index));
   const forwarding = yield* netlink.listSteps(forwardingTable(index));
-  const routes = yield* readRoutes(netlink, index);
+  const routes = yield* netlink.listSteps(...routeTables(index));
   return {
     ...noEntries,
     addresses: addresses.map(({ prefix }) => ({ device, prefix })),
@@ -61,18 +61,12 @@ function* readExternal(
   const link = external === null ? null : netlink.link(external);
   const found = { ours: [] as Route[], others: [] as Route[] };
   if (!link) return found;
-  for (const route of yield* readRoutes(netlink, link.index)) {
+  for (const route of yield* netlink.listSteps(...routeTables(link.index))) {
     // Another network of this process may have routes there, too.
     if (!isInTheWay(route, networks)) continue;
     (isOwnKind(route, protocolOwn) ? found.ours : found.others).push(routeOn(external, route));
   }
   return found;
-}
-
-function* readRoutes(netlink: Rtnetlink, index: number): Steps<LinkRoute[]> {
-  const routes: LinkRoute[] = [];
-  for (const table of routeTables(index)) routes.push(...(yield* netlink.listSteps(table)));
-  return routes;
 }
 
 /** Whether it is somebody's route to a part of our networks. */

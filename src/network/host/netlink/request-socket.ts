@@ -69,9 +69,14 @@ export class RequestSocket {
     finish(this.#exchange(marker(batch.BEGIN), () => {}, rest));
   }
 
-  /** Asks for one object: `read` gets the body of the reply. Throws netlink.refused, as with ENODEV for no such link. */
-  query(request: Request, read: (body: Buffer) => void): void {
-    finish(this.#exchange({ ...request, flags: request.flags | flag.ACK }, (message) => read(message.body)));
+  /** Asks for one object, and returns what `read` makes of the reply's body; null without a reply. Throws netlink.refused, as with ENODEV for no such link. */
+  query<Value>(request: Request, read: (body: Buffer) => Value): Value | null {
+    let value: Value | null = null;
+    const exchange = this.#exchange({ ...request, flags: request.flags | flag.ACK }, ({ body }) => {
+      value = read(body);
+    });
+    finish(exchange);
+    return value;
   }
 
   /**

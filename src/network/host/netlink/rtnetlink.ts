@@ -40,21 +40,13 @@ export class Rtnetlink {
 
   /** The link of that name, or null. */
   link(name: string): Link | null {
-    let link: Link | null = null;
+    const request = { operation: `look up ${name}`, type: linkType.GET, flags: 0 };
     try {
-      const request = {
-        operation: `look up ${name}`,
-        type: linkType.GET,
-        flags: 0,
-        parts: encodeLinkQuery(name),
-      };
-      this.#socket.query(request, (body) => {
-        link = decodeLink(body);
-      });
+      return this.#socket.query({ ...request, parts: encodeLinkQuery(name) }, decodeLink);
     } catch (error) {
-      if (!isRefusal(error, errno.ENODEV)) throw error;
+      if (isRefusal(error, errno.ENODEV)) return null;
+      throw error;
     }
-    return link;
   }
 
   links(): Link[] {
@@ -66,9 +58,11 @@ export class Rtnetlink {
     return this.#socket.dump(request, read);
   }
 
-  /** The same with pauses; until the end nothing else may be asked of this object. */
-  listSteps<Entry>({ request, read }: Table<Entry>): Steps<Entry[]> {
-    return this.#socket.dumpSteps(request, read);
+  /** The same of one or more tables, with pauses; until the end nothing else may be asked of this object. */
+  *listSteps<Entry>(...tables: Table<Entry>[]): Steps<Entry[]> {
+    const parts: Entry[][] = [];
+    for (const { request, read } of tables) parts.push(yield* this.#socket.dumpSteps(request, read));
+    return parts.flat();
   }
 
   createDevice(device: LinkDevice): void {
@@ -107,13 +101,9 @@ export class Rtnetlink {
 
   /** The route that a packet to this address takes, whoever made it. Throws netlink.refused where it takes none. */
   routeTo(destination: AddressText): LinkRoute | null {
-    let route: LinkRoute | null = null;
     const operation = `look up route to ${destination}`;
     const request = { operation, type: routeType.GET, flags: 0, parts: encodeRouteLookup(destination) };
-    this.#socket.query(request, (body) => {
-      route = decodeRoute(body);
-    });
-    return route;
+    return this.#socket.query(request, decodeRoute);
   }
 
   /** Refused with EEXIST if any route to the same destination exists: one of somebody else is never replaced. */

@@ -5,19 +5,14 @@
 
 import { errno } from "../../../host/errno.ts";
 import type { AddressText, PrefixText } from "../../core/address.ts";
-import {
-  addressType,
-  decodeAddress,
-  encodeAddress,
-  encodeAddressQuery,
-  type LinkAddress,
-} from "../netlink/address.ts";
+import { addressType, encodeAddress, type LinkAddress } from "../netlink/address.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { encodeLinkBody, encodeLinkQuery, linkType } from "../netlink/link.ts";
 import { flag } from "../netlink/message.ts";
 import { RequestSocket } from "../netlink/request-socket.ts";
 import { encodeRoute, routeType } from "../netlink/route.ts";
 import { isRefusal } from "../netlink/rtnetlink.ts";
+import { addressTable } from "../netlink/tables.ts";
 import {
   type ContainerLink,
   decodeContainerLink,
@@ -117,23 +112,17 @@ export class Links {
 
   /** Index 0 lists those of all links. */
   #listAddresses(index: number): LinkAddress[] {
-    const parts = encodeAddressQuery(index);
-    return this.#socket.dump(
-      { operation: "list addresses", type: addressType.GET, flags: 0, parts },
-      decodeAddress,
-    );
+    const { request, read } = addressTable(index);
+    return this.#socket.dump(request, read);
   }
 
   #find(operation: string, parts: Buffer[]): ContainerLink | null {
-    let found: ContainerLink | null = null;
     try {
-      this.#socket.query({ operation, type: linkType.GET, flags: 0, parts }, (body) => {
-        found = decodeContainerLink(body);
-      });
+      return this.#socket.query({ operation, type: linkType.GET, flags: 0, parts }, decodeContainerLink);
     } catch (error) {
-      if (!isRefusal(error, errno.ENODEV)) throw error;
+      if (isRefusal(error, errno.ENODEV)) return null;
+      throw error;
     }
-    return found;
   }
 
   /** Refused if there is one already. */

@@ -128,9 +128,8 @@ export class Wireguard {
   #familyNumber(): number {
     if (this.#family !== 0) return this.#family;
     const request = { operation: "look up WireGuard", type: nlctrl, flags: 0 };
-    this.#open().query({ ...request, parts: encodeFamilyQuery("wireguard") }, (body) => {
-      this.#family = decodeFamily(body) ?? 0;
-    });
+    this.#family =
+      this.#open().query({ ...request, parts: encodeFamilyQuery("wireguard") }, decodeFamily) ?? 0;
     return this.#family;
   }
 }
