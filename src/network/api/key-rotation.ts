@@ -1,5 +1,3 @@
-/** Lists and rotates the WireGuard keys of the hosts. */
-import { AgentApiError } from "../../api/argosy-errors.ts";
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { isEncrypted } from "../core/config.ts";
@@ -7,6 +5,7 @@ import { formatIpv4, formatPrefix } from "../core/ipv4.ts";
 import { parseLeaseRecord } from "../core/lease-set.ts";
 import { markOf } from "../core/own-lease.ts";
 import { NetworkKeys } from "../shell/keys.ts";
+import { invalid } from "./network-request.ts";
 
 /** A key that a host has published in its lease. */
 export interface HostKey {
@@ -50,8 +49,7 @@ export async function hostKeys(
     );
   }
   if (found.length > 0) return found.flat();
-  throw new AgentApiError(
+  throw invalid(
     "the overlay is not encrypted, so it has no keys; select the wireguard backend with agent net config set JSON",
-    { code: "agent-api.invalid-request" },
   );
 }

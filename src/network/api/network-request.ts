@@ -40,6 +40,6 @@ export function readCheck(body: unknown): CheckRequest {
   return { subnets, port, offloadOff: fieldOf(json, "offloadOff") === true };
 }
 
-function invalid(problem: string): AgentApiError {
+export function invalid(problem: string): AgentApiError {
   return new AgentApiError(problem, { code: "agent-api.invalid-request" });
 }

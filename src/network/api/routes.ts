@@ -1,6 +1,5 @@
 /** The routes of the overlay. Their handlers parse requests by flannel's rules. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { AgentApiError } from "../../api/argosy-errors.ts";
 import { admins, operators, viewers } from "../../api/core/access.ts";
 import { pageOf } from "../../api/openapi/pages.ts";
 import { flag, integer, list, object, optional, pageQuery, text, where } from "../../api/openapi/schema.ts";
@@ -9,7 +8,7 @@ import type { KvClient } from "../../store/kv.ts";
 import { type HostKey, hostKeys } from "./key-rotation.ts";
 import { type LeaseReport, type NetworkSource, noSubnet } from "./network.ts";
 import { readNetworkConfig, writeNetworkConfig } from "./network-config.ts";
-import { peersPerCheckMax, readAddress, readCheck } from "./network-request.ts";
+import { invalid, peersPerCheckMax, readAddress, readCheck } from "./network-request.ts";
 import { patience } from "./patience.ts";
 import * as schemas from "./schemas.ts";
 
@@ -157,12 +156,7 @@ function prefixOf(
   const { name } = params as { name?: string };
   const prefix = name === undefined ? networkPrefix : networks.get(name);
   if (prefix !== undefined) return prefix;
-  throw new AgentApiError(
-    `unknown network "${name}"; available networks: ${[...networks.keys()].join(", ")}`,
-    {
-      code: "agent-api.invalid-request",
-    },
-  );
+  throw invalid(`unknown network "${name}"; available networks: ${[...networks.keys()].join(", ")}`);
 }
 
 async function keysOf(

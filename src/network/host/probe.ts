@@ -1,11 +1,7 @@
-/**
- * Whether this host can carry the overlay at all, asked once at start: the addon loads, netlink answers, and the process
- * may change the network. A refusal is one line for the log; the agent goes on without the overlay.
- */
-import { readFileSync } from "node:fs";
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { Commands } from "../../host/command/commands.ts";
+import { readOrEmpty } from "../../host/read-file.ts";
 import type { BackendNeed } from "../core/backends/backend.ts";
 import type { FirewallPort } from "../core/firewall/port.ts";
 import type { KernelPort } from "../core/kernel-port.ts";
@@ -68,10 +64,6 @@ export async function probeNetwork(
 
 /** Reads the effective capabilities of this process. Where /proc does not tell, the first change will. */
 export function mayAdminister(): boolean {
-  try {
-    const match = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"));
-    return match === null || ((BigInt(`0x${match[1]}`) >> capNetAdmin) & 1n) === 1n;
-  } catch {
-    return true;
-  }
+  const match = /^CapEff:\s*([0-9a-f]+)$/m.exec(readOrEmpty("/proc/self/status"));
+  return match === null || ((BigInt(`0x${match[1]}`) >> capNetAdmin) & 1n) === 1n;
 }

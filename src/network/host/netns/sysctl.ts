@@ -1,5 +1,6 @@
 /** Settings under /proc/sys/net, which are those of the calling thread's network namespace. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readOrEmpty } from "../../../host/read-file.ts";
 
 const root = "/proc/sys/net";
 
@@ -39,15 +40,11 @@ export function keepHalfClosedConnections(): void {
   const prefix = "netfilter/nf_conntrack_tcp_timeout";
   const established = readNetSysctl(`${prefix}_established`);
   if (Number(established) > 60 && readNetSysctl(`${prefix}_close_wait`) === "60")
-    setNetSysctl(`${prefix}_close_wait`, established!);
+    setNetSysctl(`${prefix}_close_wait`, established);
 }
 
-function readNetSysctl(name: string): string | null {
-  try {
-    return readFileSync(`${root}/${name}`, "utf8").trim();
-  } catch {
-    return null;
-  }
+function readNetSysctl(name: string): string {
+  return readOrEmpty(`${root}/${name}`).trim();
 }
 
 function interfaceNames(): string[] {

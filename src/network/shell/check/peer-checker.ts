@@ -4,7 +4,7 @@ import { AgentApiError } from "../../../api/argosy-errors.ts";
 import type { Clock, Random } from "../../../base/ports.ts";
 import { problemText } from "../../../base/problem.ts";
 import { noSubnet, type PeerCheck } from "../../api/network.ts";
-import type { CheckRequest } from "../../api/network-request.ts";
+import { type CheckRequest, invalid } from "../../api/network-request.ts";
 import { checkTerms, subnetAddress } from "../../core/check/terms.ts";
 import { judgePeer } from "../../core/check/verdict.ts";
 import { openProbes, type Probes } from "../../host/probe/probes.ts";
@@ -57,8 +57,7 @@ export function peerAddresses(
 
 function noDevice(backend: string): never {
   const advice = "disable checksum offload on the external interface: ethtool -K INTERFACE tx off";
-  const message = `the ${backend} backend has no tunnel device; ${advice}`;
-  throw new AgentApiError(message, { code: "agent-api.invalid-request" });
+  throw invalid(`the ${backend} backend has no tunnel device; ${advice}`);
 }
 
 async function checkPeers(
