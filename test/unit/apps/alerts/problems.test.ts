@@ -378,13 +378,21 @@ test("each problem that a host reports is announced, and outlasts the host's sil
     hostProblemKinds.map((kind) => ({ kind, cause: "one", problem: "it is broken", advice: "repair it" })),
   );
   const ids = hostProblemKinds.map((kind) => `${kind}:h2:one`).sort();
-  t.strictSame(await world.watch(60), [ids.map((id) => `+${id}`).join(" ")]);
+  const changes = async (seconds) =>
+    (await world.watch(seconds)).flatMap((message) => message.split(" ")).sort();
+  t.strictSame(
+    await changes(60),
+    ids.map((id) => `+${id}`),
+  );
   t.match(world.look()[0], { subject: "h2", message: "host h2: it is broken; repair it" });
   world.muted.add("h2");
   t.notMatch((await world.watch(120)).join(" "), /(^| )-/);
   world.muted.delete("h2");
   report([{ kind: "from-a-later-release", cause: "", problem: "", advice: "" }, null]);
-  t.match((await world.watch(120)).join(" "), ids.map((id) => `-${id}`).join(" "));
+  t.strictSame(
+    await changes(120),
+    ids.map((id) => `-${id}`),
+  );
 });
 
 test("a failed release is one cause", async (t) => {
