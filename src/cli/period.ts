@@ -42,21 +42,23 @@ export async function announcePeriod(given: Arguments, now: number, terminal: Te
   );
 }
 
-/** NaN for an invalid text. */
-function parseTime(text: string, now: number): number {
+/** NaN for an invalid text. A period cannot start later today, so such a time of day is yesterday's. */
+function parseTime(text: string, now: number, isStart: boolean): number {
   if (/^\d{4}-\d\d-\d\d/.test(text)) return Date.parse(text);
   const [isLocal, day, clock = "0:00"] = /^(today|yesterday)? ?(\d\d?:\d\d(?::\d\d)?)?$/.exec(text) ?? [];
   if (isLocal?.trim()) {
     const date = new Date(now);
-    if (day === "yesterday") date.setDate(date.getDate() - 1);
-    return Date.parse(`${localTimeText(date.getTime()).slice(0, 10)}T${clock.replace(/^\d:/, "0$&")}`);
+    const timeOnDate = (): number =>
+      Date.parse(`${localTimeText(date.getTime()).slice(0, 10)}T${clock.replace(/^\d:/, "0$&")}`);
+    if (day === "yesterday" || (isStart && !day && timeOnDate() > now)) date.setDate(date.getDate() - 1);
+    return timeOnDate();
   }
   const { ms, problem } = durationOf(text.replace(/^(\d+)d/, (_, days) => `${24 * days}h`));
   return problem === undefined && ms >= 0 ? now - ms : Number.NaN;
 }
 
 function timeOf(flag: string, text: string, now: number): number {
-  const time = parseTime(text, now);
+  const time = parseTime(text, now, flag === "since");
   if (Number.isNaN(time))
     throw usageError(
       `--${flag}: "${text}" is not a duration such as 10m or a time such as 13:28, yesterday or 2026-03-01T12:00:00Z`,

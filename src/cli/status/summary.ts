@@ -23,7 +23,8 @@ export interface Details {
 
 /** Each takes a request of its own. */
 const detailedProjectsMax = 30;
-const options = { timeoutMs: 3000 };
+/** The usage waits three seconds for a host that is down. */
+const options = { timeoutMs: 5000 };
 
 /** Null without the list of projects. Any other part that cannot be read is left out. */
 export async function readDetails(client: ApiClient): Promise<Details | null> {
@@ -62,9 +63,14 @@ export function summary(
       ? { ...cause, message: `${cause.message} (affects ${[...affected].join(", ")})` }
       : cause;
   });
+  // The cause may have no remedy, while the data of a service on it has one.
+  const outages = causes.flatMap(
+    ({ id }) => found.find(({ causedBy, kind }) => causedBy === id && kind === "service-down") ?? [],
+  );
   const head = [
     ...status.warnings.map((warning) => `WARNING: ${warning}`),
     ...problemLines(status, folded).map((problem) => `problem: ${problem}`),
+    ...outages.map(({ message, command }) => `${message}; run ${command}`),
   ].map((line) => `${printable(line)}\n`);
   const ago = (time: number): string => `${ageText(nowMs - time)} ago`;
   const projectTable = columns(projects, {

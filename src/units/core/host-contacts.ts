@@ -21,8 +21,11 @@ export class HostContacts {
     this.#leadingSince = now;
   }
 
+  /** A check-in from an earlier term would date a host's loss too early. */
   leaderChanged(now: number): void {
     this.#leadingSince = now;
+    for (const [id, at] of this.#checkedInAt)
+      if (now - at >= hostTimings.down * this.#stretch) this.#checkedInAt.delete(id);
   }
 
   setHosts(hosts: readonly JoinedHost[]): void {

@@ -15,7 +15,7 @@ test("the forms of a time", async (t) => {
     yesterday: "2026-03-28T23:00Z",
     "yesterday 18:00": "2026-03-29T16:00Z",
     "0:10": "2026-03-29T22:10Z",
-    "13:28:05": "2026-03-30T11:28:05Z",
+    "13:28:05": "2026-03-29T11:28:05Z",
     "1d": "2026-03-28T22:30Z",
   };
   for (const [text, time] of Object.entries(cases)) t.equal(sinceOf(text), Date.parse(time), text);

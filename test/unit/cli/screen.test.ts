@@ -90,7 +90,15 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
   const found = [
     { ...problem, id: "dns", kind: "dns-failed", subject: "h1", message: "host h1: in other words" },
     { ...problem, id: "host:h3", kind: "host-lost", subject: "h3", message: "host h3 is down" },
-    { ...problem, id: "service", subject: "db.wiki", message: "db.wiki is down", causedBy: "host:h3" },
+    {
+      ...problem,
+      id: "service",
+      subject: "db.wiki",
+      kind: "service-down",
+      command: "agent service status db.wiki",
+      message: "db.wiki is down",
+      causedBy: "host:h3",
+    },
   ];
   const release = { number: 14, time: 0, changed: [] };
   const details = {
@@ -113,6 +121,7 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
     summary(status, found, details, 7_200_000),
     `problem: DNS server: port 53 is taken
 problem: host h3 is down (affects db.wiki)
+db.wiki is down; run agent service status db.wiki
 
 PROJECT  STATE    RELEASE     SURVIVES A HOST      URL
 shop     healthy  14, 2h ago  yes, drilled 1h ago  https://shop.example.com

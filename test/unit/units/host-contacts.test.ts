@@ -14,6 +14,9 @@ test("a host is up for five seconds after its last contact", async (t) => {
   t.equal(asServer(21_000), "down", "until the next check-in is due");
   contacts.leaderChanged(2000);
   t.equal(asServer(6000), "down", "and only after a check-in with this leader");
+  contacts.leaderChanged(60_000);
+  t.equal(contacts.contactAt(host), undefined, "an old check-in does not date a loss in a later term");
+  contacts.checkIn(host.id, 60_000);
   contacts.setHosts([]);
   t.equal(contacts.contactAt(host), undefined, "a removed host is forgotten");
 });

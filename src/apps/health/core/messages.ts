@@ -43,7 +43,11 @@ export function faultMessage(name: string, fault: StoredFault, { reportOnly }: H
     return `host ${name} passes its checks again, and returns once it is stable; agent machine undrain ${name} ends the wait`;
   if (fault.services && fault.isEvicted)
     return `host ${name} is faulty for ${listText(fault.services)}: ${fault.message}`;
-  if (fault.isEvicted) return `host ${name} is faulty and evicted: ${fault.message}`;
+  const kept =
+    fault.keeps.length > 0
+      ? `; other hosts cannot reach the parts of ${listText(fault.keeps)} that stay on it`
+      : "";
+  if (fault.isEvicted) return `host ${name} is faulty and evicted: ${fault.message}${kept}`;
   const reason = reportOnly
     ? "eviction is off"
     : fault.services

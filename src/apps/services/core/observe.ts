@@ -195,11 +195,15 @@ export function workloadOf(service: string): Workload {
 }
 
 /** What happens to a volume whose host is down, or what the user can do. */
-export function remedyFor(volume: Volume, { catalog }: Cluster): string {
-  const record = volume.subvolume ? catalog.standby(projectOf(volume.owner)) : undefined;
-  return record?.mode === "automatic" && record.standby !== null && record.state !== "waiting"
+export function remedyFor(volume: Volume, cluster: Cluster): string {
+  return volume.subvolume && failsOver(volume.owner, cluster)
     ? "its standby takes over, so no action is needed"
-    : `if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, catalog))}`;
+    : `if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`;
+}
+
+function failsOver(service: string, { catalog }: Cluster): boolean {
+  const record = catalog.standby(projectOf(service));
+  return record?.mode === "automatic" && record.standby !== null && record.state === "current";
 }
 
 /** Why the replica is not healthy; null if it is, or if it is simply starting. */
@@ -229,7 +233,10 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   if (condition === "live" && report?.problem && report.listensOn)
     return `${report.problem.slice(0, 500)}; it listens on ${report.listensOn}`;
   if (condition === "live") return report?.problem?.slice(0, 500) ?? null;
-  return `host ${hostName(machine, cluster)} is ${condition === "gone" ? "down" : "not responding"}`;
+  const { service } = replica.unit.requirements.replica!;
+  const isPooled = cluster.catalog.version(service, replica.version)?.spec.standby !== undefined;
+  const repair = isPooled && failsOver(service, cluster) ? "; its standby takes over unless it returns" : "";
+  return `host ${hostName(machine, cluster)} is ${condition === "gone" ? "down" : "not responding"}${repair}`;
 }
 
 /** Names a removed replica that its successor may be waiting for. */
