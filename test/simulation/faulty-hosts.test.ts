@@ -171,6 +171,17 @@ test("a broken link does not send traffic back to a full disk on that host", asy
   t.same([world.serving("archive").includes("h3"), world.serving("web").includes("h3")], [false, true]);
 });
 
+test("a disk that fails while its host recovers does not bring back the repaired link's fault", async (t) => {
+  const world = await healthWorld(t);
+  world.links.set("h3", "blocked");
+  await world.run(namedMs);
+  world.links.clear();
+  await world.run(15_000);
+  world.badDisks.set("h3", "read-only");
+  await world.run(10_000);
+  t.match(world.message("h3"), "faulty and evicted: the disk of /data is read-only");
+});
+
 test("another cause is another problem, with its own start", async (t) => {
   const world = await healthWorld(t);
   const since = () => world.states().hosts[0].fault.since;

@@ -138,8 +138,13 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
         : `${[known.services, known.filledBy]}` === `${[found.services, found.filledBy]}`;
       return { ...known, ...(!isSame && describe(found, step)), isRecovering: false };
     }
-    if (!hasLasted(`cause ${id}`, isWider ? hostTimings.verdict : hostTimings.recovery.first))
-      return { ...known, isRecovering: false };
+    if (
+      !hasLasted(
+        `cause ${id}`,
+        isWider || known.isRecovering ? hostTimings.verdict : hostTimings.recovery.first,
+      )
+    )
+      return known;
     const { cutOff, reconnected, isEvicted } = known;
     return { ...fresh, ...describe(found, step), cutOff, reconnected, isEvicted: isEvicted && !isWider };
   }

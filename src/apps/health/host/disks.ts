@@ -73,9 +73,8 @@ export class DiskChecks {
     const fault = await (disk.kind === "pool" ? disk.probe.runWithoutWriting() : disk.probe.run());
     if (disk.kind !== "store" || !this.#disks.includes(disk)) await disk.probe.close();
     disk.pending = null;
-    disk.hasWorked ||= fault === null;
-    const wasReported = known?.kind === "read-only" && known.path === disk.path;
-    const isIntended = fault === "read-only" && disk.kind === "host-path" && !disk.hasWorked && !wasReported;
+    disk.hasWorked ||= fault === null || (known?.kind === "read-only" && known.path === disk.path);
+    const isIntended = fault === "read-only" && disk.kind === "host-path" && !disk.hasWorked;
     disk.fault = isIntended ? null : fault;
   }
 

@@ -229,7 +229,7 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
     !report?.problem &&
     isEvicted(machine, cluster, workloadOf(replica.unit.requirements.replica!.service))
   )
-    return `host ${hostName(machine, cluster)} is faulty and evicted`;
+    return `host ${hostName(machine, cluster)} is faulty${isEvicted(machine, cluster) ? " and evicted" : " for this service"}`;
   if (condition === "live" && report?.problem && report.listensOn)
     return `${report.problem.slice(0, 500)}; it listens on ${report.listensOn}`;
   if (condition === "live") return report?.problem?.slice(0, 500) ?? null;
