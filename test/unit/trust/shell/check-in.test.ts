@@ -85,7 +85,7 @@ test("raft responses count as contact only after a recent check-in with this lea
   link.connectedSince = clock.now() + 1000;
   t.same(await after(6000), ["up", 6000], "a restarted agent has yet to show that its check-ins work");
   leaderChanged();
-  t.same(await after(4000), ["down", 10_000], "a new term needs a new check-in");
+  t.same(await after(4000), ["down", null], "a new term needs a new check-in");
 });
 
 test("a worker's reports replace its check-ins until the tag is outdated, or they end", async (t) => {
