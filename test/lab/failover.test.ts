@@ -6,6 +6,7 @@
 import tap, { type Test, test } from "tap";
 import { builtVersion } from "../support/next-release.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
+import { until } from "../support/until.ts";
 import { release, releasedCommits } from "../upgrade/releases.ts";
 import { executable } from "./cluster.ts";
 import { commandsOf, FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
@@ -53,8 +54,15 @@ test("failover", { skip: released.skip }, async (t) => {
   });
 
   steps.setup("the cluster is upgraded", async (t) => {
+    const list = "pgrep -xa conmon | grep -v -e --exec | cut -d' ' -f1; pgrep -ox haproxy";
+    const processes = () => Promise.all(servers.map((host) => host.must(list)));
+    await until(
+      "only the six replicas and the three proxies run",
+      async () => (await processes()).join("").match(/\d+/g).length === 9,
+      { everyMs: 500 },
+    );
     const state = async () => ({
-      processes: await Promise.all(servers.map((host) => host.must("pgrep -x conmon; pgrep -ox haproxy"))),
+      processes: await processes(),
       members: (await cluster.replicas("db.shop")).map(({ slot, host }) => ({ slot, host })),
       primary: (await cluster.primary()).name,
     });
