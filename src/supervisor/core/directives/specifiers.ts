@@ -36,9 +36,10 @@ export interface LoadContext {
  */
 export function expandSpecifiers(text: string, context: LoadContext): string | null {
   if (!text.includes("%")) return text;
+  const specifiers = specifiersOf(context);
   let known = true;
   const expanded = text.replace(/%([A-Za-z0-9%])/g, (_whole, letter: string) => {
-    const value = letter === "%" ? "%" : valueBehind(letter, context);
+    const value = specifiers[letter] ?? null;
     known &&= value !== null;
     return value ?? "";
   });
@@ -55,46 +56,22 @@ export function unescapeUnitName(text: string): string | null {
   return utf8.decode(Buffer.from(raw, "latin1"));
 }
 
-function valueBehind(letter: string, { unit, host }: LoadContext): string | null {
-  return ofName(letter, unit) ?? ofMachine(letter, host) ?? directories[letter] ?? ofFile(letter, unit, host);
-}
-
-function ofName(letter: string, unit: string): string | null {
+/** The value of each letter. Null where the unit's name has a malformed escape. */
+function specifiersOf({ unit, host }: LoadContext): Record<string, string | null | undefined> {
   const { name, prefix, instance } = unitNameParts(unit);
   const last = prefix.slice(prefix.lastIndexOf("-") + 1);
-  switch (letter) {
-    case "n":
-      return unit;
-    case "N":
-      return name;
-    case "p":
-      return prefix;
-    case "P":
-      return unescapeUnitName(prefix);
-    case "i":
-      return instance ?? "";
-    case "I":
-      return unescapeUnitName(instance ?? "");
-    case "j":
-      return last;
-    case "J":
-      return unescapeUnitName(last);
-    case "f":
-      return pathOf(instance ?? prefix);
-    default:
-      return null;
-  }
-}
-
-/** The path that a name escapes: `var-lib` is `/var/lib`, `-` is `/`. */
-function pathOf(escaped: string): string | null {
-  const path = escaped === "-" ? "/" : unescapeUnitName(escaped);
-  return path === null || path.startsWith("/") ? path : `/${path}`;
-}
-
-function ofMachine(letter: string, host: SpecifierHost): string | null {
   const { user, group, osRelease } = host;
-  const values: Record<string, string | undefined> = {
+  return {
+    "%": "%",
+    n: unit,
+    N: name,
+    p: prefix,
+    P: unescapeUnitName(prefix),
+    i: instance ?? "",
+    I: unescapeUnitName(instance ?? ""),
+    j: last,
+    J: unescapeUnitName(last),
+    f: pathOf(instance ?? prefix),
     H: host.hostname,
     l: host.hostname.split(".")[0],
     q: host.hostname,
@@ -114,22 +91,21 @@ function ofMachine(letter: string, host: SpecifierHost): string | null {
     B: osRelease.BUILD_ID ?? "",
     A: osRelease.IMAGE_VERSION ?? "",
     M: osRelease.IMAGE_ID ?? "",
+    t: "/run",
+    S: "/var/lib",
+    C: "/var/cache",
+    L: "/var/log",
+    E: "/etc",
+    T: "/tmp",
+    V: "/var/tmp",
+    d: `/run/credentials/${unit}`,
+    Y: host.unitDirectory,
+    y: `${host.unitDirectory}/${unit}`,
   };
-  return values[letter] ?? null;
 }
 
-const directories: Readonly<Record<string, string>> = {
-  t: "/run",
-  S: "/var/lib",
-  C: "/var/cache",
-  L: "/var/log",
-  E: "/etc",
-  T: "/tmp",
-  V: "/var/tmp",
-};
-
-function ofFile(letter: string, unit: string, host: SpecifierHost): string | null {
-  if (letter === "d") return `/run/credentials/${unit}`;
-  if (letter === "Y") return host.unitDirectory;
-  return letter === "y" ? `${host.unitDirectory}/${unit}` : null;
+/** The path that a name escapes: `var-lib` is `/var/lib`, `-` is `/`. */
+function pathOf(escaped: string): string | null {
+  const path = escaped === "-" ? "/" : unescapeUnitName(escaped);
+  return path === null || path.startsWith("/") ? path : `/${path}`;
 }
