@@ -1,6 +1,6 @@
 /** `RuntimeDirectory=` and its kin, with their modes. */
 import type { DirectorySetting } from "./exec-settings.ts";
-import { notUnderstood, type Setting, type SettingTable, specified, wordList } from "./setting.ts";
+import { type Setting, type SettingTable, settingsOf, specified, wordList } from "./setting.ts";
 import { parseMode, simplifyPath } from "./values.ts";
 
 type Kind = DirectorySetting["kind"];
@@ -60,10 +60,6 @@ function isInside(path: string): boolean {
 }
 
 function modeOf(kind: Kind): Setting<DirectoryDraft> {
-  return (draft, text) => {
-    const mode = parseMode(text);
-    if (mode === undefined) return notUnderstood(text);
-    draft.modes[kind] = mode;
-    return undefined;
-  };
+  const set = settingsOf<DirectoryDraft["modes"]>().last(kind, parseMode);
+  return (draft, text, context) => set(draft.modes, text, context);
 }

@@ -16,11 +16,9 @@ import {
   type Reader,
   type Setting,
   type SettingTable,
-  type Splitting,
   settingsOf,
   specified,
   within,
-  wordList,
 } from "./setting.ts";
 import { parseInput, parseOutput } from "./streams.ts";
 import { integerWithin, oneOf, parseAbsolutePath, parseBoolean, parseMode } from "./values.ts";
@@ -64,25 +62,7 @@ export function finishExec(draft: ExecDraft): ExecSettings {
   return { ...draft, directories: finishDirectories(draft.directories) };
 }
 
-const { last, resettable } = settingsOf<ExecDraft>();
-
-type ListKey =
-  | "supplementaryGroups"
-  | "environment"
-  | "passEnvironment"
-  | "unsetEnvironment"
-  | "execSearchPath";
-
-function list<Key extends ListKey>(key: Key, splitting: Splitting, read: Reader<ExecDraft[Key][number]>) {
-  return wordList<ExecDraft, ExecDraft[Key][number]>(
-    splitting,
-    specified(read),
-    (draft) => draft[key],
-    (draft, items) => {
-      draft[key] = items as ExecDraft[Key];
-    },
-  );
-}
+const { last, resettable, appending, list } = settingsOf<ExecDraft>();
 
 /** A name that makes no sense makes the unit unusable: it must not run as the manager's user instead. */
 function account(key: "user" | "group"): Setting<ExecDraft> {
@@ -111,13 +91,10 @@ const workingDirectory: Setting<ExecDraft> = (draft, text, context) => {
   return undefined;
 };
 
-const environmentFile: Setting<ExecDraft> = (draft, text, context) => {
+const environmentFile: Reader<FileSetting> = (text, context) => {
   const optional = text.startsWith("-");
   const path = specified(parseAbsolutePath)(optional ? text.slice(1) : text, context);
-  if (path !== undefined) draft.environmentFiles = [...draft.environmentFiles, { path, optional }];
-  else if (text === "") draft.environmentFiles = [];
-  else return notUnderstood(text);
-  return undefined;
+  return path === undefined ? undefined : { path, optional };
 };
 
 /** Words, each of which may be several paths with colons between them. */
@@ -147,7 +124,7 @@ export const execKeys: SettingTable<ExecDraft> = new Map([
   ["ResolvConfPath", resettable("resolvConfPath", specified(parseAbsolutePath), null)],
   ["UMask", last("umask", parseMode)],
   ["Environment", list("environment", "strict", parseAssignment)],
-  ["EnvironmentFile", environmentFile],
+  ["EnvironmentFile", appending("environmentFiles", environmentFile)],
   ["PassEnvironment", list("passEnvironment", "next", variableName)],
   ["UnsetEnvironment", list("unsetEnvironment", "next", nameOrAssignment)],
   ["ExecSearchPath", execSearchPath],

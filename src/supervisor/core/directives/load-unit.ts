@@ -6,7 +6,7 @@ import { unitNameParts } from "../../../units/core/unit-name.ts";
 import { readUnitText } from "../../../units/core/unit-text.ts";
 import type { Complaint, LoadedUnit, UnitBody } from "./loaded-unit.ts";
 import { finishService, newServiceDraft, serviceKeys } from "./service-keys.ts";
-import { FatalSetting, type SettingTable, within } from "./setting.ts";
+import { FatalSetting, type SettingTable } from "./setting.ts";
 import { finishSocket, newSocketDraft, socketKeys } from "./socket-keys.ts";
 import type { LoadContext, SpecifierHost } from "./specifiers.ts";
 import { finishTimer, newTimerDraft, timerKeys } from "./timer-keys.ts";
@@ -31,10 +31,7 @@ export function loadUnit(name: string, text: string, host: SpecifierHost): Loade
   let place = "unit file";
   try {
     const body = readingOf(context, unit);
-    const sections = new Map([
-      ...body.sections,
-      ["Unit", bind(new Map([...unitKeys, ...limitsOfUnit]), unit, context)],
-    ]);
+    const sections = new Map([...body.sections, ["Unit", bind(unitKeys, unit, context)]]);
     for (const option of lines.options) {
       // Enabling a unit has no effect here, and nearly every file has something to say about it.
       if (/^(?:X-|Install$)/.test(option.section) || option.name.startsWith("X-")) continue;
@@ -50,8 +47,6 @@ export function loadUnit(name: string, text: string, host: SpecifierHost): Loade
     return { load: "bad-setting", name, problem: `${place}: ${error.message}`, complaints };
   }
 }
-
-const limitsOfUnit = within((unit: UnitDraft) => unit.startLimit, startLimitKeys);
 
 function bind<Draft>(table: SettingTable<Draft>, draft: Draft, context: LoadContext) {
   return (key: string, value: string): string | undefined => {

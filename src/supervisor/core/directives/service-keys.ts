@@ -75,7 +75,7 @@ export function newServiceDraft(): ServiceDraft {
   };
 }
 
-const { last, resettable } = settingsOf<ServiceDraft>();
+const { last, resettable, list } = settingsOf<ServiceDraft>();
 
 /** Where 0 has always meant "no timeout". */
 const timeoutOrNone: Reader<Timeout> = (text) => {
@@ -120,15 +120,6 @@ const bothTimeouts: Setting<ServiceDraft> = (draft, text, context) =>
 const pidFile: Reader<string> = (text) =>
   parseAbsolutePath(text.startsWith("/") ? text.replace(/^\/var\/run\//, "/run/") : `/run/${text}`);
 
-const sockets = wordList<ServiceDraft, string>(
-  "blanks",
-  specified((name) => (name.endsWith(".socket") ? name : undefined)),
-  (draft) => draft.sockets,
-  (draft, names) => {
-    draft.sockets = names;
-  },
-);
-
 const timeoutMode = oneOf("terminate", "abort", "kill");
 
 export const serviceKeys: SettingTable<ServiceDraft> = new Map([
@@ -171,7 +162,7 @@ export const serviceKeys: SettingTable<ServiceDraft> = new Map([
   ["TimeoutStopFailureMode", last("stopTimeoutMode", timeoutMode)],
   ["RuntimeMaxSec", last("runtimeMaxMs", parseTimeout)],
   ["WatchdogSec", last("watchdogMs", timeoutOrNone)],
-  ["Sockets", sockets],
+  ["Sockets", list("sockets", "blanks", (name) => (name.endsWith(".socket") ? name : undefined))],
   ["NonBlocking", last("nonBlocking", parseBoolean)],
   ["RootDirectoryStartOnly", last("rootDirectoryStartOnly", parseBoolean)],
   ["PermissionsStartOnly", last("permissionsStartOnly", parseBoolean)],

@@ -3,7 +3,7 @@
  * functions here, which know what an empty value does: it resets some settings and is nonsense for others.
  */
 import { expandSpecifiers, type LoadContext } from "./specifiers.ts";
-import { type Escapes, nextWord } from "./words.ts";
+import { type Escapes, leadingWords } from "./words.ts";
 
 /** Settings while their file is read. */
 export type Draft<T> = { -readonly [Key in keyof T]: T[Key] };
@@ -19,29 +19,46 @@ export type Reader<Value> = (text: string, context: LoadContext) => Value | unde
 /** Thrown by a setting that makes the whole unit unusable; `loadUnit` catches it. */
 export class FatalSetting extends Error {}
 
+type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
+
 /** Makers of rows for one type of settings. */
 export function settingsOf<T>() {
-  return {
-    /** The last valid assignment counts; an empty one is not valid. */
-    last:
-      <Key extends keyof T>(key: Key, read: Reader<T[Key]>): Setting<Draft<T>> =>
-      (draft, text, context) => {
-        const value = read(text, context);
-        if (value === undefined) return notUnderstood(text);
-        draft[key] = value;
-        return undefined;
-      },
+  /** The last valid assignment counts; an empty one is not valid. */
+  const last =
+    <Key extends keyof T>(key: Key, read: Reader<T[Key]>): Setting<Draft<T>> =>
+    (draft, text, context) => {
+      const value = read(text, context);
+      if (value === undefined) return notUnderstood(text);
+      draft[key] = value;
+      return undefined;
+    };
 
-    /** As `last`, and an empty value goes back to `initial`. */
-    resettable:
-      <Key extends keyof T>(key: Key, read: Reader<T[Key]>, initial: T[Key]): Setting<Draft<T>> =>
-      (draft, text, context) => {
-        const value = text === "" ? initial : read(text, context);
-        if (value === undefined) return notUnderstood(text);
-        draft[key] = value;
-        return undefined;
+  /** As `last`, and an empty value goes back to `initial`. */
+  const resettable = <Key extends keyof T>(key: Key, read: Reader<T[Key]>, initial: T[Key]) =>
+    last(key, (text, context) => (text === "" ? initial : read(text, context)));
+
+  /** Each assignment adds one item to a list. An empty one clears the list, whichever keys have filled it. */
+  const appending =
+    <Key extends keyof T>(key: Key, read: Reader<ItemOf<T[Key]>>): Setting<Draft<T>> =>
+    (draft, text, context) => {
+      const item = text === "" ? null : read(text, context);
+      if (item === undefined) return notUnderstood(text);
+      draft[key] = (item === null ? [] : [...(draft[key] as unknown[]), item]) as T[Key];
+      return undefined;
+    };
+
+  /** A `wordList` in one field. Its words may have specifiers. */
+  const list = <Key extends keyof T>(key: Key, splitting: Splitting, read: Reader<ItemOf<T[Key]>>) =>
+    wordList<Draft<T>, unknown>(
+      splitting,
+      specified(read),
+      (draft) => draft[key] as unknown[],
+      (draft, items) => {
+        draft[key] = items as T[Key];
       },
-  };
+    );
+
+  return { last, resettable, appending, list };
 }
 
 /** How a value falls into words: only at blanks, or with quotes and escapes too. */
@@ -63,23 +80,12 @@ export function wordList<Target, Item>(
       return undefined;
     }
     const { words, rest } =
-      splitting === "blanks" ? { words: text.split(/\s+/), rest: "" } : split(text, splitting);
+      splitting === "blanks" ? { words: text.split(/\s+/), rest: "" } : leadingWords(text, splitting);
     const items1 = words.map((word) => read(word, context));
     store(draft, [...items(draft), ...items1.filter((item) => item !== undefined)]);
     const refused = words.filter((_word, at) => items1[at] === undefined);
     return refused.length > 0 || rest !== "" ? notUnderstood([...refused, rest].join(" ").trim()) : undefined;
   };
-}
-
-/** The words, and what is left from the first malformed one on. */
-function split(text: string, escapes: Escapes): { words: string[]; rest: string } {
-  const words: string[] = [];
-  for (let at = 0; ; ) {
-    const next = nextWord(text, at, escapes);
-    if (next.type !== "word") return { words, rest: next.type === "end" ? "" : text.slice(at) };
-    words.push(next.word);
-    at = next.end;
-  }
 }
 
 /** A reader whose text has its specifiers replaced first. */

@@ -4,7 +4,6 @@ import {
   anyText,
   type Draft,
   FatalSetting,
-  notUnderstood,
   type Reader,
   type Setting,
   type SettingTable,
@@ -89,7 +88,7 @@ export function finishSocket(
   };
 }
 
-const { last, resettable } = settingsOf<SocketDraft>();
+const { last, resettable, appending } = settingsOf<SocketDraft>();
 
 const port = integerWithin(1, 65_535);
 
@@ -105,7 +104,6 @@ function parseAddress(text: string): ListenAddress | undefined {
   return number === undefined ? undefined : { type: "ip", host: v6 ?? v4 ?? "::", port: number };
 }
 
-/** An empty value takes back all that were said before, of whatever kind. */
 function listen(kind: Listen["kind"]): Setting<SocketDraft> {
   const read: Reader<Listen> = specified((text): Listen | undefined => {
     const path = kind === "fifo" ? parseAbsolutePath(text) : undefined;
@@ -113,12 +111,7 @@ function listen(kind: Listen["kind"]): Setting<SocketDraft> {
     const address = parseAddress(text);
     return address && { kind, address };
   });
-  return (draft, text, context) => {
-    const added = text === "" ? undefined : read(text, context);
-    if (text !== "" && !added) return notUnderstood(text);
-    draft.listen = added ? [...draft.listen, added] : [];
-    return undefined;
-  };
+  return appending("listen", read);
 }
 
 const count = integerWithin(0, 2 ** 31 - 1);

@@ -4,7 +4,6 @@ import { type CalendarSpec, parseCalendar } from "./calendar.ts";
 import {
   type Draft,
   FatalSetting,
-  notUnderstood,
   type Reader,
   type Setting,
   type SettingTable,
@@ -55,16 +54,10 @@ export function finishTimer(draft: TimerDraft, name: string): TimerSettings {
   return { ...draft, unit: draft.unit ?? `${unitNameParts(name).name}.service` };
 }
 
-const { last } = settingsOf<TimerDraft>();
+const { last, appending } = settingsOf<TimerDraft>();
 
-/** An empty value takes back all triggers before it, of whatever kind. */
 function trigger(read: Reader<TimerTrigger>): Setting<TimerDraft> {
-  return (draft, text, context) => {
-    const added = text === "" ? undefined : specified(read)(text, context);
-    if (text !== "" && !added) return notUnderstood(text);
-    draft.triggers = added ? [...draft.triggers, added] : [];
-    return undefined;
-  };
+  return appending("triggers", specified(read));
 }
 
 function after(base: TimerBase): Setting<TimerDraft> {

@@ -3,17 +3,17 @@ import { unitNameParts, unitNameProblem } from "../../../units/core/unit-name.ts
 import {
   anyText,
   type Draft,
-  notUnderstood,
   type Reader,
   type Setting,
   type SettingTable,
   settingsOf,
   specified,
+  within,
   wordList,
 } from "./setting.ts";
 import type { LoadContext } from "./specifiers.ts";
 import { parseTimeout } from "./time-span.ts";
-import type { Condition, Dependencies, StartLimit, UnitSettings } from "./unit-settings.ts";
+import type { Dependencies, StartLimit, UnitSettings } from "./unit-settings.ts";
 import { integerWithin, parseAbsolutePath, parseBoolean } from "./values.ts";
 
 export interface UnitDraft extends Draft<Omit<UnitSettings, "startLimit" | "dependencies">> {
@@ -55,7 +55,7 @@ export function finishUnit(draft: UnitDraft, name: string): UnitSettings {
   return { ...draft, description: draft.description || name };
 }
 
-const { last, resettable } = settingsOf<UnitDraft>();
+const { last, resettable, appending } = settingsOf<UnitDraft>();
 
 /** Names only add up: not even an empty value takes a dependency back. */
 function dependency(key: keyof Dependencies): Setting<UnitDraft> {
@@ -89,20 +89,13 @@ const textTests =
     " ",
   );
 
-/** An empty value forgets all conditions before it, of whatever kind. */
 function condition(list: "conditions" | "asserts", test: string, read: Reader<string>): Setting<UnitDraft> {
-  return (draft, text, context) => {
-    if (text === "") {
-      draft[list] = [];
-      return undefined;
-    }
+  return appending(list, (text, context) => {
     const [, bar, mark, rest = ""] = /^(\|?)\s*(!?)\s*(.*)$/s.exec(text)!;
     const parameter = specified(read)(rest, context);
-    if (parameter === undefined) return notUnderstood(text);
-    const added: Condition = { test, parameter, negated: mark === "!", triggering: bar === "|" };
-    draft[list] = [...draft[list], added];
-    return undefined;
-  };
+    if (parameter === undefined) return undefined;
+    return { test, parameter, negated: mark === "!", triggering: bar === "|" };
+  });
 }
 
 const conditionKeys = (["conditions", "asserts"] as const).flatMap((list) => {
@@ -154,4 +147,5 @@ export const unitKeys: SettingTable<UnitDraft> = new Map([
   ["DefaultDependencies", () => undefined],
   ...Object.entries(dependencyKeys).map(([key, kind]) => [key, dependency(kind)] as const),
   ...conditionKeys,
+  ...within((draft: UnitDraft) => draft.startLimit, startLimitKeys),
 ]);

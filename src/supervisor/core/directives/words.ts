@@ -49,16 +49,21 @@ export function nextWord(text: string, from: number, escapes: Escapes): WordResu
   return { type: "word", word: word.text(), end: skipBlanks(text, at) };
 }
 
-/** All words, or null if a quote is never closed. */
-export function splitWords(text: string, escapes: Escapes): string[] | null {
+/** The words, and what is left from the first malformed one on. */
+export function leadingWords(text: string, escapes: Escapes): { words: string[]; rest: string } {
   const words: string[] = [];
   for (let at = 0; ; ) {
     const next = nextWord(text, at, escapes);
-    if (next.type === "malformed") return null;
-    if (next.type === "end") return words;
+    if (next.type !== "word") return { words, rest: next.type === "end" ? "" : text.slice(at) };
     words.push(next.word);
     at = next.end;
   }
+}
+
+/** All words, or null if a quote is never closed. */
+export function splitWords(text: string, escapes: Escapes): string[] | null {
+  const { words, rest } = leadingWords(text, escapes);
+  return rest === "" ? words : null;
 }
 
 /** Collects a word. Bytes written as `\xNN` may together be one character of UTF-8, so they are decoded at the end. */
