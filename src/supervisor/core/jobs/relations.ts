@@ -1,4 +1,5 @@
 /** Who names whom: the dependencies of all units that are loaded on this host, in both directions. */
+import { MultiMap } from "../../../units/core/multi-map.ts";
 import type { Dependencies } from "../directives/unit-settings.ts";
 
 export type Relation = keyof Dependencies;
@@ -7,15 +8,15 @@ const none: readonly string[] = [];
 
 export class Relations {
   readonly #forward = new Map<string, Dependencies>();
-  /** By relation, then by the name that is given: the units that give it. */
-  readonly #backward = new Map<Relation, Map<string, Set<string>>>();
+  /** By `RELATION NAME`: the units that give that name. */
+  readonly #backward = new MultiMap<string>();
 
   /** Null: the unit is gone. */
   set(unit: string, dependencies: Dependencies | null): void {
-    this.#each(unit, (givers) => givers.delete(unit));
+    for (const key of this.#keysOf(unit)) this.#backward.delete(key, unit);
     if (dependencies) this.#forward.set(unit, dependencies);
     else this.#forward.delete(unit);
-    this.#each(unit, (givers) => givers.add(unit));
+    for (const key of this.#keysOf(unit)) this.#backward.add(key, unit);
   }
 
   /** Whom this unit names. */
@@ -25,8 +26,7 @@ export class Relations {
 
   /** Who names this unit. */
   to(unit: string, relation: Relation): readonly string[] {
-    const givers = this.#backward.get(relation)?.get(unit);
-    return givers ? [...givers] : none;
+    return [...this.#backward.get(`${relation} ${unit}`)];
   }
 
   /** `one` says After=other, or `other` says Before=one. */
@@ -34,16 +34,8 @@ export class Relations {
     return this.of(one, "after").includes(other) || this.of(other, "before").includes(one);
   }
 
-  #each(unit: string, act: (givers: Set<string>) => void): void {
-    for (const [relation, names] of Object.entries(this.#forward.get(unit) ?? {})) {
-      const byName = this.#backward.get(relation as Relation) ?? new Map<string, Set<string>>();
-      this.#backward.set(relation as Relation, byName);
-      for (const name of names) {
-        const givers = byName.get(name) ?? new Set();
-        act(givers);
-        if (givers.size > 0) byName.set(name, givers);
-        else byName.delete(name);
-      }
-    }
+  #keysOf(unit: string): string[] {
+    const dependencies: [string, readonly string[]][] = Object.entries(this.#forward.get(unit) ?? {});
+    return dependencies.flatMap(([relation, names]) => names.map((name) => `${relation} ${name}`));
   }
 }
