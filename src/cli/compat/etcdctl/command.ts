@@ -46,21 +46,11 @@ export function flagsOf(path: readonly Command[]): Flag[] {
 
 // How flags are written in the tables of commands.
 
-export const text = (name: string, describe: string, initial = ""): Flag => ({
-  name,
-  kind: "text",
-  initial,
-  describe,
-});
-export const yes = (name: string, describe: string, initial = "false"): Flag => ({
-  name,
-  kind: "yes",
-  initial,
-  describe,
-});
-export const whole = (name: string, describe: string, initial = "0"): Flag => ({
-  name,
-  kind: "whole",
-  initial,
-  describe,
-});
+const flagOfKind =
+  (kind: Flag["kind"], usual: string) =>
+  (name: string, describe: string, initial = usual): Flag => ({ name, kind, initial, describe });
+
+export const text = flagOfKind("text", "");
+export const yes = flagOfKind("yes", "false");
+export const whole = flagOfKind("whole", "0");
+export const duration = flagOfKind("duration", "0s");

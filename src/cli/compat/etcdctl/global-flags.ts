@@ -2,60 +2,40 @@
 
 import { completeConnection } from "../../default-connection.ts";
 import { CliError } from "../../errors.ts";
+import { duration, text, whole, yes } from "./command.ts";
 import { CtlError, exitCode } from "./exit.ts";
 import { type Flag, isYes, type Parsed, problemOf } from "./flags.ts";
-
-const flag = (name: string, kind: Flag["kind"], initial: string, describe: string, short?: string): Flag => ({
-  name,
-  kind,
-  initial,
-  describe,
-  ...(short ? { short } : {}),
-});
 
 export const formats = ["simple", "json", "fields", "protobuf", "table"] as const;
 
 export const globalFlags: readonly Flag[] = [
-  flag("endpoints", "list", "127.0.0.1:2379", "Comma-separated server endpoints, tried in order"),
-  flag("write-out", "text", "simple", `Output format: ${formats.join(", ")}`, "w"),
-  flag("hex", "yes", "false", "Print keys and values in hexadecimal, as \\x61\\x62"),
-  flag("user", "text", "", "User to authenticate as, NAME or NAME:PASSWORD; prompts for a missing password"),
-  flag("password", "text", "", "Password of --user"),
-  flag("cacert", "text", "", "Path to the CA bundle that verifies the servers' certificates"),
-  flag("cert", "text", "", "Path to the client certificate"),
-  flag("key", "text", "", "Path to the private key of --cert"),
-  flag(
-    "insecure-skip-tls-verify",
-    "yes",
-    "false",
-    "Skip verification of server certificates (for testing only)",
-  ),
-  flag(
-    "insecure-transport",
-    "yes",
-    "true",
-    "Connect without TLS unless the URL or a certificate flag requires it",
-  ),
-  flag("discovery-srv", "text", "", "DNS domain whose SRV records list the servers", "d"),
-  flag("discovery-srv-name", "text", "", "Suffix of the service name in the SRV lookup"),
-  flag("insecure-discovery", "yes", "true", "Accept SRV records of servers without TLS"),
-  flag("dial-timeout", "duration", "2s", "Timeout for connecting to one server"),
-  flag("command-timeout", "duration", "5s", "Timeout for short-running commands"),
-  flag(
+  {
+    ...text("endpoints", "Comma-separated server endpoints, tried in order", "127.0.0.1:2379"),
+    kind: "list",
+  },
+  { ...text("write-out", `Output format: ${formats.join(", ")}`, "simple"), short: "w" },
+  yes("hex", "Print keys and values in hexadecimal, as \\x61\\x62"),
+  text("user", "User to authenticate as, NAME or NAME:PASSWORD; prompts for a missing password"),
+  text("password", "Password of --user"),
+  text("cacert", "Path to the CA bundle that verifies the servers' certificates"),
+  text("cert", "Path to the client certificate"),
+  text("key", "Path to the private key of --cert"),
+  yes("insecure-skip-tls-verify", "Skip verification of server certificates (for testing only)"),
+  yes("insecure-transport", "Connect without TLS unless the URL or a certificate flag requires it", "true"),
+  { ...text("discovery-srv", "DNS domain whose SRV records list the servers"), short: "d" },
+  text("discovery-srv-name", "Suffix of the service name in the SRV lookup"),
+  yes("insecure-discovery", "Accept SRV records of servers without TLS", "true"),
+  duration("dial-timeout", "Timeout for connecting to one server", "2s"),
+  duration("command-timeout", "Timeout for short-running commands", "5s"),
+  duration(
     "keepalive-time",
-    "duration",
-    "2s",
     "Idle time after which the client pings the server; values below 6s count as 6s",
+    "2s",
   ),
-  flag(
-    "keepalive-timeout",
-    "duration",
-    "6s",
-    "Time to wait for a ping response before closing the connection",
-  ),
-  flag("max-request-bytes", "whole", "0", "No effect: only the server limits request size"),
-  flag("max-recv-bytes", "whole", "0", "No effect: response size is not limited"),
-  flag("debug", "yes", "false", "Print the effective settings to standard error"),
+  duration("keepalive-timeout", "Time to wait for a ping response before closing the connection", "6s"),
+  whole("max-request-bytes", "No effect: only the server limits request size"),
+  whole("max-recv-bytes", "No effect: response size is not limited"),
+  yes("debug", "Print the effective settings to standard error"),
 ];
 
 /** The variable of a flag: `--write-out` is ETCDCTL_WRITE_OUT. */

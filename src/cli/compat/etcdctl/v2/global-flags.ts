@@ -1,5 +1,5 @@
 /** The flags in front of every v2 command, and the variables that stand in for some of them. */
-import { text, yes } from "../command.ts";
+import { duration, text, yes } from "../command.ts";
 import type { Flag, Parsed } from "../flags.ts";
 
 export const defaultEndpoints = "http://127.0.0.1:2379,http://127.0.0.1:4001";
@@ -19,11 +19,8 @@ export const v2GlobalFlags: readonly Flag[] = [
   text("key-file", "Path to the private key of --cert-file"),
   { ...text("discovery-srv", "DNS domain whose SRV records list the servers"), short: "D" },
   yes("insecure-discovery", "Accept SRV records of servers without TLS"),
-  { ...text("timeout", "Timeout for a response from one server", "2s"), kind: "duration" },
-  {
-    ...text("total-timeout", "Timeout for the whole command, except for watches", "5s"),
-    kind: "duration",
-  },
+  duration("timeout", "Timeout for a response from one server", "2s"),
+  duration("total-timeout", "Timeout for the whole command, except for watches", "5s"),
   yes("debug", "Print each request to standard error"),
 ];
 
