@@ -18,23 +18,23 @@ function clientUrls(call: Call, target: Target): Promise<string[]> {
   });
 }
 
-export interface Refused {
-  readonly refusal: string;
-}
-
-/** Does `work` with one server. What it is refused for is said as `Failed to WHAT (why)`, and given. */
-export async function tryOne<Result>(
+/** Does `work` with one server after the other. A failure is reported as `Failed to WHAT (why)`. Returns the last reason, if any. */
+export async function withEachServer(
   call: Call,
-  target: Target,
-  { what, work }: { what: string; work: (servers: Servers) => Promise<Result> },
-): Promise<Result | Refused> {
-  try {
-    return await withTarget(call, target, work);
-  } catch (error) {
-    if (!(error instanceof KvError)) throw error;
-    const refusal = refusalOf(error);
-    sayWhy(error, call.terminal);
-    call.terminal.complain(`Failed to ${what} (${refusal})`);
-    return { refusal };
+  what: (endpoint: string) => string,
+  work: (servers: Servers, endpoint: string) => Promise<void>,
+): Promise<string | undefined> {
+  let refusal: string | undefined;
+  for (const target of await everyEndpoint(call)) {
+    const endpoint = target.endpoints[0]!;
+    try {
+      await withTarget(call, target, (servers) => work(servers, endpoint));
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      refusal = refusalOf(error);
+      sayWhy(error, call.terminal);
+      call.terminal.complain(`Failed to ${what(endpoint)} (${refusal})`);
+    }
   }
+  return refusal;
 }
