@@ -84,12 +84,13 @@ export async function withTarget<Result>(
   let identity: Identity | undefined;
   try {
     const { user } = target;
-    if (user !== null) identity = await identify(user.name, () => login(kv, user)).catch(refused);
+    if (user !== null)
+      identity = await identify(user.name, () => login(kv, user)).catch((error: unknown) => {
+        if (!(error instanceof KvError)) throw error;
+        sayWhy(error, terminal);
+        throw new CtlError(exitCode.badConnection, refusalOf(error), { cause: error });
+      });
     return await work({ kv, options: identity?.options ?? {} });
-  } catch (error) {
-    if (!(error instanceof RefusedUser)) throw error;
-    sayWhy(error.refusal, terminal);
-    throw new CtlError(exitCode.badConnection, refusalOf(error.refusal), { cause: error.refusal });
   } finally {
     identity?.end();
     kv.close();
@@ -119,21 +120,11 @@ export function withScheme(endpoint: string, { wanted }: Tls): string {
   return `${wanted ? "https" : "http"}://${withHost(endpoint)}`;
 }
 
-class RefusedUser extends Error {
-  readonly refusal: KvError;
-  constructor(refusal: KvError) {
-    super(refusal.message);
-    this.refusal = refusal;
-  }
-}
-
 function remote(options: ConstructorParameters<typeof RemoteKv>[0]): RemoteKv {
   try {
     return new RemoteKv(options, { clock: systemClock, logger: silent });
   } catch (error) {
-    throw new CtlError(exitCode.failed, error instanceof Error ? error.message : String(error), {
-      cause: error,
-    });
+    throw new CtlError(exitCode.failed, messageOf(error), { cause: error });
   }
 }
 
@@ -145,10 +136,6 @@ async function login(kv: RemoteKv, user: User): Promise<string | null> {
     if (error instanceof KvError && error.code === "auth.not-enabled") return null;
     throw error;
   }
-}
-
-function refused(error: unknown): never {
-  throw error instanceof KvError ? new RefusedUser(error) : error;
 }
 
 /** `--endpoints`, or who the domain of `--discovery-srv` names. */
