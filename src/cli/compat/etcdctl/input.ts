@@ -1,4 +1,4 @@
-/** Standard input, line by line or whole: as it comes, so that a person at a terminal is answered at once. */
+/** Standard input, line by line: as it comes, so that a person at a terminal is answered at once. */
 import type { Terminal } from "../../terminal.ts";
 import { wordOf } from "./words.ts";
 
@@ -32,10 +32,4 @@ export class Lines {
   get rest(): string {
     return wordOf(this.#left);
   }
-}
-
-export async function wholeInput(terminal: Terminal): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of terminal.chunks()) chunks.push(chunk);
-  return Buffer.concat(chunks);
 }

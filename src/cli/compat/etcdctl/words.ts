@@ -2,28 +2,26 @@
  * Keys and values are bytes, words of a command line are text. A byte that is not UTF-8 travels in a word as a lone surrogate
  * (U+DC80 to U+DCFF), as in Python, so that `etcdctl put k $'\xff'` stores what the shell gave.
  */
+import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
+import { utf8 } from "../../../base/bytes.ts";
 import { usesProc } from "../../../host/proc.ts";
 
-const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const surrogateBase = 0xdc00;
 
 /** The text of any bytes; `bytesOf` is the way back. */
 export function wordOf(bytes: Uint8Array): string {
-  try {
-    return strict.decode(bytes);
-  } catch {
-    let word = "";
-    for (let at = 0; at < bytes.length; ) {
-      const length = characterAt(bytes, at);
-      word +=
-        length === 0
-          ? String.fromCharCode(surrogateBase + bytes[at]!)
-          : strict.decode(bytes.subarray(at, at + length));
-      at += Math.max(length, 1);
-    }
-    return word;
+  if (isUtf8(bytes)) return utf8.decode(bytes);
+  let word = "";
+  for (let at = 0; at < bytes.length; ) {
+    const length = characterAt(bytes, at);
+    word +=
+      length === 0
+        ? String.fromCharCode(surrogateBase + bytes[at]!)
+        : utf8.decode(bytes.subarray(at, at + length));
+    at += Math.max(length, 1);
   }
+  return word;
 }
 
 export function bytesOf(word: string): Uint8Array {
@@ -43,13 +41,7 @@ export function characterAt(bytes: Uint8Array, at: number): number {
   const first = bytes[at]!;
   const length =
     first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 0;
-  if (length === 0 || at + length > bytes.length) return 0;
-  try {
-    strict.decode(bytes.subarray(at, at + length));
-    return length;
-  } catch {
-    return 0;
-  }
+  return isUtf8(bytes.subarray(at, at + length)) ? length : 0;
 }
 
 /** Node decodes the command line and loses what is not UTF-8; the system still has it. */

@@ -1,7 +1,7 @@
 /** What the commands on keys have in common: words, values from standard input, and how a refusal is printed. */
+import { buffer } from "node:stream/consumers";
 import { assert } from "../../../../base/assert.ts";
 import type { Call } from "../command.ts";
-import { wholeInput } from "../input.ts";
 import { wordOf } from "../words.ts";
 import type { V2Cluster } from "./cluster.ts";
 import { failed } from "./cluster-error.ts";
@@ -19,7 +19,7 @@ export function keyOf({ given }: Call): string {
 /** The second word, or else all of standard input. Throws V2Failure. */
 export async function valueFor({ given, terminal }: Call): Promise<string> {
   const [, word] = given.words;
-  const value = word ?? wordOf(await wholeInput(terminal));
+  const value = word ?? wordOf(await buffer(terminal.chunks()));
   if (word === undefined && value === "") throw wrongWords("value required");
   return value;
 }
