@@ -18,17 +18,10 @@ const signalNames: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
 export function runProgram(
   [program, ...words]: readonly [string, ...string[]],
   environment: Readonly<Record<string, string | undefined>>,
-  signal?: AbortSignal,
 ): Promise<string | null> {
   return new Promise<string | null>((resolve) => {
-    const child = spawn(program, words, {
-      stdio: ["ignore", "inherit", "inherit"],
-      env: environment,
-      ...(signal ? { signal } : {}),
-    });
-    child.once("error", (error) => {
-      if (!signal?.aborted) resolve(startProblem(program, error));
-    });
+    const child = spawn(program, words, { stdio: ["ignore", "inherit", "inherit"], env: environment });
+    child.once("error", (error) => resolve(startProblem(program, error)));
     child.once("exit", (code, killed) => {
       if (code === 0) resolve(null);
       else if (killed !== null) resolve(`signal: ${signalNames[killed] ?? killed}`);

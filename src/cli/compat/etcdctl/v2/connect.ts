@@ -16,9 +16,11 @@ export async function connect(call: Call, { sync = true }: { sync?: boolean } = 
   const debug = (line: string): void => {
     if (given.yes("debug")) terminal.complain(line);
   };
+  const endpoints = await endpointsOf(call);
+  const tls = tlsOptionsOf(call);
   const cluster = new V2Cluster({
-    endpoints: await endpointsOf(call),
-    tls: tlsOf(call),
+    endpoints,
+    tls: () => tls,
     user: await userOf(call),
     headerTimeoutMs: given.ms("timeout"),
     totalTimeoutMs: given.ms("total-timeout"),
@@ -81,11 +83,6 @@ function tlsOptionsOf({ given }: Call): ConnectionOptions {
     if (!(error instanceof TlsFileError)) throw error;
     throw new V2Failure(v2Exit.badArguments, error.message, { cause: error });
   }
-}
-
-function tlsOf(call: Call): () => ConnectionOptions {
-  const options = tlsOptionsOf(call);
-  return () => options;
 }
 
 function userOf({ given, terminal }: Call): Promise<User | null> {
