@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import { stripVTControlCharacters } from "node:util";
+import { localTimeText } from "../../../base/duration.ts";
 import { printable } from "../../../base/printable.ts";
 import type { LogLine } from "../../../supervisor/host/log-frame.ts";
 import type { UnitLog } from "./unit-log.ts";
@@ -57,13 +58,7 @@ const json: Format = ({ wallMs, pid, text }, { unit, identifier }) =>
 export const formats: ReadonlyMap<string, Format> = new Map([
   ["short", withTime((date) => `${day(date)} ${clock(date)}`)],
   ["short-precise", withTime((date, wallMs) => `${day(date)} ${clock(date)}.${microseconds(wallMs)}`)],
-  [
-    "short-iso",
-    withTime(
-      (date) =>
-        `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}T${clock(date)}${zone(date)}`,
-    ),
-  ],
+  ["short-iso", withTime((date, wallMs) => localTimeText(wallMs).replace(" ", "T") + zone(date))],
   ["short-unix", withTime((_date, wallMs) => `${Math.floor(wallMs / 1000)}.${microseconds(wallMs)}`)],
   ["cat", ({ text }) => `${text}\n`],
   ["json", json],

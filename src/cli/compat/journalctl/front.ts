@@ -1,11 +1,11 @@
 /** The front `journalctl` for hosts whose units the agent runs itself: what they have said, from the files of their supervisor. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ParseArgsOptionsConfig, parseArgs } from "node:util";
-import { messageOf } from "../../../base/errors.ts";
+import type { ParseArgsOptionsConfig } from "node:util";
 import { parseTimeSpan } from "../../../supervisor/core/directives/time-span.ts";
 import type { LogLine } from "../../../supervisor/host/log-frame.ts";
 import { CliError, usageError } from "../../errors.ts";
 import type { Front, Terminal } from "../../terminal.ts";
+import { parseOptions } from "../systemctl/flags.ts";
 import { fullName } from "../systemctl/full-name.ts";
 import { type Format, formats } from "./formats.ts";
 import { findLogs, type UnitLog } from "./unit-log.ts";
@@ -54,7 +54,7 @@ interface Entry {
 
 export const journalctlFront: Front = async (words, terminal) => {
   try {
-    const { values: flags } = readFlags(words);
+    const { values: flags } = parseOptions(words, options);
     if (flags.help) {
       terminal.out(helpText);
       return 0;
@@ -72,7 +72,7 @@ export const journalctlFront: Front = async (words, terminal) => {
     if (all.length === 0 && !flags.quiet && !flags.follow) terminal.out("-- No entries --\n");
     while (flags.follow) {
       await sleep(lookMs);
-      print(textOf(await newEntries(logs), format));
+      print(textOf(await entriesOf(logs, "more"), format));
       await terminal.flushed();
     }
     return 0;
@@ -93,23 +93,11 @@ export async function lastLines(
   return textOf(lastOf(entries, String(count)), formats.get("short")!);
 }
 
-function readFlags(words: readonly string[]) {
-  try {
-    return parseArgs({ args: [...words], options, allowPositionals: true });
-  } catch (error) {
-    throw usageError(messageOf(error));
-  }
-}
-
-async function entriesOf(logs: readonly UnitLog[]): Promise<Entry[]> {
-  return merge(await Promise.all(logs.map(async (log) => (await log.all()).map((line) => ({ line, log })))));
-}
-
-async function newEntries(logs: readonly UnitLog[]): Promise<Entry[]> {
-  return merge(await Promise.all(logs.map(async (log) => (await log.more()).map((line) => ({ line, log })))));
-}
-
-function merge(entries: readonly Entry[][]): Entry[] {
+/** The lines of all logs, in the order of their times. */
+async function entriesOf(logs: readonly UnitLog[], read: "all" | "more" = "all"): Promise<Entry[]> {
+  const entries = await Promise.all(
+    logs.map(async (log) => (await log[read]()).map((line) => ({ line, log }))),
+  );
   return entries.flat().sort((one, other) => one.line.wallMs - other.line.wallMs);
 }
 

@@ -30,8 +30,15 @@ const options = {
 
 export type SystemctlFlags = ReturnType<typeof readFlags>["values"];
 
-/** Throws `cli.usage`. */
 export function readFlags(words: readonly string[]) {
+  return parseOptions(words, options);
+}
+
+/** Throws `cli.usage`. */
+export function parseOptions<Options extends ParseArgsOptionsConfig>(
+  words: readonly string[],
+  options: Options,
+) {
   try {
     return parseArgs({ args: [...words], options, allowPositionals: true });
   } catch (error) {
