@@ -240,65 +240,56 @@ export function readReport(json: unknown): MachineReport | undefined {
   const { machine, incarnation, revision, ttlMs, units } = json;
   const { challenged = false, session = 0, sequence = 0, since = 0, gone = [] } = json;
   const { draining = false, version = "", memberId = "", clientUrl = "" } = machine;
-  if (![version, memberId, clientUrl].every((text) => typeof text === "string")) return undefined;
-  if (
-    ![session, sequence, since, json.periodMs ?? 0].every(isCount) ||
-    !Array.isArray(units) ||
-    !Array.isArray(gone)
-  )
-    return undefined;
-  if (!gone.every((name) => typeof name === "string")) return undefined;
+  if (!isTexts([version, memberId, clientUrl]) || !isTexts(gone)) return undefined;
+  if (![session, sequence, since, json.periodMs ?? 0].every(isCount)) return undefined;
   if (typeof challenged !== "boolean") return undefined;
   if (typeof incarnation !== "string" || incarnation === "" || !isCount(revision)) return undefined;
   if (typeof ttlMs !== "number" || !(ttlMs > 0 && ttlMs <= ttlMsMax)) return undefined;
   if (!hasTexts(machine, ["id", "name", "primaryIp"]) || !/^[ -~]{1,128}$/.test(machine.id as string))
     return undefined;
   if (typeof draining !== "boolean") return undefined;
-  if (!isObject(machine.metadata) || !Object.values(machine.metadata).every((v) => typeof v === "string")) {
-    return undefined;
-  }
-  for (const unit of units as unknown[]) {
-    if (!isObject(unit) || typeof unit.launched !== "boolean") return undefined;
-    if (!hasTexts(unit, ["name", "hash", "load", "active", "sub"])) return undefined;
-    if (![unit.restarts ?? 0, unit.exitStatus ?? 0, unit.pulledBytes ?? 0].every(isCount)) return undefined;
-    if (
-      ![unit.openPorts, unit.refusedPorts, unit.listensOn].every((text) => typeof (text ?? "") === "string")
-    )
-      return undefined;
-    if (
-      ![unit.health, unit.problem, unit.primaryFailure, unit.address, unit.address6, unit.imageVolumes].every(
-        (text) => typeof (text ?? "") === "string",
-      )
-    )
-      return undefined;
-  }
+  if (!isObject(machine.metadata) || !isTexts(Object.values(machine.metadata))) return undefined;
+  if (!isListOf(units, isUnitReport)) return undefined;
   if (machine.balancer !== undefined && !isBalancerReport(machine.balancer)) return undefined;
   if (machine.ingress !== undefined && !isIngressReport(machine.ingress)) return undefined;
   if (machine.ingressAddress !== undefined && !isAddressReport(machine.ingressAddress)) return undefined;
-  if (machine.fullDisks !== undefined && !isDiskList(machine.fullDisks)) return undefined;
+  if (machine.fullDisks !== undefined && !isCountList(machine.fullDisks, "path", ["percent"]))
+    return undefined;
   if (machine.offer !== undefined && !isOffer(machine.offer)) return undefined;
   const whole = { ...json, machine: { ...machine, draining }, challenged, session, sequence, since, gone };
   return whole as unknown as MachineReport;
 }
 
+function isUnitReport(unit: Record<string, unknown>): boolean {
+  return (
+    typeof unit.launched === "boolean" &&
+    hasTexts(unit, ["name", "hash", "load", "active", "sub"]) &&
+    [unit.restarts ?? 0, unit.exitStatus ?? 0, unit.pulledBytes ?? 0].every(isCount) &&
+    areOptionalTexts(unit.openPorts, unit.refusedPorts, unit.listensOn, unit.imageVolumes) &&
+    areOptionalTexts(unit.health, unit.problem, unit.primaryFailure, unit.address, unit.address6)
+  );
+}
+
 function isBalancerReport(report: unknown): boolean {
-  if (!isObject(report) || !isCount(report.revision) || !Array.isArray(report.busyPorts)) return false;
-  return [...report.busyPorts, report.problem ?? ""].every((text) => typeof text === "string");
+  return (
+    isObject(report) &&
+    isCount(report.revision) &&
+    isTexts(report.busyPorts) &&
+    areOptionalTexts(report.problem)
+  );
 }
 
 function isIngressReport(report: unknown): boolean {
-  const isTexts = (list: unknown): boolean =>
-    Array.isArray(list) && list.every((each) => typeof each === "string");
   return (
     isObject(report) &&
     isCount(report.revision) &&
     isTexts(report.requests) &&
     isTexts(report.connections) &&
     isTexts(report.rejectedRoutes ?? []) &&
-    isTexts([report.problem ?? ""]) &&
-    Array.isArray(report.routeChecks ?? []) &&
-    ((report.routeChecks ?? []) as unknown[]).every(
-      (each) => isObject(each) && isCount(each.version) && isTexts([each.service, each.problem ?? ""]),
+    areOptionalTexts(report.problem) &&
+    isListOf(
+      report.routeChecks ?? [],
+      (each) => isCount(each.version) && isTexts([each.service, each.problem ?? ""]),
     ) &&
     (report.traffic === undefined || isTrafficReport(report.traffic))
   );
@@ -312,36 +303,38 @@ function isAddressReport(report: unknown): boolean {
 }
 
 function isTrafficReport(report: unknown): boolean {
-  const isList = (list: unknown, key: string, counts: readonly string[]): boolean =>
-    Array.isArray(list) &&
-    list.every(
-      (each) => isObject(each) && hasTexts(each, [key]) && counts.every((name) => isCount(each[name])),
-    );
   return (
     isObject(report) &&
-    isList(report.replicas, "unit", ["requests", "failures", "unavailable", "repeats"]) &&
-    isList(report.routes, "id", ["requests", "failures", "repeats", "failingMs"])
-  );
-}
-
-function isDiskList(disks: unknown): boolean {
-  return (
-    Array.isArray(disks) &&
-    disks.every((disk) => isObject(disk) && hasTexts(disk, ["path"]) && isCount(disk.percent))
+    isCountList(report.replicas, "unit", ["requests", "failures", "unavailable", "repeats"]) &&
+    isCountList(report.routes, "id", ["requests", "failures", "repeats", "failingMs"])
   );
 }
 
 function isOffer(offer: unknown): boolean {
-  if (!isObject(offer) || !Array.isArray(offer.features)) return false;
-  const { missing = [] } = offer;
-  if (
-    !Array.isArray(missing) ||
-    !missing.every((each) => isObject(each) && hasTexts(each, ["feature", "reason"]))
-  )
-    return false;
+  if (!isObject(offer)) return false;
+  const { cpuMillis, memoryBytes, features, missing = [] } = offer;
   return (
-    [offer.cpuMillis, offer.memoryBytes].every(isCount) && offer.features.every((f) => typeof f === "string")
+    [cpuMillis, memoryBytes].every(isCount) &&
+    isTexts(features) &&
+    isListOf(missing, (each) => hasTexts(each, ["feature", "reason"]))
   );
+}
+
+/** A list of objects that each have the text `key` and these counts. */
+function isCountList(list: unknown, key: string, counts: readonly string[]): boolean {
+  return isListOf(list, (each) => hasTexts(each, [key]) && counts.every((name) => isCount(each[name])));
+}
+
+function isListOf(list: unknown, isValid: (item: Record<string, unknown>) => boolean): boolean {
+  return Array.isArray(list) && list.every((each) => isObject(each) && isValid(each));
+}
+
+function isTexts(list: unknown): boolean {
+  return Array.isArray(list) && list.every((each) => typeof each === "string");
+}
+
+function areOptionalTexts(...values: unknown[]): boolean {
+  return isTexts(values.map((value) => value ?? ""));
 }
 
 function isCount(value: unknown): value is number {
