@@ -16,6 +16,7 @@ import { assertNever } from "../../base/assert.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
 import type { FoundUnit } from "./driver.ts";
+import { MultiMap } from "./multi-map.ts";
 import type { Unit } from "./registry.ts";
 import type { UnitReport } from "./report.ts";
 import { type LostMode, type SystemdState, sameState, unknownState } from "./state.ts";
@@ -103,7 +104,7 @@ export class Machine {
   readonly #held = new Map<string, Held>();
   #wanted: ReadonlyMap<string, Unit> | null = null;
   /** By unit, those that are to run and are bound to it. */
-  #companions: ReadonlyMap<string, readonly string[]> = new Map();
+  #companions = new MultiMap<string>();
   #defaultLost: LostMode = "run";
   #revision = 0;
   #confirmedUntil = neverArmed;
@@ -310,7 +311,7 @@ export class Machine {
 
   /** Takes note of units that the service manager will stop along with this one, and of those that go with them. */
   #noteCompanions(unit: string): void {
-    for (const name of this.#companions.get(unit) ?? []) {
+    for (const name of this.#companions.get(unit)) {
       const held = this.#held.get(name);
       const runs = held?.launched && !["inactive", "failed"].includes(held.state.active);
       // Each once: bonds may lead in circles.
@@ -321,7 +322,7 @@ export class Machine {
   }
 
   #startCompanions(unit: string, now: Instant, effects: MachineEffect[]): void {
-    for (const name of this.#companions.get(unit) ?? []) {
+    for (const name of this.#companions.get(unit)) {
       const held = this.#held.get(name);
       if (held?.stoppedWith !== unit) continue;
       held.stoppedWith = null;
@@ -363,15 +364,11 @@ export class Machine {
   }
 }
 
-function companionsOf(units: ReadonlyMap<string, Unit>): Map<string, string[]> {
-  const companions = new Map<string, string[]>();
+function companionsOf(units: ReadonlyMap<string, Unit>): MultiMap<string> {
+  const companions = new MultiMap<string>();
   for (const { name, desired, requirements } of units.values()) {
     if (desired !== "launched") continue;
-    for (const other of requirements.bonds) {
-      const names = companions.get(other);
-      if (names) names.push(name);
-      else companions.set(other, [name]);
-    }
+    for (const other of requirements.bonds) companions.add(other, name);
   }
   return companions;
 }
