@@ -11,7 +11,7 @@ import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { TxnRequest, type TxnResponse } from "../../store/wire/messages.ts";
 import { kvErrorOfStatus } from "../../store/wire/status.ts";
 import { registryPrefix } from "../../units/core/registry.ts";
-import { giveUpUnit } from "../../units/core/registry-writes.ts";
+import { giveUpUnit, unchangedBelow } from "../../units/core/registry-writes.ts";
 import { hostNameOf } from "../core/identity.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { type HostRecord, hostsMax, networkPrefix, trustPrefix } from "../core/records.ts";
@@ -175,12 +175,7 @@ class WorkerWrites {
       throw new KvError("auth.permission-denied");
     }
     // If any lease changed after the check, the transaction fails, and the worker lists the leases and tries again.
-    const unchanged = {
-      ...leases,
-      target: 2 /* MOD */,
-      result: 2 /* LESS */,
-      mod_revision: (header?.revision ?? 0) + 1,
-    };
+    const unchanged = unchangedBelow(subnetsPrefix, header?.revision ?? 0);
     // A host that was removed after the check must not get its lease back.
     const isMember = {
       key: utf8.encode(`${trustPrefix}hosts/${worker}`),

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Server } from "../../server/server-types.ts";
+import { holds } from "../../units/core/registry-writes.ts";
 import { TrustError } from "../core/errors.ts";
 import { userOf } from "../core/identity.ts";
 import type { Issued } from "../core/messages.ts";
@@ -58,14 +59,8 @@ export class ServiceAccounts {
     const { kv, admin } = this.#modules.server;
     const { name } = record;
     const key = utf8.encode(servicePrefixOf(name));
-    const isUnchanged = {
-      key: utf8.encode(`${trustPrefix}services/${name}`),
-      target: 3 /* VALUE */,
-      result: 0 /* EQUAL */,
-      value: utf8.encode(JSON.stringify(record)),
-    };
     const { succeeded } = await kv.txn({
-      compare: [isUnchanged],
+      compare: [holds(`${trustPrefix}services/${name}`, JSON.stringify(record))],
       success: [{ request_delete_range: { key, range_end: prefixEnd(key) } }],
     });
     if (succeeded) {
