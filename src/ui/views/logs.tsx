@@ -57,6 +57,14 @@ export function Logs({ name, status, services, mayOperate }: Cluster & { name: s
   );
 }
 
+export function LogsLink({ unit }: { unit: string }): JSX.Element {
+  return (
+    <a href={linkTo("logs", unit)} aria-label={`Logs of ${unit}`}>
+      Logs
+    </a>
+  );
+}
+
 function LogStream({ name }: { name: string }): JSX.Element {
   const [lines, setLines] = useState<readonly Line[] | null>(null);
   const [warning, setWarning] = useState<string | null>(null);

@@ -27,6 +27,7 @@ import { serviceState, stateOf, worstFirst } from "../model/states.ts";
 import { ago, duration, sentence, visible } from "../model/text.ts";
 import { Events } from "./events.tsx";
 import { FailureReport } from "./failure.tsx";
+import { LogsLink } from "./logs.tsx";
 import { Placement } from "./placement.tsx";
 import { ServiceRoutes } from "./routes.tsx";
 import { Cpu, Memory, UsageCharts, useUsage } from "./usage.tsx";
@@ -282,14 +283,6 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
 
 function replicaName(unit: string): string {
   return unit.replace(/\.service$/, "");
-}
-
-function LogsLink({ unit }: { unit: string }): JSX.Element {
-  return (
-    <a href={linkTo("logs", unit)} aria-label={`Logs of ${unit}`}>
-      Logs
-    </a>
-  );
 }
 
 function nameCell({ unit, problem }: { readonly unit: string; readonly problem: string | null }) {

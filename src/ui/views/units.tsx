@@ -11,6 +11,7 @@ import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
 import { hostsOf, plainUnits, unitState, worstFirst } from "../model/states.ts";
 import { visible } from "../model/text.ts";
+import { LogsLink } from "./logs.tsx";
 import { Placement } from "./placement.tsx";
 
 export function Units(cluster: Cluster): JSX.Element {
@@ -64,15 +65,7 @@ export function UnitTable({
         { title: "Status", cell: (unit) => <Badge {...unitState(unit)} /> },
         { title: "Machine", kind: "optional", cell: ({ machine }) => machineLink(machine) },
         { title: "Restarts", kind: "optional", cell: ({ restarts = 0 }) => restarts },
-        cluster.mayOperate && {
-          title: "Logs",
-          kind: "end",
-          cell: ({ name }) => (
-            <a href={linkTo("logs", name)} aria-label={`Logs of ${name}`}>
-              Logs
-            </a>
-          ),
-        },
+        cluster.mayOperate && { title: "Logs", kind: "end", cell: ({ name }) => <LogsLink unit={name} /> },
       ]}
     />
   );
