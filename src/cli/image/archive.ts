@@ -20,15 +20,12 @@ import { failure } from "../errors.ts";
 import { tarProgram } from "../volume/tar.ts";
 import { failureOf } from "./engine.ts";
 import { indexOf, type PlatformImage } from "./platform.ts";
-import type { Upload } from "./upload.ts";
+import type { Sent, Upload } from "./upload.ts";
 
 interface Target {
   /** REPOSITORY:TAG, which also chooses among several images. */
   readonly name: string;
-  readonly tag: string;
   readonly upload: Pick<Upload, "blob" | "manifest">;
-  /** Receives the architectures of the pushed image. */
-  readonly describe?: (architectures: string[]) => void;
 }
 
 interface DockerEntry {
@@ -46,12 +43,12 @@ interface LayoutEntry {
 const layerType = "application/vnd.oci.image.layer.v1.tar";
 const compressions: Readonly<Record<string, string>> = { "1f8b": "+gzip", "28b5": "+zstd" };
 
-/** `archive` is a path, or the content. `scratch` is an empty directory. Returns the image's digest. */
+/** `archive` is a path, or the content. `scratch` is an empty directory. */
 export async function pushArchive(
   archive: string | AsyncIterable<Uint8Array>,
   scratch: string,
   target: Target,
-): Promise<string> {
+): Promise<Sent> {
   const [path, root] = [
     typeof archive === "string" ? archive : join(scratch, "archive"),
     join(scratch, "files"),
@@ -71,7 +68,7 @@ export async function pushArchive(
     throw failure(
       `cannot unpack the archive (${errors.split("\n")[0]}); create it with docker save or podman save`,
     );
-  const files = new Archive(await realpath(root), target);
+  const files = new Archive(await realpath(root), target.upload);
   const docker = await files.json<DockerEntry[]>("manifest.json");
   const layout = await files.json<{ manifests?: LayoutEntry[] }>("index.json");
   // Docker 25 and later write both, and their index may list platforms that were never pulled. manifest.json has only one platform.
@@ -83,7 +80,6 @@ export async function pushArchive(
   if (Array.isArray(layout?.manifests))
     return files.pushLayout(
       chosen(layout.manifests, (entry) => Object.values(entry.annotations ?? {}), target.name).digest,
-      target.tag,
     );
   throw failure("the archive has no image; create it with docker save or podman save, not with export");
 }
@@ -125,11 +121,11 @@ function chosen<Entry>(
 
 class Archive {
   readonly #root: string;
-  readonly #target: Target;
+  readonly #upload: Target["upload"];
 
-  constructor(root: string, target: Target) {
+  constructor(root: string, upload: Target["upload"]) {
     this.#root = root;
-    this.#target = target;
+    this.#upload = upload;
   }
 
   async json<Value>(name: string): Promise<Value | null> {
@@ -140,7 +136,7 @@ class Archive {
     }
   }
 
-  async pushDocker({ Config, Layers }: DockerEntry): Promise<string> {
+  async pushDocker({ Config, Layers }: DockerEntry): Promise<Sent> {
     if (!Array.isArray(Layers))
       throw failure("the archive's manifest.json lists no layers; save the image again");
     const expected = (await this.json<{ rootfs?: { diff_ids?: string[] } }>(Config))?.rootfs?.diff_ids;
@@ -158,12 +154,10 @@ class Archive {
     }
     const { digest, size } = await this.#pushFile(Config);
     const config = { mediaType: "application/vnd.oci.image.config.v1+json", digest, size };
-    const bytes = Buffer.from(
+    const manifest = Buffer.from(
       JSON.stringify({ schemaVersion: 2, mediaType: mediaTypes.manifest, config, layers }),
     );
-    await this.#target.upload.manifest(this.#target.tag, bytes);
-    this.#target.describe?.(configuredArchitectures(await this.#read(Config)));
-    return digestOf(bytes);
+    return { manifest, architectures: configuredArchitectures(await this.#read(Config)) };
   }
 
   /** The Linux images at or directly below these entries that have all their layers in the archive. */
@@ -187,31 +181,29 @@ class Archive {
     return images;
   }
 
-  async pushIndex(images: readonly PlatformImage[]): Promise<string> {
-    for (const { digest } of images) await this.pushLayout(digest, digest);
-    const bytes = indexOf(images);
-    await this.#target.upload.manifest(this.#target.tag, bytes);
-    this.#target.describe?.(images.map(({ architecture }) => architecture));
-    return digestOf(bytes);
+  async pushIndex(images: readonly PlatformImage[]): Promise<Sent> {
+    for (const { digest } of images) await this.#upload.manifest(digest, await this.#pushParts(digest));
+    return { manifest: indexOf(images), architectures: images.map(({ architecture }) => architecture) };
   }
 
-  async pushLayout(digest: string, reference: string): Promise<string> {
-    const bytes = await this.#read(nameOf(digest));
-    if (digestOf(bytes) !== digest) throw damaged(nameOf(digest));
+  async pushLayout(digest: string): Promise<Sent> {
+    const manifest = await this.#pushParts(digest);
+    const document = parseDocument(manifest);
+    if (document.type === "index") return { manifest, architectures: architecturesOf(document) };
+    const config = await this.#read(nameOf(document.config.digest));
+    return { manifest, architectures: configuredArchitectures(config) };
+  }
+
+  /** Sends all that a manifest or an index refers to, and returns its bytes. */
+  async #pushParts(root: string): Promise<Buffer> {
+    const bytes = await this.#read(nameOf(root));
+    if (digestOf(bytes) !== root) throw damaged(nameOf(root));
     const document = parseDocument(bytes);
-    for (const part of partsOf(document)) {
-      if (document.type === "index") await this.pushLayout(part.digest, part.digest);
-      else if ((await this.#pushFile(nameOf(part.digest))).digest !== part.digest)
-        throw damaged(nameOf(part.digest));
+    for (const { digest } of partsOf(document)) {
+      if (document.type === "index") await this.#upload.manifest(digest, await this.#pushParts(digest));
+      else if ((await this.#pushFile(nameOf(digest))).digest !== digest) throw damaged(nameOf(digest));
     }
-    await this.#target.upload.manifest(reference, bytes);
-    if (reference !== digest)
-      this.#target.describe?.(
-        document.type === "index"
-          ? architecturesOf(document)
-          : configuredArchitectures(await this.#read(nameOf(document.config.digest))),
-      );
-    return digest;
+    return bytes;
   }
 
   /** `plainDigest` is what an uncompressed file must have. */
@@ -226,7 +218,7 @@ class Archive {
     }
     const digest = `sha256:${hash.digest("hex")}`;
     if (compression === "" && digest !== (plainDigest ?? digest)) throw damaged(name);
-    await this.#target.upload.blob(digest, path, { compresses: compression === "" });
+    await this.#upload.blob(digest, path, { compresses: compression === "" });
     return { digest, size, compression };
   }
 

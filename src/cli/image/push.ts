@@ -25,7 +25,7 @@ import type { Terminal } from "../terminal.ts";
 import { pushArchive } from "./archive.ts";
 import { type Engine, engineWith, failureOf, imageArchitecture, isManifestList, isRemote } from "./engine.ts";
 import { indexOf, missingPlatformWarning, type PlatformImage } from "./platform.ts";
-import { assertCanPush, Upload } from "./upload.ts";
+import { assertCanPush, type Sent, Upload } from "./upload.ts";
 
 export interface PushSource {
   readonly image: string;
@@ -43,14 +43,6 @@ export interface Pushed {
 export interface BuiltImage extends Pick<PlatformImage, "architecture" | "variant"> {
   readonly localName: string;
 }
-
-/** An image whose layers are in the cluster, and which has no tag there yet. */
-export interface Sent {
-  readonly manifest: Buffer;
-  readonly architectures: readonly string[];
-}
-
-type Receiver = Pick<Upload, "sizeOf" | "blob" | "manifest">;
 
 /** Without a terminal, progress is a line at this interval. */
 const lineMs = 5000;
@@ -100,15 +92,10 @@ export class Push {
     });
   }
 
-  async sendArchive(archive: string | AsyncIterable<Uint8Array>): Promise<Sent> {
-    let architectures: string[] = [];
-    const describe = (found: string[]): void => {
-      architectures = found;
-    };
-    const manifest = await this.#send((scratch, upload) =>
-      pushArchive(archive, scratch, { name: this.#name, tag: this.#tag, upload, describe }),
+  sendArchive(archive: string | AsyncIterable<Uint8Array>): Promise<Sent> {
+    return withScratch(this.#terminal, (scratch) =>
+      pushArchive(archive, scratch, { name: this.#name, upload: this.#upload }),
     );
-    return { manifest, architectures };
   }
 
   async sendLocal(engine: Engine, image: string): Promise<Sent> {
@@ -124,8 +111,8 @@ export class Push {
         if (problem !== null) throw failure(`${engine} failed to save ${image} (${problem})`);
         return this.sendArchive(path);
       });
-    const manifest = await this.#send((scratch, upload) =>
-      pushFromPodman({ image, isList }, this.#name, scratch, upload),
+    const manifest = await withScratch(this.#terminal, (scratch) =>
+      pushFromPodman({ image, isList }, this.#name, scratch, this.#upload),
     );
     const document = parseDocument(manifest);
     if (document.type === "index") return { manifest, architectures: architecturesOf(document) };
@@ -152,21 +139,6 @@ export class Push {
     const warning = missingPlatformWarning(name, architectures, needed);
     if (warning) this.#terminal.complain(`agent: ${warning}`);
     return { name, digest: digestOf(manifest), sentBytes: this.#upload.sentBytes };
-  }
-
-  /** Returns the manifest that `work` has pushed to the tag, instead of sending it. */
-  async #send(work: (scratch: string, upload: Receiver) => Promise<unknown>): Promise<Buffer> {
-    let tagged: Buffer = Buffer.alloc(0);
-    const receiver: Receiver = {
-      sizeOf: (digest) => this.#upload.sizeOf(digest),
-      blob: (...blob) => this.#upload.blob(...blob),
-      manifest: async (reference, bytes) => {
-        if (isDigest(reference)) await this.#upload.manifest(reference, bytes);
-        else tagged = bytes;
-      },
-    };
-    await withScratch(this.#terminal, (scratch) => work(scratch, receiver));
-    return tagged;
   }
 }
 
@@ -198,16 +170,16 @@ export async function withScratch<Result>(
 
 /**
  * podman learns the digest of a layer only by compressing it. It therefore pushes to this process, which passes a finished layer on
- * only if the cluster lacks it.
+ * only if the cluster lacks it. Returns the manifest that podman has pushed to the tag, instead of sending it.
  */
 async function pushFromPodman(
   { image, isList }: { image: string; isList: boolean },
   name: string,
   scratch: string,
-  upload: Receiver,
-): Promise<string> {
+  upload: Upload,
+): Promise<Buffer> {
   const store = new ContentStore({ directory: scratch, host: "this machine" }, systemClock);
-  const outcome: { digest?: string; error?: unknown } = {};
+  const outcome: { manifest?: Buffer; error?: unknown } = {};
   const noting = <Result>(work: Promise<Result>): Promise<Result> =>
     work.catch((error: unknown) => {
       outcome.error ??= error;
@@ -219,8 +191,8 @@ async function pushFromPodman(
     findManifest: async () => null,
     tagsOf: async () => [],
     async putManifest(_repository, reference, bytes) {
-      await noting(upload.manifest(reference, bytes));
-      outcome.digest = digestOf(bytes);
+      if (isDigest(reference)) await noting(upload.manifest(reference, bytes));
+      else outcome.manifest = bytes;
     },
   };
   const distribution = new Distribution(store, destination);
@@ -240,6 +212,6 @@ async function pushFromPodman(
   const problem = await failureOf(
     spawn("podman", words, { env, stdio: ["ignore", "ignore", "pipe"] }),
   ).finally(() => distribution.close());
-  if (problem === null && outcome.digest) return outcome.digest;
+  if (problem === null && outcome.manifest) return outcome.manifest;
   throw outcome.error ?? failure(`podman failed to push ${image} (${problem})`);
 }

@@ -26,6 +26,12 @@ export async function assertCanPush(client: ApiClient): Promise<string[]> {
   }
 }
 
+/** An image whose layers are in the cluster, and which has no tag there yet. */
+export interface Sent {
+  readonly manifest: Buffer;
+  readonly architectures: readonly string[];
+}
+
 export class Upload {
   readonly #client: ApiClient;
   readonly #base: string;

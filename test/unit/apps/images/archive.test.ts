@@ -36,9 +36,7 @@ async function push(t, files, { edit = (bytes: Buffer) => bytes, links = {}, isS
     manifest: async (reference, content) => manifests.push([reference, JSON.parse(content)]),
   };
   const archive = isStream ? Readable.from([bytes]) : join(scratch, "a:b.tar");
-  const result = await pushArchive(archive, scratch, { name: "app:1", tag: "1", upload }).catch(
-    (error) => error,
-  );
+  const result = await pushArchive(archive, scratch, { name: "app:1", upload }).catch((error) => error);
   return { result, blobs, manifests };
 }
 
@@ -51,23 +49,24 @@ test("Docker's format", async (t) => {
     ["a linked layer", docker({ ...entry, Layers: ["link"] }), { links: { link: "l/layer.tar" } }],
     ["a compressed layer", { ...docker(entry), "l/layer.tar": zipped }, {}, zipped, "tar+gzip"],
   ]) {
-    const { blobs, manifests } = await push(t, files, options);
+    const { result, blobs, manifests } = await push(t, files, options);
     t.same(blobs, [sent, config].map(digestOf), name);
     const layers = [{ ...descriptor(sent), mediaType: `application/vnd.oci.image.layer.v1.${type}` }];
-    t.has(manifests, [["1", { config: descriptor(config), layers }]]);
+    t.has(JSON.parse(result.manifest), { config: descriptor(config), layers });
+    t.same(manifests, []);
   }
 });
 
 test("an OCI layout keeps its digests", async (t) => {
   const index = indexOf([manifest, "linux/amd64"]);
   for (const [files, result, references] of [
-    [oci, digest, ["1"]],
-    [layout([descriptor(index)], index, manifest, config, layer), digestOf(index), [digest, "1"]],
-    [{ ...oci, ...layout([named("b:1", index), named("localhost/app:1", manifest)]) }, digest, ["1"]],
+    [oci, digest, []],
+    [layout([descriptor(index)], index, manifest, config, layer), digestOf(index), [digest]],
+    [{ ...oci, ...layout([named("b:1", index), named("localhost/app:1", manifest)]) }, digest, []],
   ]) {
     const pushed = await push(t, files);
     t.same(
-      [pushed.result, pushed.blobs, pushed.manifests.map(([reference]) => reference)],
+      [digestOf(pushed.result.manifest), pushed.blobs, pushed.manifests.map(([reference]) => reference)],
       [result, [config, layer].map(digestOf), references],
     );
   }
@@ -89,8 +88,10 @@ test("every platform that the archive has in full is pushed", async (t) => {
       ...blobs,
     ),
   ]) {
-    const [tag, { manifests }] = (await push(t, files)).manifests.at(-1);
-    t.same([tag, ...manifests.map(({ platform }) => platform.architecture)], ["1", "amd64", "arm64"]);
+    const { manifest, architectures } = (await push(t, files)).result;
+    const listed = JSON.parse(manifest).manifests.map(({ platform }) => platform.architecture);
+    t.same(listed, ["amd64", "arm64"]);
+    t.same(architectures, listed);
   }
 });
 
