@@ -31,11 +31,9 @@ import { loopbackRegistry, openLoopback } from "./loopback.ts";
 /** For podman while it gets no data from the agent: it is unpacking, or pulling by itself. */
 const podmanMs = 30 * 60_000;
 
-interface Wanted extends Pick<PartRequest, "service" | "version"> {
+interface Wanted extends Omit<ImageFetch, "signal" | "progress"> {
   readonly name: ImageName;
-  readonly pin: ImagePin;
   readonly local: string;
-  readonly isUntrusted: boolean;
   readonly storageFlags: readonly string[];
 }
 
@@ -69,22 +67,14 @@ export class Puller implements PinnedImages {
   }
 
   async fetch(fetch: ImageFetch): Promise<Failure | null> {
-    const { service, version, image, pin, signal, isUntrusted = false, storageFlags = [] } = fetch;
+    const { image, pin, signal, storageFlags = [] } = fetch;
     const local = this.nameOf(image, pin);
     const key = [local, ...storageFlags].join(" ");
     const running = this.#pulls.get(key);
     const pull =
       running?.abort.signal.aborted === false
         ? running
-        : this.#start(key, {
-            service,
-            version,
-            pin,
-            local,
-            isUntrusted,
-            storageFlags,
-            name: parseImage(image)!,
-          });
+        : this.#start(key, { ...fetch, storageFlags, local, name: parseImage(image)! });
     const leave = (): void => {
       pull.waiting.delete(fetch);
       if (pull.waiting.size === 0) pull.abort.abort();

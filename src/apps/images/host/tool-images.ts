@@ -1,7 +1,7 @@
 /** Gets the image of HAProxy or restic into this host's podman. It keeps its own name there, so later starts need no server. */
 import { AgentError } from "../../../base/errors.ts";
 import { pullAgain } from "../../replicas/host/images.ts";
-import type { Failure, PinnedImages, Refetch } from "../../replicas/host/replica-host.ts";
+import type { Failure, ImageFetch, PinnedImages, Refetch } from "../../replicas/host/replica-host.ts";
 import { type ImagePin, imageText, isDigest, localNamesOf, parseImage } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import { refreshedImage, type Tool, type TryOut, toolImage, toolVersion } from "../core/tools.ts";
@@ -14,6 +14,10 @@ const lookupMs = 8000;
 interface Modules {
   readonly images: LocalImages;
   readonly puller: PinnedImages;
+}
+
+function toolFetch(tool: Tool, image: string, pin: ImagePin, signal: AbortSignal): ImageFetch {
+  return { service: tool, version: toolVersion, image, pin, signal, progress: () => {} };
 }
 
 export class ToolImages {
@@ -53,16 +57,7 @@ export class ToolImages {
       const pin = recorded?.name === image && recorded.pin;
       if (!pin || (await images.idOf(puller.nameOf(image, pin))) !== (await images.idOf(name)))
         return pullAgain({ image, mayPull: true }, refetch, commands);
-      const { storageFlags } = refetch;
-      return puller.fetch({
-        service: tool,
-        version: toolVersion,
-        image,
-        pin,
-        signal,
-        storageFlags,
-        progress: () => {},
-      });
+      return puller.fetch({ ...toolFetch(tool, image, pin, signal), storageFlags: refetch.storageFlags });
     };
     const damage = await (await imageChecker()).prepare({ name, hasFailed: false, fetch });
     if (damage) logger.warn({ image, problem: damage.problem }, "using a damaged image");
@@ -87,14 +82,7 @@ export class ToolImages {
   }
 
   async #pull(tool: Tool, image: string, pin: ImagePin, signal: AbortSignal): Promise<void> {
-    const failure = await this.#modules.puller.fetch({
-      service: tool,
-      version: toolVersion,
-      image,
-      pin,
-      signal,
-      progress: () => {},
-    });
+    const failure = await this.#modules.puller.fetch(toolFetch(tool, image, pin, signal));
     if (failure) throw new ImageError("images.missing", failure.problem);
   }
 
