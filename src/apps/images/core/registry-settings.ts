@@ -89,7 +89,6 @@ export interface AuthFile {
     Record<string, { readonly auth?: string; readonly identitytoken?: string } | null>
   >;
   readonly credHelpers?: Readonly<Record<string, string>>;
-  readonly credsStore?: string;
 }
 
 /** Of the keys of logins, the longest that covers the repository. */
@@ -102,19 +101,16 @@ export function closestScope(
 }
 
 /** `podman` if only podman can use the login, because it comes from a credential helper or is an identity token. */
-export function loginIn(files: readonly AuthFile[], endpoint: Endpoint): Login | "podman" | null {
-  for (const { auths = {}, credHelpers = {} } of files) {
-    if (Object.hasOwn(credHelpers, endpoint.registry)) return "podman";
-    const key = closestScope(Object.keys(auths), endpoint);
-    if (key === undefined) continue;
-    const { auth, identitytoken } = auths[key] ?? {};
-    const [, username, password] =
-      /^([^:]*):(.*)$/s.exec(utf8.decode(Buffer.from(`${auth ?? ""}`, "base64"))) ?? [];
-    return username === undefined || password === undefined || identitytoken
-      ? "podman"
-      : { username, password };
-  }
-  return null;
+export function loginIn({ auths, credHelpers }: AuthFile, endpoint: Endpoint): Login | "podman" | null {
+  if (Object.hasOwn(credHelpers ?? {}, endpoint.registry)) return "podman";
+  const key = closestScope(Object.keys(auths ?? {}), endpoint);
+  if (key === undefined) return null;
+  const { auth, identitytoken } = auths![key] ?? {};
+  const [, username, password] =
+    /^([^:]*):(.*)$/s.exec(utf8.decode(Buffer.from(`${auth ?? ""}`, "base64"))) ?? [];
+  return username === undefined || password === undefined || identitytoken
+    ? "podman"
+    : { username, password };
 }
 
 type Requirements = readonly { readonly type?: string }[];

@@ -38,7 +38,7 @@ async function filesIn(directory: string, extension: string): Promise<string[]> 
 }
 
 async function jsonOf<Value>(path: string): Promise<Value | null> {
-  return textOf(path).then(jsonOrNull, () => null);
+  return jsonOrNull(await textOf(path));
 }
 
 export class HostSettings {
@@ -84,8 +84,7 @@ export class HostSettings {
       ...[".config/containers/auth.json", ".docker/config.json"].map((path) => join(this.#home, path)),
     ];
     for (const path of paths) {
-      const { auths, credHelpers } = (await jsonOf<AuthFile>(path)) ?? {};
-      const login = loginIn([{ auths: auths ?? {}, credHelpers: credHelpers ?? {} }], endpoint);
+      const login = loginIn((await jsonOf<AuthFile>(path)) ?? {}, endpoint);
       if (login) return { path, login };
     }
     return null;
