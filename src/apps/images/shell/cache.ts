@@ -216,9 +216,7 @@ export class ImageCache {
               "images.corrupt",
               "images.stalled",
             );
-            throw hasCode(error, "images.disk")
-              ? new ImageError("images.unreachable", (error as Error).message)
-              : error;
+            throw error;
           });
     if (name && !outcome.isFinal)
       yield* this.#registry.sources({ ...name, reference: digest }, manifest ? "blobs" : "manifests");

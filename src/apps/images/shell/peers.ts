@@ -82,12 +82,7 @@ export class Peers {
   }
 
   storedContent(peer: Peer, digest: string): Source {
-    const source = this.#source(peer, `/argosy/v1/host-images/content/${digest}?`);
-    // A download ends at a disk error, which it takes for this host's. The peer's must only lead to the next source.
-    return (offset, signal) =>
-      source(offset, signal).catch((error: unknown) => {
-        throw hasCode(error, "images.disk") ? new ImageError("images.unreachable", messageOf(error)) : error;
-      });
+    return this.#source(peer, `/argosy/v1/host-images/content/${digest}?`);
   }
 
   /** `revision`: the server must have seen the assignment. `isRelayed`: the caller is a server, and this is the leader. */
@@ -139,7 +134,11 @@ export class Peers {
         return bodyOf(response, name, stallMs.agent);
       } catch (error) {
         const isSilent = error instanceof TransportError && error.isAborted && !signal.aborted;
-        throw isSilent ? stalled(name) : imageError(name, error);
+        const failure = isSilent ? stalled(name) : imageError(name, error);
+        // A download ends at a disk error, which it takes for this host's. The peer's must only lead to the next source.
+        throw hasCode(failure, "images.disk")
+          ? new ImageError("images.unreachable", messageOf(failure))
+          : failure;
       }
     };
   }
