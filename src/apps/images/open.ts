@@ -21,7 +21,7 @@ import { hostImageRoutes, hostImageUploadRoutes } from "./api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "./api/routes.ts";
 import type { FetchTool, Tool } from "./core/tools.ts";
 import type { ImageServer, Images, ServerModules } from "./shell/images.ts";
-import type { Peer, Peers } from "./shell/peers.ts";
+import type { Peer } from "./shell/peers.ts";
 import type { FindBackup } from "./shell/restores.ts";
 
 type Context = AppsContext & DeployExtensions & Pick<ServerModules, "secrets">;
@@ -79,12 +79,10 @@ export function openImages(context: Context): { images: OpenImages } {
     localBuilds ??= new LocalBuilds(new Commands());
     return localBuilds.find(image);
   };
-  let peers: Peers | undefined;
   const buildsOf = async (image: string): Promise<HostBuild[]> => {
     const { buildsOnHosts } = await import("./shell/host-builds.ts");
     const { Peers } = await import("./shell/peers.ts");
-    peers ??= new Peers(context.storePass);
-    return buildsOnHosts(image, await listHosts(context), peers);
+    return buildsOnHosts(image, await listHosts(context), new Peers(context.storePass));
   };
   context.serve(
     serveRoutes(imageRoutes, { server }),

@@ -63,8 +63,13 @@ export function startImages(host: ImageHost, modules: ServerModules | null): Ima
   const operations = new HostOperations(host, images);
   let cleanups = 0;
   let cleaned = "";
-  const usage = (): string => JSON.stringify([...knownImages(host.records.catalog).values()]);
-  const usageOf = perRevision(host, usage);
+  let usage = { revision: -1, text: "" };
+  const usageOf = (): string => {
+    const { registry, catalog } = host.records;
+    if (usage.revision !== registry.revision)
+      usage = { revision: registry.revision, text: JSON.stringify([...knownImages(catalog).values()]) };
+    return usage.text;
+  };
   keepRunning(
     host,
     async () => usageOf(),
@@ -105,6 +110,7 @@ function openServer(
   const cache = new ImageCache(host, registry, restores);
   const resolver = new Resolver(host, { cache, registry });
   const pushes = new Pushes(host, { cache, resolver });
+  const modules = { records: host.records, resolver, chosenImages };
   // With the first route, all hosts ask at once.
   const lookups = new Map<string, Promise<number>>();
   return {
@@ -115,7 +121,6 @@ function openServer(
     copies: new Copies(host, { cache, pushes, restores }),
     pinTool(tool, name) {
       const key = `${tool} ${name}`;
-      const modules = { records: host.records, resolver, chosenImages };
       if (!lookups.has(key))
         lookups.set(
           key,
@@ -123,18 +128,8 @@ function openServer(
         );
       return lookups.get(key)!;
     },
-    refreshTool: (tool) =>
-      refreshTool(tool, host.clock.wallMs(), { records: host.records, resolver, chosenImages }),
+    refreshTool: (tool) => refreshTool(tool, host.clock.wallMs(), modules),
     updates: new Updates(host, { resolver, cache, services }),
-  };
-}
-
-function perRevision({ records }: ImageHost, compute: () => string): () => string {
-  let known = { revision: -1, value: "" };
-  return () => {
-    const { revision } = records.registry;
-    if (known.revision !== revision) known = { revision, value: compute() };
-    return known.value;
   };
 }
 
