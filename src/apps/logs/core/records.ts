@@ -1,6 +1,6 @@
 /** The log routes respond with one JSON record per line. An empty line is a heartbeat. */
 
-import { parseLimitedJson } from "../../../base/json.ts";
+import { limitedJsonOrNull } from "../../../base/json.ts";
 import { withoutColors } from "../../../base/printable.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 
@@ -124,11 +124,7 @@ export function parseHostRecord(line: string): HostRecord | null {
 
 /** Empty for anything but a JSON object. */
 export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> {
-  try {
-    return text.startsWith("{") ? parseLimitedJson(text) : {};
-  } catch {
-    return {};
-  }
+  return text.startsWith("{") ? (limitedJsonOrNull(text) ?? {}) : {};
 }
 
 /** JSON needs up to six characters for one. */
