@@ -1,6 +1,7 @@
 /** The names under argosy.internal, and their reverse names. */
 import { foldHostName } from "../../../base/host-name.ts";
 import { familyOf } from "../../../network/core/address.ts";
+import { MultiMap } from "../../../units/core/multi-map.ts";
 import { slotTemplate } from "../../spec/container.ts";
 import { type Endpoints, type SlotEndpoint, serviceDomain } from "../../spec/endpoints.ts";
 import { fullName, localName, projectOf } from "../../spec/names.ts";
@@ -31,7 +32,7 @@ export class ClusterZone {
   readonly scopes = new Scopes();
   readonly #services = new Map<string, Endpoints>();
   /** By address. Two services may briefly claim one address, when a replica's address is reused. */
-  readonly #reverse = new Map<string, Set<string>>();
+  readonly #reverse = new MultiMap<string>();
   #machines: readonly MachineAddress[] | null = null;
 
   get services(): Endpoints[] {
@@ -57,15 +58,12 @@ export class ClusterZone {
   /** `undefined` removes the service. */
   setService(name: string, service: Endpoints | undefined): void {
     const key = name.toLowerCase();
-    for (const [address, owner] of reverseEntries(this.#services.get(key))) {
-      this.#reverse.get(address)?.delete(owner);
-      if (this.#reverse.get(address)?.size === 0) this.#reverse.delete(address);
-    }
+    for (const [address, owner] of reverseEntries(this.#services.get(key)))
+      this.#reverse.delete(address, owner);
     this.#services.delete(key);
     if (!service || !isDomainName(`${key}.${serviceDomain}`)) return;
     this.#services.set(key, service);
-    for (const [address, owner] of reverseEntries(service))
-      this.#reverse.set(address, (this.#reverse.get(address) ?? new Set<string>()).add(owner));
+    for (const [address, owner] of reverseEntries(service)) this.#reverse.add(address, owner);
   }
 
   /** `name` must be in the zone. */
@@ -112,9 +110,7 @@ export class ClusterZone {
   nameOfAddress(address: string, scope: ClientScope = openScope): string | undefined {
     const serviceOf = (name: string): string =>
       relativeName(name, serviceDomain)!.replace(/^[^.]+\.replicas\./, "");
-    return [...(this.#reverse.get(address) ?? [])].find((name) =>
-      this.scopes.mayReach(serviceOf(name), scope),
-    );
+    return [...this.#reverse.get(address)].find((name) => this.scopes.mayReach(serviceOf(name), scope));
   }
 
   #find(relative: string, scope: ClientScope): Endpoints[] {
