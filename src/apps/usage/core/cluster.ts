@@ -2,7 +2,7 @@
 import { printable } from "../../../base/printable.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { Volume } from "../../spec/volumes.ts";
-import { type HostReport, recordOf, sum, totalFigures, totalTraffic } from "./samples.ts";
+import { type HostReport, recordOf, sum, totalOf } from "./samples.ts";
 import { figureNames, type Limits, type ServiceUsage, trafficNames, type Usage } from "./views.ts";
 
 export interface HostResponse<Value> {
@@ -73,9 +73,9 @@ export function usageOf(
       name,
       project: projectOf(name),
       replicas: own.length,
-      ...totalFigures(own),
+      ...totalOf(figureNames, own),
       ...totalLimits(own),
-      ...totalTraffic(routesOf.get(name) ?? []),
+      ...totalOf(trafficNames, routesOf.get(name) ?? []),
       volumeBytes: sum((volumesOf.get(name) ?? []).map(({ sizeBytes }) => sizeBytes)),
     };
   };

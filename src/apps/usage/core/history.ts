@@ -6,7 +6,7 @@
 import { crc32c } from "../../../base/crc32c.ts";
 import type { Steps } from "../../../base/steps.ts";
 import { amountOf } from "./cluster.ts";
-import { type HostReport, recordOf, rounded, sum, totalFigures, totalTraffic } from "./samples.ts";
+import { type HostReport, recordOf, rounded, sum, totalOf } from "./samples.ts";
 import { figureNames, type HistoryQuery, trafficNames, type UsageHistory } from "./views.ts";
 
 export const minuteMs = 60_000;
@@ -69,7 +69,7 @@ export function pointsOf({ host, disks, replicas, routes }: HostReport): {
   const replicasOf = Map.groupBy(replicas, ({ service }) => service);
   const routesOf = Map.groupBy(routes, ({ service }) => service);
   const pointOf = (service: string): Point => ({
-    ...totalFigures(replicasOf.get(service) ?? []),
+    ...totalOf(figureNames, replicasOf.get(service) ?? []),
     ...trafficOf(routesOf.get(service) ?? []),
   });
   return {
@@ -79,11 +79,7 @@ export function pointsOf({ host, disks, replicas, routes }: HostReport): {
 }
 
 function trafficOf(routes: HostReport["routes"]): Point {
-  return {
-    ...totalTraffic(routes),
-    waitedMsPerSecond: sum(routes.map(({ waitedMsPerSecond }) => waitedMsPerSecond)),
-    timedPerSecond: sum(routes.map(({ timedPerSecond }) => timedPerSecond)),
-  };
+  return totalOf([...trafficNames, "waitedMsPerSecond", "timedPerSecond"], routes);
 }
 
 export function offsetOf(minute: number, format: RingFormat): number {

@@ -1,5 +1,5 @@
 /** Readings of the kernel's counters, and the rates between two of them. */
-import { type DiskUsage, type Figures, figureNames, type Limits, type Traffic } from "./views.ts";
+import type { DiskUsage, Figures, Limits, Traffic } from "./views.ts";
 
 /** All but `memoryBytes` only rise, until they are reset. Null if the host cannot measure it. */
 export interface Counters {
@@ -99,15 +99,12 @@ export function recordOf<Name extends string, Value>(
   return Object.fromEntries(names.map((name, index) => [name, valueFor(name, index)])) as Record<Name, Value>;
 }
 
-export function totalFigures(items: readonly Figures[]): Figures {
-  return recordOf(figureNames, (name) => sum(items.map((item) => item[name])));
-}
-
-export function totalTraffic(items: readonly Traffic[]): Traffic {
-  return {
-    requestsPerSecond: sum(items.map(({ requestsPerSecond }) => requestsPerSecond)),
-    errorsPerSecond: sum(items.map(({ errorsPerSecond }) => errorsPerSecond)),
-  };
+/** The sum of each named field over the items. */
+export function totalOf<Name extends string>(
+  names: readonly Name[],
+  items: readonly Partial<Record<Name, number | null>>[],
+): Record<Name, number | null> {
+  return recordOf(names, (name) => sum(items.map((item) => item[name])));
 }
 
 export function percentFull({ usedBytes, totalBytes }: DiskUsage): number {
