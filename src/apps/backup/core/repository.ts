@@ -72,7 +72,6 @@ export function resticError(errors: string, { repository, credentials }: Access)
   const detail = [...new Set([cause, fatal ?? lines.at(-1)])]
     .flatMap((line) => line?.replace(/^Fatal: |^.*, retrying after \S+ /, "").slice(0, 250) ?? [])
     .join(": ");
-  const failed = (message: string) => unavailable(message);
   const holder = /already locked (?:exclusively )?by (PID \d+ on \S+)/.exec(text)?.[1];
   if (holder)
     return new ServiceError(
@@ -80,11 +79,11 @@ export function resticError(errors: string, { repository, credentials }: Access)
       `the repository ${repository} is locked by ${holder}; wait for that restic to end (the lock of a dead one expires after 30 minutes)`,
     );
   if (/wrong password or no key found/.test(text))
-    return failed(
+    return unavailable(
       `wrong password for the repository ${repository}; pass the right one to agent backup setup or agent init`,
     );
   if (/no space left on device|disk quota exceeded/i.test(text))
-    return failed(`the disk is full (${detail}); free some space and try again`);
+    return unavailable(`the disk is full (${detail}); free some space and try again`);
   // Recent releases retry a missing bucket until they are stopped.
   if (/(unable to open config file|<config\/).*(no such file|(file|key|bucket) does not exist)/i.test(text))
     return new ServiceError(
@@ -95,16 +94,16 @@ export function resticError(errors: string, { repository, credentials }: Access)
   const damage = accessFailure.test(text)
     ? undefined
     : lines.find((line) => damageSigns.some((sign) => sign.test(line)));
-  if (damage) return failed(`${damagePrefix}${damage.trim().slice(0, 200)}; see agent backup status`);
+  if (damage) return unavailable(`${damagePrefix}${damage.trim().slice(0, 200)}; see agent backup status`);
   if (
     /dial tcp|connection (refused|reset)|timed out|timeout|no route to host|unable to start the sftp/i.test(
       text,
     )
   )
-    return failed(
+    return unavailable(
       `the repository ${repository} is unreachable (${detail}); check its server and the credentials`,
     );
-  return failed(`restic failed on the repository ${repository}: ${detail || "it printed no error"}`);
+  return unavailable(`restic failed on the repository ${repository}: ${detail || "it printed no error"}`);
 }
 
 const damagePrefix = "restic found damage: ";

@@ -47,14 +47,12 @@ export class Jobs {
   }
 
   start(work: (job: Job) => Promise<void>): Job {
-    const [done = [], running = []] = [true, false].map((isDone) =>
-      [...this.#jobs.values()].filter((job) => job.isDone === isDone),
-    );
-    if (running.length >= jobLimits.running)
+    if (this.running >= jobLimits.running)
       throw new ServiceError(
         "services.busy",
-        `${running.length} backup operations are running; try again later`,
+        `${this.running} backup operations are running; try again later`,
       );
+    const done = [...this.#jobs.values()].filter(({ isDone }) => isDone);
     for (const { id } of done.slice(0, -jobLimits.remembered)) this.#jobs.delete(id);
     const job = new Job();
     this.#jobs.set(job.id, job);
