@@ -21,7 +21,6 @@ export const secretNames = {
   account: ".acme-account",
   ca: ".private-ca",
   leaves: ".certificate.",
-  uploads: ".uploaded.",
   leaf: (host: string): SecretName => `.certificate.${idOf(host)}`,
   orderKey: (host: string): SecretName => `.order-key.${idOf(host)}`,
   upload: (name: string): SecretName => `.uploaded.${idOf(name)}`,
