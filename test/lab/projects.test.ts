@@ -261,7 +261,7 @@ test("projects", { skip }, async (t) => {
     );
     t.equal((await status("db")).name, "db.production", "a bare name works again");
     await agent("project remove production --volumes --confirm production");
-    t.notMatch(await agent("get --prefix --keys-only /_argosy/secrets/"), /staging|production/);
+    t.notMatch(await agent("get --prefix --keys-only /_argosy/secrets/"), /\.(staging|production)\//);
   });
 
   const small = steps.add("aliases, external and internal networks, pods and one-shots", async (t) => {

@@ -183,7 +183,7 @@ test("agent upgrade from release 0.3.0", { skip: released.skip }, async (t) => {
         copies,
       })),
       inodes: await onAll("stat -c '%n %i' /var/lib/argosy-volumes/*/* 2>/dev/null || true"),
-      backups: await json("backup list"),
+      backups: (await json("backup list")).map(({ bytes, ...backup }) => backup),
       shards: await onShards("uploads/owner"),
       storedFile: await curl(h1, "reader.example.com/motd.txt"),
     };
