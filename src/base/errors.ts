@@ -41,6 +41,11 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** Null if the operation fails with an operating error. A bug still rejects. */
+export function unlessAgentError<Result>(operation: Promise<Result>): Promise<Result | null> {
+  return operation.catch((error: unknown) => (error instanceof AgentError ? null : Promise.reject(error)));
+}
+
 /** Null if the file of the operation does not exist. */
 export function unlessMissing<Result>(operation: Promise<Result>): Promise<Result | null> {
   return operation.catch((error: unknown) => (errnoOf(error) === "ENOENT" ? null : Promise.reject(error)));

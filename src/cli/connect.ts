@@ -1,5 +1,5 @@
 /** From a command line to a client of the agent's API: where it is, and who asks. */
-import { AgentError } from "../base/errors.ts";
+import { unlessAgentError } from "../base/errors.ts";
 import { ApiClient, type Credentials } from "./client.ts";
 import { accessOf } from "./cluster-kind.ts";
 import type { Arguments } from "./command.ts";
@@ -58,10 +58,5 @@ export async function credentialsOf(given: Arguments, terminal: Terminal): Promi
 
 /** False if the endpoint does not report it. It only selects advice, so it must not fail a command. */
 export async function hasExternalEtcd(client: ApiClient): Promise<boolean> {
-  try {
-    return (await client.call("GET /argosy/v1/whoami")).hasExternalEtcd === true;
-  } catch (error) {
-    if (error instanceof AgentError) return false;
-    throw error;
-  }
+  return (await unlessAgentError(client.call("GET /argosy/v1/whoami")))?.hasExternalEtcd === true;
 }

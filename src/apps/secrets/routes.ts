@@ -18,7 +18,7 @@ import {
 } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { utf8 } from "../../base/bytes.ts";
-import { AgentError } from "../../base/errors.ts";
+import { AgentError, unlessAgentError } from "../../base/errors.ts";
 import type { KvClient } from "../../store/kv.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
 import { serviceErrors, withoutBody } from "../services/api/errors.ts";
@@ -179,11 +179,8 @@ async function assertNotForIngress(name: string, kv: KvClient): Promise<void> {
 async function assertUsableByRoutes(name: string, value: Uint8Array, users: SecretUsers): Promise<void> {
   const parsed = parseUsers(Buffer.from(value).toString());
   if (!("problem" in parsed)) return;
-  const uses = await users.usersOf(name).catch((error: unknown) => {
-    if (!(error instanceof AgentError)) throw error;
-    return [];
-  });
-  const use = uses.find(({ hasUsers }) => hasUsers);
+  const uses = await unlessAgentError(users.usersOf(name));
+  const use = uses?.find(({ hasUsers }) => hasUsers);
   if (use)
     throw new ServiceError(
       "services.invalid",

@@ -1,6 +1,6 @@
 /** Tells a host that is down from one whose agent is only restarting or slow: the kernel of the second still answers. */
 
-import { AgentError } from "../../base/errors.ts";
+import { unlessAgentError } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { hostTimings } from "../core/host-timings.ts";
@@ -85,11 +85,6 @@ export class HostProber {
   /** Only a host record has the address of a machine that has not reported to this leader, such as the previous leader. */
   async #find(machine: string): Promise<Pick<MachineDescription, "name" | "clientUrl"> | null | undefined> {
     const { table, findHost } = this.#modules;
-    try {
-      return table.machines.get(machine)?.report.machine ?? (await findHost?.(machine));
-    } catch (error) {
-      if (error instanceof AgentError) return undefined;
-      throw error;
-    }
+    return table.machines.get(machine)?.report.machine ?? (findHost && unlessAgentError(findHost(machine)));
   }
 }

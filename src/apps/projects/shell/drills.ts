@@ -1,5 +1,5 @@
 /** Runs the drills of core/drill.ts, on request and on a schedule. */
-import { AgentError, messageOf } from "../../../base/errors.ts";
+import { messageOf, unlessAgentError } from "../../../base/errors.ts";
 import { silent } from "../../../base/ports.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { isActive } from "../../operations/core/records.ts";
@@ -113,9 +113,7 @@ export class Drills {
     const durationMs = Math.round(clock.now() - startedAt);
     await this.#removeServices(operation);
     // If the host is down, its next drill deletes the copy.
-    await this.#ports.drillCopy!(project, operation.record.request.machine, false).catch(
-      (error: unknown) => error instanceof AgentError || Promise.reject(error),
-    );
+    await unlessAgentError(this.#ports.drillCopy!(project, operation.record.request.machine, false));
     await this.#controller.change(({ catalog, wallMs }, write) => {
       if (catalog.inProject(project).length === 0) return;
       if (problem !== null && catalog.standby(project)?.standby !== operation.record.request.machine) return;

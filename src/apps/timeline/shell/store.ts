@@ -1,6 +1,6 @@
 /** The timeline in the store. Any server adds entries, after the fact and in the background, so that no command waits or fails for one. */
 import { utf8 } from "../../../base/bytes.ts";
-import { AgentError } from "../../../base/errors.ts";
+import { unlessAgentError } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { sleep } from "../../../base/sleep.ts";
@@ -93,9 +93,7 @@ export class TimelineStore {
   /** Waits briefly for the queued entries, and returns the revision of this agent's last write. Never rejects. */
   async settle(): Promise<number> {
     if (this.#queue.length === 0) return this.#revision;
-    const written = this.#writes.run().catch((error: unknown) => {
-      if (!(error instanceof AgentError)) throw error;
-    });
+    const written = unlessAgentError(this.#writes.run());
     await Promise.race([written, sleep(this.#modules.clock, settleMs)]);
     return this.#revision;
   }

@@ -1,5 +1,5 @@
 /** The clock of one project's snapshots, and the records about them. core/history.ts has the rules. */
-import { AgentError } from "../../../../base/errors.ts";
+import { unlessAgentError } from "../../../../base/errors.ts";
 import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
@@ -92,14 +92,12 @@ export class History {
 
   /** A store that takes no writes must not keep a pool full. */
   async #record(changes: Partial<StandbyRecord>, event?: string): Promise<void> {
-    await this.#leader
-      .step(({ records, write }) => {
+    await unlessAgentError(
+      this.#leader.step(({ records, write }) => {
         const record = records.standby(this.#project);
         if (record) records.putStandby(this.#project, { ...record, ...changes });
         if (event) write.projectEvent(this.#project, event);
-      })
-      .catch((error: unknown) => {
-        if (!(error instanceof AgentError)) throw error;
-      });
+      }),
+    );
   }
 }

@@ -1,7 +1,7 @@
 /** Keeps one project's standby: performs the steps of core/plan.ts, and records its state. A hanging host in one loop delays no other. */
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../../base/backoff.ts";
-import { AgentError } from "../../../../base/errors.ts";
+import { AgentError, unlessAgentError } from "../../../../base/errors.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { goalOf } from "../../../services/core/records.ts";
@@ -275,10 +275,7 @@ export class ProjectStandby {
         return this.#chooseStandby(record!, step.isNeeded);
       case "drop-standby":
         // The snapshots of removed volumes must not wait for a standby that is down. After a failure, "forget" tries again.
-        if (step.isUnused)
-          await this.#deletePool(record!.primary).catch((error: unknown) => {
-            if (!(error instanceof AgentError)) throw error;
-          });
+        if (step.isUnused) await unlessAgentError(this.#deletePool(record!.primary));
         return this.#replace(record, withRoles(record!, { standby: null }));
       case "configure":
         return this.#replace(record, { ...record!, ...step.setting });
