@@ -148,8 +148,7 @@ export class SystemdDriver implements UnitDriver {
   async #refuseTaken(unit: string): Promise<void> {
     const alias = await this.#aliasOf(unit);
     if (alias !== null) {
-      const message = `the unit name is an alias of ${alias} on this host; rename your unit`;
-      throw new UnitsError(message, { code: "units.driver-failed", unit, step: "load" });
+      throw driverError("load", unit, `the unit name is an alias of ${alias} on this host; rename your unit`);
     }
     if ((await this.#files.text(unit)) !== null) return;
     const properties = ["FragmentPath", "ActiveState", "LoadState"];
@@ -161,7 +160,7 @@ export class SystemdDriver implements UnitDriver {
     if (!path || (await this.#files.isOurs(unit, path))) return;
     if (ended.has(active!) && !this.#files.takesPrecedence(unit, path)) return;
     const message = `a local unit with the same name already exists at ${path}; rename your unit`;
-    throw new UnitsError(message, { code: "units.driver-failed", unit, step: "load" });
+    throw driverError("load", unit, message);
   }
 
   /** The unit that systemd would start and stop for this name, if that is another one. */
@@ -287,14 +286,8 @@ export class SystemdDriver implements UnitDriver {
     });
     const state = await this.#tellState(unit);
     if (state && !ended.has(state.active)) {
-      throw new UnitsError(
-        `stop job finished with result "${result}", but the unit is still ${state.active}`,
-        {
-          code: "units.driver-failed",
-          unit,
-          step: "stop",
-        },
-      );
+      const message = `stop job finished with result "${result}", but the unit is still ${state.active}`;
+      throw driverError("stop", unit, message);
     }
   }
 
@@ -352,8 +345,7 @@ export class SystemdDriver implements UnitDriver {
       return await work();
     } catch (cause) {
       if (cause instanceof UnitsError) throw cause;
-      const message = `systemd: ${step} ${unit}: ${messageOf(cause)}`;
-      throw new UnitsError(message, { code: "units.driver-failed", unit, step }, { cause });
+      throw driverError(step, unit, `systemd: ${step} ${unit}: ${messageOf(cause)}`, { cause });
     }
   }
 }
@@ -369,9 +361,12 @@ function isInstalled(text: string): boolean {
 }
 
 function refuseReserved(unit: string, step: DriverStep): void {
-  if (!isRejectedByDrivers(unit)) return;
-  const message = `${unit}: names that begin with "argosy-" are reserved`;
-  throw new UnitsError(message, { code: "units.driver-failed", unit, step });
+  if (isRejectedByDrivers(unit))
+    throw driverError(step, unit, `${unit}: names that begin with "argosy-" are reserved`);
+}
+
+function driverError(step: DriverStep, unit: string, message: string, options?: ErrorOptions): UnitsError {
+  return new UnitsError(message, { code: "units.driver-failed", unit, step }, options);
 }
 
 async function unlessMissing(call: Promise<void>): Promise<void> {
