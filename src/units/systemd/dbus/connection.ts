@@ -2,6 +2,8 @@
  * A D-Bus client connection over a unix socket: method calls and signals, nothing else (we export no objects). It speaks
  * to a message bus (with Hello) and to a peer such as systemd's private socket (without).
  */
+
+import { once } from "node:events";
 import { createConnection, type Socket } from "node:net";
 import { assert } from "../../../base/assert.ts";
 import { messageOf } from "../../../base/errors.ts";
@@ -182,24 +184,13 @@ export async function connectDbus(options: DbusOptions): Promise<DbusConnection>
   }
 }
 
-function openSocket(path: string): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const socket = createConnection({ path });
-    const fail = (cause: Error): void => {
-      reject(
-        new DbusError(
-          `failed to connect to D-Bus at ${path}: ${messageOf(cause)}`,
-          { code: "dbus.unreachable", path },
-          { cause },
-        ),
-      );
-    };
-    socket.once("error", fail);
-    socket.once("connect", () => {
-      socket.off("error", fail);
-      resolve(socket);
-    });
+async function openSocket(path: string): Promise<Socket> {
+  const socket = createConnection({ path });
+  await once(socket, "connect").catch((cause: unknown) => {
+    const message = `failed to connect to D-Bus at ${path}: ${messageOf(cause)}`;
+    throw new DbusError(message, { code: "dbus.unreachable", path }, { cause });
   });
+  return socket;
 }
 
 function remoteError(message: ReceivedMessage): DbusError {

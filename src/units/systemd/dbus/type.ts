@@ -31,7 +31,7 @@ export class Variant {
   }
 }
 
-const basicCodes = "ybnqiuxtdsogh";
+const basicAlignments = { y: 1, g: 1, n: 2, q: 2, b: 4, i: 4, u: 4, h: 4, s: 4, o: 4, x: 8, t: 8, d: 8 };
 
 /** The complete types of a signature, in order; undefined if it is not one, or nests deeper than 32 levels. */
 export function parseSignature(signature: string): DbusType[] | undefined {
@@ -61,7 +61,7 @@ function parseOne(text: string, at: number, depth: number): { type: DbusType; en
     return of && { type: { kind: "array", of: of.type }, end: of.end };
   }
   if (code === "(" || code === "{") return parseFields(text, at + 1, depth, code === "(" ? ")" : "}");
-  if (!basicCodes.includes(code)) return undefined;
+  if (!Object.hasOwn(basicAlignments, code)) return undefined;
   return { type: { kind: "basic", code: code as BasicCode }, end: at + 1 };
 }
 
@@ -88,18 +88,5 @@ export function alignmentOf(type: DbusType): number {
   if (type.kind === "struct") return 8;
   if (type.kind === "array") return 4;
   if (type.kind === "variant") return 1;
-  switch (type.code) {
-    case "y":
-    case "g":
-      return 1;
-    case "n":
-    case "q":
-      return 2;
-    case "x":
-    case "t":
-    case "d":
-      return 8;
-    default:
-      return 4;
-  }
+  return basicAlignments[type.code];
 }
