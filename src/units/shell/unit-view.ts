@@ -6,7 +6,10 @@ import { type DesiredState, unknownState } from "../core/state.ts";
 import type { StoredUnit } from "./unit-store.ts";
 
 /** Units as the registry has them, in the order given. */
-export function listUnits(units: readonly Unit[], states: readonly UnitStateView[]): UnitView[] {
+export function listUnits(
+  units: readonly Omit<Unit, "order">[],
+  states: readonly UnitStateView[],
+): UnitView[] {
   const byPlace = new Map(states.map((state) => [`${state.name} ${state.machineId}`, state]));
   return units.map(({ name, content, desired, target, requirements: { global } }) => ({
     name,
@@ -22,17 +25,8 @@ export function listUnits(units: readonly Unit[], states: readonly UnitStateView
 /** One unit as it was read from the store. */
 export function viewOfUnit(name: string, stored: StoredUnit, states: readonly UnitStateView[]): UnitView {
   const { content, desired, seen } = stored;
-  const { global } = requirementsOf(name, content.options);
-  const state = states.find((other) => other.name === name && other.machineId === seen.target);
-  return {
-    name,
-    options: content.options,
-    hash: content.hash,
-    global,
-    desiredState: desired,
-    currentState: global ? null : currentState(content.hash, state),
-    machineId: global ? null : seen.target,
-  };
+  const requirements = requirementsOf(name, content.options);
+  return listUnits([{ name, content, desired, target: seen.target, requirements }], states)[0]!;
 }
 
 /**
