@@ -2,13 +2,12 @@
  * Those who wait for units to come up: told when the machine of a unit reports that it runs, or that it will not. So whoever has started one need
  * not ask again and again.
  */
-import { Instant } from "../../base/ids.ts";
-import type { Clock, Timer } from "../../base/ports.ts";
+import type { Clock } from "../../base/ports.ts";
+import { sleep } from "../../base/sleep.ts";
 
 interface Waiting {
   readonly unit: string;
-  readonly timer: Timer;
-  readonly resolve: () => void;
+  readonly ended: AbortController;
 }
 
 /** Of more, each is told at once and may look for itself. */
@@ -27,25 +26,18 @@ export class Settling {
   /** Resolves when the unit has settled, or after so long. */
   async settled(unit: string, withinMs: number): Promise<void> {
     if (this.#hasSettled(unit) || this.#waiting.size >= waitingMax) return;
-    await new Promise<void>((resolve) => {
-      const timer = this.#clock.at(Instant(this.#clock.now() + withinMs), () => this.#tell(waiting));
-      const waiting: Waiting = { unit, timer, resolve };
-      this.#waiting.add(waiting);
-    });
+    const waiting: Waiting = { unit, ended: new AbortController() };
+    this.#waiting.add(waiting);
+    await sleep(this.#clock, withinMs, waiting.ended.signal);
+    this.#waiting.delete(waiting);
   }
 
   /** Machines have reported. */
   look(): void {
-    for (const waiting of this.#waiting) if (this.#hasSettled(waiting.unit)) this.#tell(waiting);
+    for (const waiting of this.#waiting) if (this.#hasSettled(waiting.unit)) waiting.ended.abort();
   }
 
   close(): void {
-    for (const waiting of this.#waiting) this.#tell(waiting);
-  }
-
-  #tell(waiting: Waiting): void {
-    waiting.timer.cancel();
-    this.#waiting.delete(waiting);
-    waiting.resolve();
+    for (const waiting of this.#waiting) waiting.ended.abort();
   }
 }
