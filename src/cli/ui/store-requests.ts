@@ -1,4 +1,6 @@
 /** The calls of the JSON gateway that the dashboard makes. It shows and edits single keys, but not the cluster's secrets. */
+
+import { isObject } from "../../base/json.ts";
 import { contains, type Interval, intervalOf } from "../../store/interval.ts";
 
 type Check = (value: unknown) => boolean;
@@ -10,12 +12,10 @@ function object(
   also: (fields: Fields) => boolean = () => true,
 ): Check {
   return (value) =>
-    typeof value === "object" &&
-    value !== null &&
-    !Array.isArray(value) &&
+    isObject(value) &&
     Object.keys(value).every((name) => Object.hasOwn(checks, name)) &&
-    Object.entries(checks).every(([name, check]) => check((value as Fields)[name])) &&
-    also(value as Fields);
+    Object.entries(checks).every(([name, check]) => check(value[name])) &&
+    also(value);
 }
 
 function oneOf(...values: unknown[]): Check {

@@ -1,5 +1,5 @@
 /** Bodies of fleet's API (fleet.md 1.1), read as leniently as Go's decoder reads them. */
-import { parseLimitedJson } from "../../base/json.ts";
+import { isObject, parseLimitedJson } from "../../base/json.ts";
 
 /** The first JSON value of the text; what follows is ignored. Throws Error with a text for the 400. */
 export function firstJson(text: string): unknown {
@@ -8,7 +8,7 @@ export function firstJson(text: string): unknown {
 
 /** The fields of an object by lower-cased name. Throws Error. */
 export function lowerCased(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+  if (!isObject(value)) {
     throw new Error(`cannot read ${what} from ${Array.isArray(value) ? "array" : typeof value}`);
   }
   return Object.fromEntries(Object.entries(value).map(([key, field]) => [key.toLowerCase(), field]));

@@ -7,6 +7,7 @@
 
 import { utf8 } from "../../base/bytes.ts";
 import type { Instant } from "../../base/ids.ts";
+import { jsonOrNull } from "../../base/json.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { storeProblem } from "../../client/store-problem.ts";
 import type { KvClient } from "../../store/kv.ts";
@@ -100,12 +101,6 @@ export class KvElection implements LeaderLocator {
 
 /** A value of real fleet has no URL: then there is a leader, but none that we can report to. */
 function parseHolder(value: Uint8Array): Holder | null {
-  try {
-    const parsed: unknown = JSON.parse(utf8.decode(value));
-    if (typeof parsed !== "object" || parsed === null) return null;
-    const { MachineID, URL: url } = parsed as { MachineID?: unknown; URL?: unknown };
-    return typeof MachineID === "string" && typeof url === "string" ? { machineId: MachineID, url } : null;
-  } catch {
-    return null;
-  }
+  const { MachineID, URL: url } = jsonOrNull(utf8.decode(value)) ?? {};
+  return typeof MachineID === "string" && typeof url === "string" ? { machineId: MachineID, url } : null;
 }

@@ -43,12 +43,8 @@ export function recordsOf(
   if (revision === 0) return `waiting for the store, which has the records of the volumes of ${owner}`;
   const stored = records.get(volumeKeyPrefix + owner);
   if (!stored) return [];
-  try {
-    const record: unknown = JSON.parse(stored.value);
-    if (isOwnerRecord(record)) return record.volumes;
-  } catch {
-    // Reported below.
-  }
+  const record: unknown = jsonOrNull(stored.value);
+  if (isOwnerRecord(record)) return record.volumes;
   return `cannot read the record of the volumes of ${owner}; if a later release wrote it, upgrade this host`;
 }
 

@@ -22,9 +22,6 @@ export function serveOperation(
     throw conflict("its client URL leads to another host; set --advertise-client-urls on it");
   if (!isOperation(operation))
     throw new ServiceError("services.not-found", "unknown operation; upgrade this host");
-  return respond(reply, (call) => hosts.serve(operation, parse(query.request), call), { body, timing });
-}
-
-function parse(json: unknown): unknown {
-  return jsonOrNull(String(json));
+  const request: unknown = jsonOrNull(String(query.request));
+  return respond(reply, (call) => hosts.serve(operation, request, call), { body, timing });
 }
