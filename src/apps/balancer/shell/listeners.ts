@@ -1,6 +1,6 @@
 /** The ports that programs on this host listen on. */
 import { open } from "node:fs/promises";
-import { errnoOf } from "../../../base/errors.ts";
+import { unlessMissing } from "../../../base/errors.ts";
 import { NetlinkError } from "../../../network/host/netlink/errors.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
 import { AF_INET, AF_INET6 } from "../../../network/host/netlink/message.ts";
@@ -97,14 +97,8 @@ function conflicts(bytes: Buffer, port: number, gateway: string): boolean {
 }
 
 async function* rowsOf(path: string): AsyncGenerator<string[]> {
-  const file = await open(path).catch((error: unknown) => {
-    // IPv6 may be disabled.
-    if (errnoOf(error) !== "ENOENT") throw error;
-  });
+  // IPv6 may be disabled.
+  await using file = await unlessMissing(open(path));
   if (!file) return;
-  try {
-    for await (const line of file.readLines()) if (line.includes(":")) yield line.trim().split(/\s+/);
-  } finally {
-    await file.close();
-  }
+  for await (const line of file.readLines()) if (line.includes(":")) yield line.trim().split(/\s+/);
 }

@@ -337,10 +337,6 @@ function checked(volume: VolumeName): VolumeName {
 }
 
 export async function isEmpty(path: string): Promise<boolean> {
-  const directory = await opendir(path, { bufferSize: 1 });
-  try {
-    return (await directory.read()) === null;
-  } finally {
-    await directory.close();
-  }
+  await using directory = await opendir(path, { bufferSize: 1 });
+  return (await directory.read()) === null;
 }
