@@ -288,7 +288,7 @@ async function markedProcesses(markPrefix: string): Promise<Map<number, number>>
   return parents;
 }
 
-function kill(pid: number): void {
+export function kill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {

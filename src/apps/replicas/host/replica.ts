@@ -13,7 +13,7 @@ import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
 import { configuresNetwork, type ImageVolume, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { recordsOf } from "../core/volume-gate.ts";
-import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
+import { type CheckState, checkHealth, checkPrimary, checkRoutePorts, kill } from "./checks.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { checkImageMetadata } from "./image-facts.ts";
 import { Launch } from "./launch.ts";
@@ -117,11 +117,7 @@ export class Replica implements LocalReplica {
 
   #killContainer(): void {
     const pid = containerPidOf(this.#unit);
-    try {
-      if (pid) process.kill(pid, "SIGKILL");
-    } catch {
-      // It has just ended.
-    }
+    if (pid) kill(pid);
   }
 
   /** True if a failover has given its volumes to another host, so that whatever it still acknowledges is lost. */
