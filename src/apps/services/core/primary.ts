@@ -1,7 +1,7 @@
 /** Which replica of a service with Primary= receives its traffic. The application elects it, and the hosts only report the check. */
 import { mayKeepPrimary } from "../../../units/core/host-state.ts";
 import type { Endpoint, Endpoints } from "../../spec/endpoints.ts";
-import { type Cluster, hostName, type Replica } from "./observe.ts";
+import { type Cluster, hostName, isHealthy, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 
 type Entry = [Replica, Endpoint];
@@ -72,7 +72,7 @@ export function primaryFault(
   cluster: Cluster,
 ): PrimaryFault | null {
   const endpoints = cluster.catalog.endpoints(service);
-  const healthy = replicas.filter(({ health }) => health === "healthy" || health === "stable");
+  const healthy = replicas.filter(isHealthy);
   if (!endpoints?.primaryOnly || healthy.length === 0) return null;
   const [primaries, listed] = [primariesOf(service, replicas, cluster), listedPrimary(endpoints)];
   if (primaries.length === 1 && listed) return null;

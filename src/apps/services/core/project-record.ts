@@ -100,8 +100,7 @@ export function prunedService(service: string, { registry }: Catalog): PrunedSer
 
 /** Their images, files and secret values must be kept. */
 export function prunedVersions(catalog: Catalog): Version[] {
-  const keys = [...catalog.registry.records.keys()].filter((key) => key.startsWith(prunedPrefix));
-  return keys.flatMap((key) => prunedService(key.slice(prunedPrefix.length), catalog)?.versions ?? []);
+  return catalog.namesUnder(prunedPrefix).flatMap((name) => prunedService(name, catalog)?.versions ?? []);
 }
 
 /** True if a rollback can return to this version. */

@@ -4,7 +4,7 @@
  */
 import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
 import { architectureIn, buildsKey, imagesFeature } from "../../spec/image.ts";
-import { hostName, problemOf, type Replica } from "./observe.ts";
+import { hostName, isHealthy, problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
 import { needsOf, stopsFirst } from "./template.ts";
@@ -68,9 +68,7 @@ export function pullProgress(units: readonly Replica[], { image }: Version): num
 function hostsWithout(wanted: Version, plan: Plan): string[] {
   const imageOf = (version: Version | undefined): string | undefined =>
     version?.image?.digest ?? `${version?.spec.container?.image} ${buildsKey(version?.builds)}`;
-  const serving = plan.replicas.filter(
-    ({ health, draining }) => (health === "stable" || health === "healthy") && !draining,
-  );
+  const serving = plan.replicas.filter((replica) => isHealthy(replica) && !replica.draining);
   const others = serving.filter(({ version }) => imageOf(plan.version(version)) !== imageOf(wanted));
   const hasPodman = (id: string): boolean =>
     plan.cluster.table.machines.get(id)?.report.machine.offer?.features.includes("podman") === true;
