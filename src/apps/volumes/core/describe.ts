@@ -24,14 +24,12 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
   const isUp = isLive(machine, cluster);
   const condition = isGone(machine, cluster) ? "down" : "not responding";
   return {
-    ...{
-      id: volumeId(volume),
-      name,
-      type: isHostPath(volume) ? "host-path" : "named",
-      services,
-      host,
-      machineId: machine,
-    },
+    id: volumeId(volume),
+    name,
+    type: isHostPath(volume) ? "host-path" : "named",
+    services,
+    host,
+    machineId: machine,
     path: isHostPath(volume) ? name : `${volumesDirectory}/${owner}/${name}`,
     state: isRunning(task) ? "busy" : !isUp ? "unavailable" : services.length > 0 ? "in use" : "unused",
     slot: volume.slot,
