@@ -17,15 +17,12 @@ export interface DefragmentModules {
   readonly compactFiles: () => Promise<void>;
   /** The disk is almost full: refused with `kv.no-space`. */
   readonly diskIsLow?: () => boolean;
-  /** True while it runs: health and metrics want to know. */
-  readonly running?: (running: boolean) => void;
   readonly logger: Logger;
 }
 
 export function defragmentHandler(modules: DefragmentModules): Pick<AdminHandlers, "Defragment"> {
   let running: Promise<void> | null = null;
   const run = async (): Promise<void> => {
-    modules.running?.(true);
     try {
       await modules.compactFiles();
       modules.logger.info({}, "finished defragmenting");
@@ -33,7 +30,6 @@ export function defragmentHandler(modules: DefragmentModules): Pick<AdminHandler
       throw isNoSpace(cause) ? new KvError("kv.no-space", undefined, { cause }) : cause;
     } finally {
       running = null;
-      modules.running?.(false);
     }
   };
   return {
