@@ -41,7 +41,7 @@ export async function sendSnapshot(
       handlers: {
         welcomed: welcomed.resolve,
         frame(frame) {
-          patience.renew();
+          restartStallTimer();
           if (frame.type === frameTypes.progress) return;
           if (frame.type === frameTypes.resume) resumed.resolve(decodeResume(frame.body, source.offer.bytes));
           else if (frame.type === frameTypes.done) done.resolve();
@@ -56,17 +56,24 @@ export async function sendSnapshot(
       },
     },
   );
-  const patience = new Patience(clock, () => dialed.close("timed out waiting for the snapshot receiver"));
+  let stallTimer: Timer | undefined;
+  const restartStallTimer = (): void => {
+    stallTimer?.cancel();
+    stallTimer = clock.at(Instant(clock.now() + stallMs), () =>
+      dialed.close("timed out waiting for the snapshot receiver"),
+    );
+  };
+  restartStallTimer();
   const abort = (): void => dialed.close("the member is stopping");
   options.signal.addEventListener("abort", abort, { once: true });
   try {
     const connection = await welcomed.promise;
     connection.write(encodeOffer(source.offer));
-    await pump(connection, source, await resumed.promise, () => patience.renew());
+    await pump(connection, source, await resumed.promise, restartStallTimer);
     await done.promise;
   } finally {
     options.signal.removeEventListener("abort", abort);
-    patience.end();
+    stallTimer?.cancel();
     dialed.close("the snapshot was sent");
   }
 }
@@ -95,30 +102,4 @@ function failureIn(frame: Frame, peer: MemberId): PeerError {
   }
   const failure = decodeBody(frame.body, (reader) => ({ code: reader.text(), text: reader.text() }));
   return new PeerError(failure.text, { code: "peer.call-failed", peer, remote: failure.code });
-}
-
-/** Calls `lost` when nothing happens for `stallMs`. */
-class Patience {
-  readonly #clock: Clock;
-  readonly #lost: () => void;
-  #timer: Timer;
-
-  constructor(clock: Clock, lost: () => void) {
-    this.#clock = clock;
-    this.#lost = lost;
-    this.#timer = this.#begin();
-  }
-
-  renew(): void {
-    this.#timer.cancel();
-    this.#timer = this.#begin();
-  }
-
-  end(): void {
-    this.#timer.cancel();
-  }
-
-  #begin(): Timer {
-    return this.#clock.at(Instant(this.#clock.now() + stallMs), this.#lost);
-  }
 }
