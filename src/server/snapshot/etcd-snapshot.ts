@@ -55,7 +55,8 @@ export interface EtcdSnapshotModules {
 export class EtcdSnapshots {
   readonly #options: EtcdSnapshotOptions;
   readonly #modules: EtcdSnapshotModules;
-  #open = 0;
+  /** A set, because an abandoned snapshot is released twice. */
+  readonly #open = new Set<symbol>();
 
   constructor(options: EtcdSnapshotOptions, modules: EtcdSnapshotModules) {
     this.#options = options;
@@ -68,50 +69,42 @@ export class EtcdSnapshots {
    */
   async *pieces(): AsyncGenerator<SnapshotResponse, void, undefined> {
     const { clock, logger, seconds } = this.#modules;
-    if (this.#open >= snapshotsOpenMax) throw new KvError("kv.too-many-requests");
-    const release = this.#takeRoom();
+    if (this.#open.size >= snapshotsOpenMax) throw new KvError("kv.too-many-requests");
+    const id = Symbol();
+    this.#open.add(id);
     const started = clock.now();
     try {
       const { deleted } = this.#modules.store.history;
       const view = await this.#modules.view();
-      const idle = new IdleLimit(clock, () => {
+      const abandon = (): void => {
         // Nobody else can end a snapshot that waits to be pulled, so what it holds is taken from it.
-        release();
+        this.#open.delete(id);
         view.close().catch((error) => logger.warn({ error: messageOf(error) }, "failed to close snapshot"));
-      });
+      };
       try {
         const buckets = await bucketsOf(view, this.#facts(view), this.#historyMax(deleted));
-        const bytes = yield* this.#stream(buckets, idle);
+        const bytes = yield* this.#stream(buckets, abandon);
         const ms = Math.round(clock.now() - started);
         logger.info({ index: view.appliedIndex, bytes, ms }, "sent database snapshot");
         seconds?.(ms / 1000);
       } finally {
-        idle.end();
         await view.close();
       }
     } catch (cause) {
       if (cause instanceof KvError) throw cause;
       throw new KvError("kv.unavailable", "the snapshot stream was aborted", { cause });
     } finally {
-      release();
+      this.#open.delete(id);
     }
   }
 
-  /** Returns how to give it back; more than once is once. */
-  #takeRoom(): () => void {
-    let isTaken = true;
-    this.#open++;
-    return () => {
-      if (isTaken) this.#open--;
-      isTaken = false;
-    };
-  }
-
+  /** Calls `abandon` if the reader goes silent, because it would otherwise hold the view for ever. */
   async *#stream(
     buckets: readonly BucketSource[],
-    idle: IdleLimit,
+    abandon: () => void,
   ): AsyncGenerator<SnapshotResponse, number, undefined> {
     const { clusterVersion } = this.#options;
+    const { clock } = this.#modules;
     const plan = await planFile(buckets);
     const thread = plan.bytes < threadBytesMin ? null : await DigestThread.start();
     const sum = thread ?? createHash("sha256");
@@ -120,9 +113,12 @@ export class EtcdSnapshots {
       for await (const blob of blobs(writeFile(buckets, plan))) {
         await sum.update(blob);
         left -= blob.length;
-        idle.start();
-        yield SnapshotResponse.create({ remaining_bytes: left, blob, version: clusterVersion });
-        idle.end();
+        const idle = clock.at(Instant(clock.now() + idleMaxMs), abandon);
+        try {
+          yield SnapshotResponse.create({ remaining_bytes: left, blob, version: clusterVersion });
+        } finally {
+          idle.cancel();
+        }
       }
       const blob = await sum.digest();
       yield SnapshotResponse.create({ remaining_bytes: 0, blob, version: clusterVersion });
@@ -199,26 +195,4 @@ async function* blobs(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer, voi
     bytes = piece.copy(begun, 0, at);
   }
   if (bytes > 0) yield begun.subarray(0, bytes);
-}
-
-/** Ends what a reader that has gone silent would hold for ever. */
-class IdleLimit {
-  readonly #clock: Clock;
-  readonly #expired: () => void;
-  #timer: { cancel(): void } | null = null;
-
-  constructor(clock: Clock, expired: () => void) {
-    this.#clock = clock;
-    this.#expired = expired;
-  }
-
-  /** The reader has something to do. */
-  start(): void {
-    this.#timer = this.#clock.at(Instant(this.#clock.now() + idleMaxMs), this.#expired);
-  }
-
-  end(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
-  }
 }
