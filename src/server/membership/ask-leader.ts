@@ -1,12 +1,14 @@
 /** An admin rpc that only the leader can answer, wherever it was received: answered here, or asked of the leader. */
+
 import { abortSignalOf, type CancelSignal } from "../../base/cancel.ts";
 import type { MemberId } from "../../base/ids.ts";
-import { type AdminRequest, type AdminResponse, type AdminRpc, adminRpcs } from "../../store/admin.ts";
+import { type AdminRequest, type AdminResponse, adminRpcs } from "../../store/admin.ts";
 import { KvError } from "../../store/errors.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import type { Codec } from "../../store/wire/protobuf.ts";
 import { decodeAnswer } from "../forward/peer-calls.ts";
 import { encodeForwarded } from "./forwarded.ts";
+import type { MembershipRpc } from "./leader.ts";
 
 export interface AskLeaderModules {
   readonly self: MemberId;
@@ -16,7 +18,7 @@ export interface AskLeaderModules {
   /** Resolves when this member has a leader and all that was acknowledged before. */
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
   /** Answers here; takes and gives what `call` does, but for the envelope of the answer (peer-calls.ts). */
-  readonly answer: (name: AdminRpc, payload: Uint8Array) => Promise<Uint8Array>;
+  readonly answer: (name: MembershipRpc, payload: Uint8Array) => Promise<Uint8Array>;
   readonly call: (
     to: MemberId,
     method: string,
@@ -29,7 +31,7 @@ export interface AskLeaderModules {
  * Throws what the leader answered, `kv.leader-changed` if it led no more and did nothing, or `kv.canceled`, `kv.timeout` and
  * `kv.timeout-connection-lost`: then it may or may not have been done. So it is asked once only.
  */
-export async function askLeader<Name extends AdminRpc>(
+export async function askLeader<Name extends MembershipRpc>(
   name: Name,
   request: AdminRequest<Name>,
   options: CallOptions,

@@ -13,7 +13,7 @@ import { sleep } from "../../base/sleep.ts";
 import type { MembershipConfig } from "../../config/membership.ts";
 import { encodeConfiguration, membersPerListMax } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { type AdminRpc, adminRpcs } from "../../store/admin.ts";
+import { adminRpcs } from "../../store/admin.ts";
 import { encodeCommand, encodeRequest } from "../../store/command.ts";
 import { KvError, type KvErrorCode } from "../../store/errors.ts";
 import type { Member } from "../../store/kv.ts";
@@ -35,7 +35,7 @@ import {
   type Standing,
 } from "./plan.ts";
 import { type Connections, checkAdd, checkPromote, checkRemove } from "./reconfig-check.ts";
-import { VoterKeeper } from "./voter-keeper.ts";
+import { isCaughtUp, isHeard, VoterKeeper } from "./voter-keeper.ts";
 import type { VotersPlan } from "./voters.ts";
 
 export interface LeaderOptions extends MembershipConfig {
@@ -64,8 +64,6 @@ export interface LeaderModules {
 
 /** A learner is in sync when it has this part of the leader's log (etcd.md 7). */
 const inSyncShare = 0.9;
-/** A new voter gets its vote when it lacks no more entries than this: it then catches up within a heartbeat or two. */
-const voteLagMax = 500;
 /** How often a new voter is looked at. */
 const voteCheckMs = 100;
 /** How often a change looks whether the one before is applied. */
@@ -96,7 +94,7 @@ export class MembershipLeader {
   }
 
   /** Answers one rpc, encoded both ways (forwarded.ts). Throws KvError; `kv.not-leader` on anybody else. */
-  answer(name: AdminRpc, payload: Uint8Array): Promise<Uint8Array> {
+  answer(name: MembershipRpc, payload: Uint8Array): Promise<Uint8Array> {
     return this.#inTurn((deadline) => this.#answer(name, payload, deadline));
   }
 
@@ -144,7 +142,7 @@ export class MembershipLeader {
     if (shell.role !== "leader" || shell.term !== term) throw new KvError("kv.leader-changed");
   }
 
-  async #answer(name: AdminRpc, payload: Uint8Array, deadline: number): Promise<Uint8Array> {
+  async #answer(name: MembershipRpc, payload: Uint8Array, deadline: number): Promise<Uint8Array> {
     const { store } = this.#modules;
     const { caller, request } = decodeForwarded(payload);
     await this.#ready(deadline);
@@ -153,7 +151,8 @@ export class MembershipLeader {
     switch (name) {
       case "MemberAdd": {
         const { peerURLs, isLearner } = adminRpcs.MemberAdd.request.decode(request);
-        return this.#propose(this.#planAdd(checkedPeerUrls(peerURLs), isLearner));
+        const plan = this.#planAdd(checkedPeerUrls(peerURLs), isLearner);
+        return MemberAddResponse.encode(await this.#propose(plan));
       }
       case "MemberRemove":
         return this.#proposeList(
@@ -167,8 +166,6 @@ export class MembershipLeader {
         const { ID } = adminRpcs.MemberPromote.request.decode(request);
         return this.#promote(MemberId(ID));
       }
-      default:
-        throw new KvError("kv.unimplemented", `${name} is not a membership change`);
     }
   }
 
@@ -239,12 +236,12 @@ export class MembershipLeader {
   }
 
   async #proposeList(plan: Plan): Promise<Uint8Array> {
-    const { members } = MemberAddResponse.decode(await this.#propose(plan));
+    const { members } = await this.#propose(plan);
     return adminRpcs.MemberRemove.response.encode({ members });
   }
 
   /** The answer of MemberAdd, once the entry is applied here. */
-  async #propose({ change, configuration }: Plan): Promise<Uint8Array> {
+  async #propose({ change, configuration }: Plan): Promise<MemberAddResponse> {
     const { pending, shell, clock } = this.#modules;
     const kind = "member-change";
     const body = encodeRequest(kind, change);
@@ -252,14 +249,13 @@ export class MembershipLeader {
     if (body.length > this.#options.requestBytesMax) throw new KvError("kv.request-too-large");
     const requestId = pending.nextId();
     const entry = encodeConfiguration(configuration, encodeCommand({ kind, requestId, wallMs }, body));
-    const response = await promised<MemberAddResponse>((reply) =>
+    return await promised<MemberAddResponse>((reply) =>
       pending.submit(requestId, asBuffer(entry), reply, undefined, (data) => {
         shell.propose(data, "configuration");
         // The plan holds only for the configuration that it was made from.
         return null;
       }),
     );
-    return MemberAddResponse.encode(response);
   }
 
   /** One new voter that has the log becomes one; at the next look the next. */
@@ -268,16 +264,9 @@ export class MembershipLeader {
     // A change that has planned already must find the configuration that it planned with.
     if (shell.role !== "leader" || this.#changes.size > 0) return;
     const { inForce } = raft.configurations;
-    const ready = this.#awaiting().find((id) => {
-      const progress = raft.progress.get(id);
-      const isHeard = progress !== undefined && progress.heardAt + raft.limits.electionMs > raft.now;
-      return (
-        isHeard &&
-        isStarted(store.members.get(id)) &&
-        progress.match > 0 &&
-        progress.match + voteLagMax >= raft.log.lastIndex
-      );
-    });
+    const ready = this.#awaiting().find(
+      (id) => isHeard(raft, id) && isStarted(store.members.get(id)) && isCaughtUp(raft, id),
+    );
     if (ready === undefined) return;
     logger.info({ member: hex(ready) }, "new member has caught up; promoting it to voter");
     shell.propose(asBuffer(encodeConfiguration(promoteInRaft(inForce, ready))), "configuration");

@@ -6,7 +6,7 @@ import { hex, type Instant, MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import type { Scope } from "../../base/scope.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { AdminHandler, AdminHandlers, AdminRpc } from "../../store/admin.ts";
+import type { AdminHandler, AdminHandlers } from "../../store/admin.ts";
 import type { KvErrorCode } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
 import { encodeError, encodeResult } from "../forward/peer-calls.ts";
@@ -181,7 +181,7 @@ export class Membership {
         leader: () => shell.leader,
         isConnected: (member) => member === self || transport.isReady(member),
         barrier: (signal) => kv.barrier(signal),
-        answer: (rpc: AdminRpc, forwarded) => this.#leader.answer(rpc, forwarded),
+        answer: (rpc, forwarded) => this.#leader.answer(rpc, forwarded),
         call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
       });
   }

@@ -29,7 +29,7 @@ export interface VoterKeeperModules {
   readonly logger: Logger;
 }
 
-/** A standby gets the vote when it lacks no more entries than this: it then catches up within a heartbeat or two. */
+/** A standby or a new voter gets the vote when it lacks no more entries than this: it then catches up within a heartbeat or two. */
 const lagMax = 500;
 /** Part of the time after which a voter is replaced that a standby must have answered for. */
 const steadyShare = 1 / 3;
@@ -114,14 +114,9 @@ export class VoterKeeper {
     if (id === this.#options.self)
       return { aliveMs: Number.POSITIVE_INFINITY, silentMs: 0, isCaughtUp: true };
     const progress = raft.progress.get(id);
-    const silentMs = this.#isHeard(id) ? 0 : Math.max(1, raft.now - (progress?.heardAt ?? raft.now));
+    const silentMs = isHeard(raft, id) ? 0 : Math.max(1, raft.now - (progress?.heardAt ?? raft.now));
     const aliveSince = this.#aliveSince.get(id) ?? raft.now;
-    const match = progress?.match ?? 0;
-    return {
-      aliveMs: silentMs > 0 ? 0 : raft.now - aliveSince,
-      silentMs,
-      isCaughtUp: match > 0 && match + lagMax >= raft.log.lastIndex,
-    };
+    return { aliveMs: silentMs > 0 ? 0 : raft.now - aliveSince, silentMs, isCaughtUp: isCaughtUp(raft, id) };
   }
 
   /** Another leadership begins to count anew. */
@@ -132,14 +127,19 @@ export class VoterKeeper {
     const present = everybody(raft.configurations.inForce);
     for (const id of this.#aliveSince.keys()) if (!present.has(id)) this.#aliveSince.delete(id);
     for (const id of present) {
-      if (!this.#isHeard(id)) this.#aliveSince.delete(id);
+      if (!isHeard(raft, id)) this.#aliveSince.delete(id);
       else if (!this.#aliveSince.has(id)) this.#aliveSince.set(id, raft.now);
     }
   }
+}
 
-  #isHeard(id: MemberId): boolean {
-    const { raft } = this.#modules;
-    const progress = raft.progress.get(id);
-    return progress !== undefined && progress.heardAt + raft.limits.electionMs > raft.now;
-  }
+/** Whether the member has responded to this leader within an election timeout. */
+export function isHeard(raft: Raft, id: MemberId): boolean {
+  const progress = raft.progress.get(id);
+  return progress !== undefined && progress.heardAt + raft.limits.electionMs > raft.now;
+}
+
+export function isCaughtUp(raft: Raft, id: MemberId): boolean {
+  const match = raft.progress.get(id)?.match ?? 0;
+  return match > 0 && match + lagMax >= raft.log.lastIndex;
 }
