@@ -11,7 +11,7 @@ import type { Logger } from "../../base/ports.ts";
 import { KvError } from "../../store/errors.ts";
 import { corruptMembers, type MemberHash } from "./corruption.ts";
 import type { Hasher } from "./hasher.ts";
-import { type AskForHash, hashOfPeer } from "./peer-hash.ts";
+import type { AskForHash } from "./peer-hash.ts";
 
 export interface CorruptionMonitorModules {
   readonly self: MemberId;
@@ -116,7 +116,7 @@ export class CorruptionMonitor {
   async #ask(member: MemberId, revision: number, own: MemberHash): Promise<MemberHash | null> {
     const { ask, logger } = this.#modules;
     try {
-      return hashOfPeer(member, await ask(member, "hash-kv-settled", revision));
+      return { member, ...(await ask(member, "hash-kv-settled", revision)) };
     } catch (error) {
       if (error instanceof KvError && error.code === "kv.future-revision")
         return { member, hash: missingHash, compactRevision: own.compactRevision };

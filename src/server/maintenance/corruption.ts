@@ -24,8 +24,8 @@ export const nobody = 0n as MemberId;
  */
 export function corruptMembers(members: number, hashes: readonly MemberHash[]): MemberId[] {
   const corrupt: MemberId[] = [];
-  for (const comparable of groupBy(hashes, (each) => each.compactRevision)) {
-    const classes = groupBy(comparable, (each) => each.hash);
+  for (const comparable of Map.groupBy(hashes, (each) => each.compactRevision).values()) {
+    const classes = [...Map.groupBy(comparable, (each) => each.hash).values()];
     if (classes.length < 2) continue;
     const sound = classes.find((each) => each.length * 2 > members);
     if (sound === undefined) return [nobody];
@@ -40,8 +40,4 @@ export function differsFromPeers(own: MemberHash, peers: readonly MemberHash[]):
   return peers
     .filter((peer) => peer.compactRevision === own.compactRevision && peer.hash !== own.hash)
     .map((peer) => peer.member);
-}
-
-function groupBy<Key>(hashes: readonly MemberHash[], keyOf: (hash: MemberHash) => Key): MemberHash[][] {
-  return [...Map.groupBy(hashes, keyOf).values()];
 }

@@ -17,6 +17,7 @@ import type { CompactionHashes } from "./compaction-hashes.ts";
 import { downgrade } from "./downgrade.ts";
 import type { Hasher } from "./hasher.ts";
 import { type MoveLeaderModules, moveLeader } from "./move-leader.ts";
+import { hashKvResponse } from "./peer-hash.ts";
 
 export type MaintenanceHandlers = Pick<
   AdminHandlers,
@@ -55,13 +56,7 @@ export function maintenanceHandlers(
     },
     HashKV: async ({ revision }) => {
       const kept = await modules.compactionHashes.at(revision);
-      const hash = kept ?? (await hasher.hash(revision));
-      return {
-        header: headerOf(kept ? modules.revision() : hash.revision),
-        hash: hash.hash,
-        compact_revision: hash.compactRevision,
-        hash_revision: hash.hashRevision,
-      };
+      return hashKvResponse(kept ? { ...kept, revision: modules.revision() } : await hasher.hash(revision));
     },
     MoveLeader: async ({ targetID }, { signal }) => {
       await moveLeader({ target: targetID, timeoutMs: options.timeoutMs, signal }, modules);

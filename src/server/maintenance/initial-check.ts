@@ -10,7 +10,7 @@ import { PeerError } from "../../peer/errors.ts";
 import { ServerError } from "../disk/server-storage.ts";
 import { differsFromPeers, type MemberHash } from "./corruption.ts";
 import type { Hasher } from "./hasher.ts";
-import { type AskForHash, hashOfPeer } from "./peer-hash.ts";
+import type { AskForHash } from "./peer-hash.ts";
 
 export interface InitialCheckModules {
   readonly self: MemberId;
@@ -51,7 +51,7 @@ async function askWhenConnected(
   const until = clock.now() + connectMs;
   for (;;) {
     try {
-      return hashOfPeer(member, await ask(member, "hash-kv", revision));
+      return { member, ...(await ask(member, "hash-kv", revision)) };
     } catch (error) {
       const mayConnect = error instanceof PeerError && error.code === "peer.disconnected";
       if (mayConnect && clock.now() < until) {

@@ -5,13 +5,14 @@
  *   hash-kv           of what is applied now; also before the member has begun to take part (initial check)
  *   hash-kv-settled   after everything that was committed when the call came
  */
+
 import type { MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { within } from "../../base/within.ts";
 import { KvError } from "../../store/errors.ts";
+import { headerOf } from "../../store/header.ts";
 import { HashKVRequest, HashKVResponse } from "../../store/wire/admin-messages.ts";
 import { decodeAnswer, encodeError, encodeResult } from "../forward/peer-calls.ts";
-import type { MemberHash } from "./corruption.ts";
 import type { Hasher, KvHash } from "./hasher.ts";
 
 export type HashMethod = "hash-kv" | "hash-kv-settled";
@@ -43,16 +44,7 @@ async function answer(
 ): Promise<Uint8Array> {
   const { revision } = HashKVRequest.decode(payload);
   if (method === "hash-kv-settled") await barrier();
-  const hash = await hasher.hash(revision);
-  const header = { cluster_id: 0n, member_id: 0n, revision: hash.revision, raft_term: 0n };
-  return encodeResult(
-    HashKVResponse.encode({
-      header,
-      hash: hash.hash,
-      compact_revision: hash.compactRevision,
-      hash_revision: hash.hashRevision,
-    }),
-  );
+  return encodeResult(HashKVResponse.encode(hashKvResponse(await hasher.hash(revision))));
 }
 
 /** Asks one peer. Throws the peer's KvError, or PeerError. */
@@ -68,8 +60,8 @@ export function hashAsker(modules: { readonly call: CallPeer; readonly clock: Cl
   };
 }
 
-export function hashOfPeer(member: MemberId, { hash, compactRevision }: KvHash): MemberHash {
-  return { member, hash, compactRevision };
+export function hashKvResponse({ hash, compactRevision, hashRevision, revision }: KvHash): HashKVResponse {
+  return { header: headerOf(revision), hash, compact_revision: compactRevision, hash_revision: hashRevision };
 }
 
 function decodeHash(bytes: Uint8Array): KvHash {
