@@ -7,32 +7,22 @@ import type { StateStorage } from "../replication/state-machine.ts";
 import type { StateDatabase } from "../server-parts.ts";
 
 export class StorageSlot implements StoreRecords, StateStorage {
-  #current: StateDatabase;
+  /** The code that replaces it must close the old one. */
+  current: StateDatabase;
 
   constructor(first: StateDatabase) {
-    this.#current = first;
-  }
-
-  get current(): StateDatabase {
-    return this.#current;
+    this.current = first;
   }
 
   get pendingBytes(): number {
-    return this.#current.pendingBytes;
+    return this.current.pendingBytes;
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.#current.get(key);
+    return this.current.get(key);
   }
 
   write(batch: readonly StoreWrite[], appliedIndex: Index): void {
-    this.#current.write(batch, appliedIndex);
-  }
-
-  /** The new database takes over; the caller closes the old one, which it gets back. */
-  replace(next: StateDatabase): StateDatabase {
-    const old = this.#current;
-    this.#current = next;
-    return old;
+    this.current.write(batch, appliedIndex);
   }
 }

@@ -295,7 +295,7 @@ export class SnapshotTransfer {
       store.reset();
       await compaction.idle();
       await storage.current.close();
-      storage.replace(await databases.install());
+      storage.current = await databases.install();
       await loadStore(
         store,
         storage,
