@@ -301,7 +301,7 @@ export class Applier {
   }
 
   #auth(command: AuthCommand, index: Index, writes: StoreWrite[]): AuthenticateResponse {
-    const token = this.#modules.auth.apply(command, index, writes);
+    const token = this.#modules.auth.commands.apply(command, index, writes);
     return { header: headerOf(this.#modules.keyspace.revision), token: token ?? "" };
   }
 

@@ -49,7 +49,7 @@ export class AuthWorld {
   apply<Kind extends AuthKind>(kind: Kind, request: CommandRequests[Kind]): string | null {
     this.#index += 1;
     const command = { kind, request, requestId: 1n, wallMs: 0 } as unknown as AuthCommand;
-    return codeOf(() => this.auth.apply(command, this.#index, this.writes));
+    return codeOf(() => this.auth.commands.apply(command, this.#index, this.writes));
   }
 
   addUser(name: string, ...roles: string[]): void {

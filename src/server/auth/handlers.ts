@@ -5,7 +5,7 @@
  */
 
 import type { CancelSignal } from "../../base/cancel.ts";
-import type { AdminHandler, AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts";
+import type { AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts";
 import type { Auth } from "../../store/auth/auth.ts";
 import { rootName } from "../../store/auth/auth-table.ts";
 import type { CommandKind, CommandRequests, CommandResponses } from "../../store/command.ts";
@@ -59,12 +59,13 @@ export function authHandlers(modules: AuthHandlersModules): Pick<AdminHandlers, 
     await barrier(signal);
     access.admin(name, request, caller);
   };
+  /** Passes on no bytes as received: a command carries what was made of them. */
   const asCommand =
     <Kind extends CommandKind>(kind: Kind) =>
     (request: CommandRequests[Kind], { signal, caller }: CallOptions) =>
-      propose(kind, request, callOptions(signal, caller));
+      propose(kind, request, { ...(signal ? { signal } : {}), ...(caller ? { caller } : {}) });
 
-  const handlers: { readonly [Name in AuthRpc]: AdminHandler<Name> } = {
+  return {
     AuthEnable: async (request, call) => {
       const older = await modules.features.lacking("auth-enable-keeps-revision");
       return asCommand(older.length === 0 ? "auth-enable" : "auth-enable-v1")(request, call);
@@ -78,18 +79,14 @@ export function authHandlers(modules: AuthHandlersModules): Pick<AdminHandlers, 
       header,
       token: await authenticator.authenticate(name, password, { signal, address: caller?.address }),
     }),
-    UserAdd: async (request, { signal, caller }) => {
+    UserAdd: async (request, call) => {
       if (request.name === "") throw new KvError("auth.user-empty");
       const hashedPassword = request.options?.no_password ? "" : await hashOf(request, passwords);
-      return propose("user-add", { ...request, password: "", hashedPassword }, callOptions(signal, caller));
+      return asCommand("user-add")({ ...request, password: "", hashedPassword }, call);
     },
-    UserChangePassword: async (request, { signal, caller }) => {
+    UserChangePassword: async (request, call) => {
       const hashedPassword = await hashOf(request, passwords);
-      return propose(
-        "user-change-password",
-        { ...request, password: "", hashedPassword },
-        callOptions(signal, caller),
-      );
+      return asCommand("user-change-password")({ ...request, password: "", hashedPassword }, call);
     },
     UserGet: async (request, options) => {
       await current("UserGet", request, options);
@@ -119,7 +116,6 @@ export function authHandlers(modules: AuthHandlersModules): Pick<AdminHandlers, 
     RoleGrantPermission: asCommand("role-grant-permission"),
     RoleRevokePermission: asCommand("role-revoke-permission"),
   };
-  return handlers;
 }
 
 /** An empty password is a password; a hash counts only without one (etcd.md 9.6, 9.12). */
@@ -130,9 +126,4 @@ function hashOf(
   return password === "" && hashedPassword !== ""
     ? passwords.given(hashedPassword)
     : passwords.hashed(password);
-}
-
-/** Without the bytes as received: a command carries what was made of them. */
-function callOptions(signal: CancelSignal | undefined, caller: CallOptions["caller"]): CallOptions {
-  return { ...(signal ? { signal } : {}), ...(caller ? { caller } : {}) };
 }

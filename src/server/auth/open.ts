@@ -6,7 +6,6 @@ import type { Clock, Logger, Random } from "../../base/ports.ts";
 import type { Scope } from "../../base/scope.ts";
 import type { AuthOptions, JwtOptions } from "../../config/auth.ts";
 import type { AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts";
-import type { TokenSink } from "../../store/auth/tokens.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
 import type { Features } from "../features.ts";
@@ -44,8 +43,7 @@ export interface AuthBase {
   readonly options: AuthOptions;
   /** Null: simple tokens. */
   readonly jwt: ((modules: { authRevision: () => number; clock: Clock }) => Tokens) | null;
-  /** For the store. */
-  readonly sink: TokenSink;
+  /** The store fills it. */
   readonly table: SimpleTokenTable;
 }
 
@@ -53,7 +51,7 @@ export interface AuthBase {
 export async function prepareAuth(options: AuthOptions, modules: { clock: Clock }): Promise<AuthBase> {
   const jwt = options.token.type === "jwt" ? await prepareJwt(options.token) : null;
   const table = new SimpleTokenTable({ ttlMs: options.token.ttlMs }, modules);
-  return { options, jwt, table, sink: table };
+  return { options, jwt, table };
 }
 
 /** Loaded only where it is used: the library is larger than the rest of auth. */

@@ -71,7 +71,7 @@ function createStore(context: ServerContext, storage: StorageSlot): State {
       ...{ leaseMinTtlSeconds, txnOperationsMax, watchFragmentBytes: requestBytesMax + receiveSlackBytes },
       ...(parts.steps && { keysPerStep: parts.steps.keysPerStep }),
     },
-    { records: storage, wake: () => watches.get().wake(), tokens: authBase.sink },
+    { records: storage, wake: () => watches.get().wake(), tokens: authBase.table },
   );
   const slice = (): boolean => {
     const { reopening } = storage.current;

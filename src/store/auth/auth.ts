@@ -1,9 +1,7 @@
-/** Auth inside the store: the table, who changes it, who asks it. See etcd.md 9. */
-import type { StoreWrite } from "../storage.ts";
 import type { Directories } from "../v2/needs.ts";
 import { Access, type AttachedKeys } from "./access.ts";
 import { AuthTable } from "./auth-table.ts";
-import { type AuthCommand, AuthCommands } from "./commands.ts";
+import { AuthCommands } from "./commands.ts";
 import type { TokenSink } from "./tokens.ts";
 
 export interface AuthModules {
@@ -19,7 +17,7 @@ export class Auth {
   readonly table: AuthTable;
   /** Judges requests. */
   readonly access: Access;
-  readonly #commands: AuthCommands;
+  readonly commands: AuthCommands;
   readonly #tokens: TokenSink;
 
   constructor(modules: AuthModules) {
@@ -30,13 +28,8 @@ export class Auth {
       },
     });
     this.access = new Access({ ...modules, table: this.table });
-    this.#commands = new AuthCommands({ table: this.table, tokens: modules.tokens });
+    this.commands = new AuthCommands({ table: this.table, tokens: modules.tokens });
     this.#tokens = modules.tokens;
-  }
-
-  /** Applies an auth command. Returns the token that it assigned, if it was for one. Throws KvError. */
-  apply(command: AuthCommand, index: number, writes: StoreWrite[]): string | null {
-    return this.#commands.apply(command, index, writes);
   }
 
   /** For other state, which is loaded next. Tokens of the old one may belong to users that are gone there. */
