@@ -9,16 +9,12 @@ import type { InitialMember } from "../config/config.ts";
 import { readOrEmpty } from "../host/read-file.ts";
 import { syncPathBlocking } from "../host/sync-directory.ts";
 
-function firstEightBytes(digest: Buffer): bigint {
-  return digest.readBigUInt64BE(0);
-}
-
 /** SHA-1 over the sorted peer URLs joined with nothing, then the token; the first 8 bytes, big-endian. */
 export function memberIdOf(peerUrls: readonly string[], token: string): MemberId {
   const digest = createHash("sha1")
     .update([...peerUrls].sort().join("") + token)
     .digest();
-  return MemberId(firstEightBytes(digest));
+  return MemberId(digest.readBigUInt64BE(0));
 }
 
 /** SHA-1 over all member ids, ascending, 8 bytes big-endian each; the first 8 bytes. */
@@ -29,7 +25,7 @@ export function clusterIdOf(members: readonly MemberId[]): ClusterId {
     bytes.writeBigUInt64BE(id);
     hash.update(bytes);
   }
-  return ClusterId(firstEightBytes(hash.digest()));
+  return ClusterId(hash.digest().readBigUInt64BE(0));
 }
 
 /** A member of `--initial-cluster` with its id. */
@@ -68,7 +64,7 @@ export function clusterIdentity(
 export function machineIdOf(dataDir: string): string {
   const kept = join(dataDir, "machine-id");
   for (const path of ["/etc/machine-id", kept]) {
-    const id = readTrimmed(path);
+    const id = readOrEmpty(path).trim();
     if (/^[0-9a-f]{32}$/.test(id)) return id;
   }
   const id = randomBytes(16).toString("hex");
@@ -78,8 +74,4 @@ export function machineIdOf(dataDir: string): string {
   renameSync(aside, kept);
   syncPathBlocking(dataDir);
   return id;
-}
-
-function readTrimmed(path: string): string {
-  return readOrEmpty(path).trim();
 }

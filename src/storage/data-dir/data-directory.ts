@@ -10,7 +10,7 @@ import { syncDirectory } from "../../host/sync-directory.ts";
 import { DataDirError } from "./errors.ts";
 import { formerMember, moveFormerMember } from "./former-layout.ts";
 import { keepEtcdOut } from "./keep-etcd-out.ts";
-import { type DirectoryLock, lockDirectory } from "./lock.ts";
+import { lockDirectory } from "./lock.ts";
 import { type MemberRecord, readMember, type StartRecord, writeMember } from "./member-file.ts";
 
 /** Who the caller is. Ids that are left out are taken from the directory, which must hold a member then. */
@@ -97,26 +97,19 @@ export async function openDataDirectory(path: string, identity: DataDirIdentity)
     const member = check(directory, found, identity);
     if (found === null) await writeMember(place, member);
     await keepEtcdOut(place);
-    return layout(place, { member, created: found === null, lock });
+    return {
+      path: place,
+      member,
+      created: found === null,
+      wal: join(place, "wal"),
+      db: join(place, "db"),
+      snap: join(place, "snap"),
+      close: () => lock.release(),
+    };
   } catch (error) {
     await lock.release();
     throw error;
   }
-}
-
-function layout(
-  path: string,
-  opened: { readonly member: MemberRecord; readonly created: boolean; readonly lock: DirectoryLock },
-): DataDirectory {
-  return {
-    path,
-    member: opened.member,
-    created: opened.created,
-    wal: join(path, "wal"),
-    db: join(path, "db"),
-    snap: join(path, "snap"),
-    close: () => opened.lock.release(),
-  };
 }
 
 /** The member that the directory holds or will hold. Throws DataDirError. */
