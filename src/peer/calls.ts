@@ -17,6 +17,7 @@ export const callsPendingMax = 4096;
 interface OpenCall {
   readonly resolve: (payload: Uint8Array) => void;
   readonly reject: (error: unknown) => void;
+  readonly stopListening: () => void;
 }
 
 /** The calling side of one connection. */
@@ -45,17 +46,8 @@ export class OpenCalls {
       const cancel = (): void =>
         this.#settle(id)?.reject(this.#error("peer.canceled", "the call was canceled"));
       signal?.addEventListener("abort", cancel, { once: true });
-      const done = (): void => signal?.removeEventListener("abort", cancel);
-      this.#open.set(id, {
-        resolve: (value) => {
-          done();
-          resolve(value);
-        },
-        reject: (error) => {
-          done();
-          reject(error);
-        },
-      });
+      const stopListening = (): void => signal?.removeEventListener("abort", cancel);
+      this.#open.set(id, { resolve, reject, stopListening });
       const bytes = payload.length + method.length * 4 + 16;
       connection.write(encodeFrame(frameTypes.call, bytes, (body) => body.u32(id).text(method).raw(payload)));
     });
@@ -89,6 +81,7 @@ export class OpenCalls {
   #settle(id: number): OpenCall | undefined {
     const call = this.#open.get(id);
     this.#open.delete(id);
+    call?.stopListening();
     return call;
   }
 
