@@ -15,6 +15,8 @@ const numbered = /^[1-9]\d{0,14}$/;
 /** A damaged database, kept for whoever wants to know how it came about. */
 const asideName = /^[1-9]\d{0,14}\.damaged$/;
 
+const correctIt = "write the name of the database directory next to it into the file";
+
 export class Generations {
   readonly #directory: string;
   #current: number;
@@ -128,13 +130,7 @@ async function assertNamed(directory: string, current: number): Promise<void> {
   const numbers = await databasesIn(directory);
   if (numbers.length === 0 || numbers.includes(current)) return;
   const path = join(directory, "CURRENT");
-  throw new LevelError(
-    `${path} refers to ${current}, which does not exist; write the name of the database directory next to it into the file`,
-    {
-      code: "level.open-failed",
-      path,
-    },
-  );
+  throw badCurrent(path, `refers to ${current}, which does not exist; ${correctIt}`);
 }
 
 async function makeDirectory(directory: string): Promise<void> {
@@ -156,21 +152,13 @@ async function readCurrent(directory: string): Promise<number | null> {
     if (errnoOf(error) !== "ENOENT") throw error;
     const others = (await readdir(directory)).filter((name) => name !== "CURRENT.tmp");
     if (others.length === 0) return null;
-    throw new LevelError(
-      `${path} is missing; recreate it with the name of the database directory next to it`,
-      {
-        code: "level.open-failed",
-        path,
-      },
-    );
+    throw badCurrent(path, "is missing; recreate it with the name of the database directory next to it");
   }
   const generation = /^[1-9]\d{0,14}\n$/.test(text) ? Number(text) : null;
   if (generation !== null) return generation;
-  throw new LevelError(
-    `${path} does not contain a number; write the name of the database directory next to it into the file`,
-    {
-      code: "level.open-failed",
-      path,
-    },
-  );
+  throw badCurrent(path, `does not contain a number; ${correctIt}`);
+}
+
+function badCurrent(path: string, problem: string): LevelError {
+  return new LevelError(`${path} ${problem}`, { code: "level.open-failed", path });
 }

@@ -1,6 +1,6 @@
 /** Opens level with keys and values that are bytes, and says in our words why it does not open. */
 import { Level } from "level";
-import { errnoOf } from "../../base/errors.ts";
+import { errnoOf, messageOf } from "../../base/errors.ts";
 import { isNoSpace } from "../no-space.ts";
 import { LevelError } from "./errors.ts";
 
@@ -54,9 +54,8 @@ export async function compactRange(database: Database, first: Uint8Array, last: 
 }
 
 export function openFailed(path: string, cause: unknown): LevelError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
   return new LevelError(
-    `cannot open ${path}: ${reason}. Check the disk; if the files are damaged, remove the member from the ` +
+    `cannot open ${path}: ${messageOf(cause)}. Check the disk; if the files are damaged, remove the member from the ` +
       "cluster, empty its data directory and add it again",
     { code: "level.open-failed", path },
     { cause },

@@ -1,5 +1,5 @@
 /** What can go wrong with snapshot files. */
-import { AgentError } from "../../base/errors.ts";
+import { AgentError, messageOf } from "../../base/errors.ts";
 
 export type SnapshotFileErrorDetail =
   /** The file is not what was written; nothing of it is used. */
@@ -25,9 +25,8 @@ export function damagedFile(path: string, problem: string): SnapshotFileError {
 /** `cause` as it is if it is one of ours, otherwise as a refusal of the disk. */
 export function diskRefused(path: string, cause: unknown): unknown {
   if (cause instanceof AgentError) return cause;
-  const reason = cause instanceof Error ? cause.message : String(cause);
   return new SnapshotFileError(
-    `${path}: ${reason}; check the disk`,
+    `${path}: ${messageOf(cause)}; check the disk`,
     { code: "snapshot-file.disk", path },
     { cause },
   );

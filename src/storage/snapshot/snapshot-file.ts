@@ -86,11 +86,9 @@ export class SnapshotFile {
 
   /**
    * Reads the whole file and checks everything that can be checked: all checksums, the order and number of rows, the index. Throws
-   * SnapshotFileError. Resolves with the number of rows. `paced` may hold the reading up.
+   * SnapshotFileError. Resolves with the number of rows.
    */
-  async prove(
-    paced: (chunks: AsyncIterable<Buffer>) => AsyncIterable<Buffer> = (chunks) => chunks,
-  ): Promise<number> {
+  async prove(): Promise<number> {
     let checksum = 0;
     for await (const bytes of this.#range(0, this.#headBytes)) checksum = crc32c(checksum, bytes);
     const whole = (bytes: Uint8Array): void => {
@@ -98,7 +96,7 @@ export class SnapshotFile {
     };
     let rows = 0;
     try {
-      for await (const part of decodeStream(observed(paced(this.stream()), whole))) {
+      for await (const part of decodeStream(observed(this.stream(), whole))) {
         if (part.type === "rows") rows += part.count;
         else this.#checkIndex(part.appliedIndex);
       }
