@@ -55,7 +55,11 @@ export function idKey(table: number, id: bigint): Buffer {
   return key;
 }
 
+export function rowKey(table: number, key: Uint8Array): Buffer {
+  return Buffer.concat([Buffer.from([table]), key]);
+}
+
 /** Row key of the meta table. */
 export function metaKey(name: string): Buffer {
-  return Buffer.concat([Buffer.from([Table.meta]), Buffer.from(name, "latin1")]);
+  return rowKey(Table.meta, Buffer.from(name, "latin1"));
 }

@@ -3,10 +3,11 @@
  * etcd's own messages (authpb.User, authpb.Role), so that a snapshot in etcd's format takes them as they are. What may change
  * is decided in commands.ts; here a change is stored, counted and told.
  */
+
 import { compareBytes, utf8 } from "../../base/bytes.ts";
 import { RowError } from "../errors.ts";
 import type { StoreWrite } from "../storage.ts";
-import { Table } from "../tables.ts";
+import { rowKey, Table } from "../tables.ts";
 import { Role, User } from "../wire/admin-messages.ts";
 import { bool, int64, message } from "../wire/protobuf.ts";
 
@@ -135,10 +136,6 @@ export class AuthTable {
     for (const name of this.userNames()) yield User.encode(this.#users.get(name)!);
     for (const name of this.roleNames()) yield Role.encode(this.#roles.get(name)!);
   }
-}
-
-function rowKey(table: number, name: Uint8Array): Buffer {
-  return Buffer.concat([Buffer.from([table]), name]);
 }
 
 function sortedNames(named: ReadonlyMap<string, unknown>): string[] {

@@ -2,7 +2,7 @@
  * What stands in the buckets of an etcd 3.5 database besides history (etcd.md 8.6), made from our rows. History, leases,
  * users and roles are in the order of our rows and are translated row by row; the rest is small and sorted here.
  */
-import { compareBytes, utf8 } from "../../base/bytes.ts";
+import { compareBytes, emptyBytes, utf8 } from "../../base/bytes.ts";
 import type { Index, MemberId, Term } from "../../base/ids.ts";
 import { AuthRow } from "../auth/auth-table.ts";
 import { LeaseRecord } from "../lease/lease-table.ts";
@@ -54,7 +54,7 @@ export const smallTables: readonly number[] = [
 export function smallBuckets(rows: readonly Row[], facts: EtcdFileFacts): Map<string, EtcdEntry[]> {
   const of = (table: number): Row[] => rows.filter(([key]) => key[0] === table);
   return new Map([
-    ["alarm", ordered(of(Table.alarm).map(([, row]) => [row, nothing]))],
+    ["alarm", ordered(of(Table.alarm).map(([, row]) => [row, emptyBytes]))],
     ["auth", authEntries(of(Table.auth)[0]?.[1])],
     ["cluster", [[utf8.encode("clusterVersion"), utf8.encode(facts.clusterVersion)]]],
     ["members", ordered(of(Table.member).map(([, row]) => memberEntry(row)))],
@@ -63,10 +63,8 @@ export function smallBuckets(rows: readonly Row[], facts: EtcdFileFacts): Map<st
   ]);
 }
 
-const nothing: Uint8Array = new Uint8Array(0);
-
-/** etcd's leasepb.Lease; the remaining TTL in whole seconds. */
-const EtcdLease = message({ ID: id64(1), TTL: int64(2), RemainingTTL: int64(3) });
+/** etcd's leasepb.Lease; the remaining TTL in whole seconds, 0 for all of it. */
+export const EtcdLease = message({ ID: id64(1), TTL: int64(2), RemainingTTL: int64(3) });
 
 function leaseEntry(key: Uint8Array, row: Uint8Array): EtcdEntry {
   const { ID, TTL, remaining_ms } = LeaseRecord.decode(row);

@@ -3,6 +3,7 @@
  * leases, users and roles stay; members, removed members and alarms are of the cluster that was, and the log's counters start
  * anew (etcd.md 17.7).
  */
+
 import { emptyBytes, utf8 } from "../../base/bytes.ts";
 import { AuthRow } from "../auth/auth-table.ts";
 import { RowError } from "../errors.ts";
@@ -10,9 +11,9 @@ import { LeaseRecord } from "../lease/lease-table.ts";
 import { CompactionRecord } from "../mvcc/compaction.ts";
 import { StoredKeyValue } from "../mvcc/record.ts";
 import { RowScan } from "../mvcc/row-scan.ts";
-import { idKey, metaKey, revisionKey, Table } from "../tables.ts";
-import { id64, int64, message } from "../wire/protobuf.ts";
+import { idKey, metaKey, revisionKey, rowKey, Table } from "../tables.ts";
 import type { EtcdEntry } from "./buckets.ts";
+import { EtcdLease } from "./buckets.ts";
 
 export type RestoredRow = [key: Uint8Array, value: Uint8Array];
 
@@ -23,9 +24,6 @@ export interface RestoreBump {
   /** Added to the newest revision; everything older counts as compacted, so that nobody's cache is taken for fresh. 0: nothing. */
   readonly revisions: number;
 }
-
-/** etcd's leasepb.Lease; the remaining TTL in whole seconds, 0 for all of it. */
-const EtcdLease = message({ ID: id64(1), TTL: int64(2), RemainingTTL: int64(3) });
 
 const revisionBytes = 17;
 const tombstoneMark = 0x74;
@@ -113,9 +111,9 @@ function* authRows(read: ReadBucket): Generator<RestoredRow> {
     if (name === "authEnabled") enabled = value[0] === 1;
     if (name === "authRevision") revision = counterIn(value);
   }
-  if (revision > 0) yield [row(Table.auth, emptyBytes), AuthRow.encode({ enabled, revision })];
-  for (const [key, value] of read("authUsers")) yield [row(Table.authUser, key), value];
-  for (const [key, value] of read("authRoles")) yield [row(Table.authRole, key), value];
+  if (revision > 0) yield [rowKey(Table.auth, emptyBytes), AuthRow.encode({ enabled, revision })];
+  for (const [key, value] of read("authUsers")) yield [rowKey(Table.authUser, key), value];
+  for (const [key, value] of read("authRoles")) yield [rowKey(Table.authRole, key), value];
 }
 
 function counterIn(value: Uint8Array): number {
@@ -123,8 +121,4 @@ function counterIn(value: Uint8Array): number {
   const number = value.length === 8 ? Number(view.getBigUint64(0)) : Number.NaN;
   if (Number.isSafeInteger(number)) return number;
   throw new RowError(Buffer.from(value).toString("hex"), "invalid counter");
-}
-
-function row(table: number, key: Uint8Array): Uint8Array {
-  return Buffer.concat([Buffer.from([table]), key]);
 }
