@@ -20,15 +20,15 @@ const common: Readonly<Record<string, Options>> = {
 
 const logOutput = jsonOption("Log one JSON object per line, which is the default");
 
+const gatewayExample = [
+  "gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
+  "Forward connections from 127.0.0.1:23790 to two servers",
+] as const;
+
 export const gateway: Group = {
   name: "gateway",
   summary: "Forward TCP connections to a cluster's servers",
-  examples: [
-    [
-      "gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
-      "Forward connections from 127.0.0.1:23790 to two servers",
-    ],
-  ],
+  examples: [gatewayExample],
   commands: [
     {
       name: "start",
@@ -39,12 +39,7 @@ export const gateway: Group = {
         "trusted-ca-file": text("No effect: the gateway does not terminate TLS"),
         ...logOutput,
       },
-      examples: [
-        [
-          "gateway start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
-          "Forward connections from 127.0.0.1:23790 to two servers",
-        ],
-      ],
+      examples: [gatewayExample],
       load: async () => (await import("./gateway.ts")).handleGateway,
     },
   ],
@@ -94,15 +89,15 @@ const proxyOptions: Readonly<Record<string, Options>> = {
   "enable-pprof": yes("No effect: Go profiling is not available"),
 };
 
+const namespaceExample = [
+  "grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/",
+  "Restrict clients to the keys under app/",
+] as const;
+
 export const grpcProxy: Group = {
   name: "grpc-proxy",
   summary: "Run a gRPC proxy that reduces the load on the servers",
-  examples: [
-    [
-      "grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/",
-      "Restrict clients to the keys under app/",
-    ],
-  ],
+  examples: [namespaceExample],
   commands: [
     {
       name: "start",
@@ -113,10 +108,7 @@ export const grpcProxy: Group = {
           "grpc-proxy start --endpoints 10.0.0.1:2379,10.0.0.2:2379",
           "Serve clients on 127.0.0.1:23790 from two servers",
         ],
-        [
-          "grpc-proxy start --endpoints 10.0.0.1:2379 --namespace app/",
-          "Restrict clients to the keys under app/",
-        ],
+        namespaceExample,
       ],
       load: async () => (await import("./grpc-proxy.ts")).grpcProxyHandler(Object.keys(proxyOptions)),
     },
