@@ -64,18 +64,6 @@ export class PeerListener {
     server.on("error", () => {});
   }
 
-  /** Where it listens, with the ports that the system chose. */
-  addresses(): ListenAddress[] {
-    return this.#servers
-      .map((server) => server.address())
-      .filter((address) => address !== null)
-      .map((address) =>
-        typeof address === "string"
-          ? { host: "", port: 0, path: address }
-          : { host: address.address, port: address.port },
-      );
-  }
-
   /** Accepts no more, and closes what is not a member's connection. */
   close(): void {
     for (const server of this.#servers) server.close();

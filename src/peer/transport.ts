@@ -76,11 +76,6 @@ export class PeerTransport {
     for (const address of this.#options.listen) await this.#listener.listen(address);
   }
 
-  /** Where it listens, with the ports that the system chose. */
-  addresses(): ListenAddress[] {
-    return this.#listener.addresses();
-  }
-
   /** The peers to connect to, with their URLs; this member may be among them. Others are disconnected. */
   setPeers(peers: ReadonlyMap<MemberId, readonly string[]>): void {
     if (this.#stop.signal.aborted) return;

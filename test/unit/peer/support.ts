@@ -30,14 +30,12 @@ export async function startMember(
 ): Promise<TestMember> {
   const received: Message[] = [];
   const unreachable: MemberId[] = [];
-  const { tls } = options;
+  const { tls, port = await freePort() } = options;
   const transport = new PeerTransport(
     {
       self: MemberId(id),
       clusterId: options.clusterId ?? clusterId,
-      listen: [
-        { host: "127.0.0.1", port: options.port ?? (await freePort()), ...(tls ? { tls: "only" } : {}) },
-      ],
+      listen: [{ host: "127.0.0.1", port, ...(tls ? { tls: "only" } : {}) }],
     },
     {
       logger: options.logger ?? silent,
@@ -53,7 +51,6 @@ export async function startMember(
     },
   );
   await transport.listen();
-  const { port } = transport.addresses()[0]!;
   return {
     id: MemberId(id),
     transport,
