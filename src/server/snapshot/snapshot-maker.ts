@@ -10,12 +10,22 @@ import type { SnapshotFile } from "../../storage/snapshot/snapshot-file.ts";
 import type { SnapshotFiles } from "../../storage/snapshot/snapshot-files.ts";
 import type { StorageSlot } from "../disk/storage-slot.ts";
 
-/** No file, although the disk is well: the next attempt will do. */
-export class SnapshotMakeError extends AgentError<{
-  /** The entry that the state stands at is not in raft's log any more; or the database is closed or replaced. */
-  readonly code: "snapshot.unknown-index" | "snapshot.canceled";
+/** Why a file was not made or a transfer did not happen, although the disk is well. The next attempt may succeed. */
+export class SnapshotError extends AgentError<{
+  code:
+    | "snapshot.busy"
+    | "snapshot.not-started"
+    | "snapshot.stale"
+    | "snapshot.unknown-index"
+    | "snapshot.not-leader"
+    /** The database is closed or replaced. */
+    | "snapshot.canceled";
 }> {
-  override readonly name = "SnapshotMakeError";
+  override readonly name = "SnapshotError";
+}
+
+export function unknownIndex(): SnapshotError {
+  return new SnapshotError("the snapshot index is no longer in the log", { code: "snapshot.unknown-index" });
 }
 
 export interface SnapshotMakerModules {
@@ -40,7 +50,7 @@ export class SnapshotMaker {
 
   /**
    * `pinned` hears at which index the file will stand, unless the call joins one that is being made. Throws SnapshotFileError,
-   * SnapshotMakeError, or what level throws; the former file then stands.
+   * SnapshotError, or what level throws; the former file then stands.
    */
   make(pinned: (index: Index) => void = () => {}): Promise<SnapshotFile> {
     this.#making ??= this.#make(pinned).finally(() => {
@@ -64,9 +74,7 @@ export class SnapshotMaker {
     const meta = metaAt(appliedIndex);
     if (meta === null) {
       await chunks.return(undefined);
-      throw new SnapshotMakeError("the snapshot index is no longer in the log", {
-        code: "snapshot.unknown-index",
-      });
+      throw unknownIndex();
     }
     pinned(appliedIndex);
     let last = appliedIndex;
@@ -89,7 +97,7 @@ export class SnapshotMaker {
 
   async *#until(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
-      if (this.#stopping) throw new SnapshotMakeError("snapshot canceled", { code: "snapshot.canceled" });
+      if (this.#stopping) throw new SnapshotError("snapshot canceled", { code: "snapshot.canceled" });
       yield chunk;
     }
   }

@@ -26,24 +26,12 @@ import { type LogCompaction, snapshotMetaAt } from "../replication/log-compactio
 import type { RaftShell } from "../replication/raft-shell.ts";
 import type { SnapshotRecorder, StateDatabases } from "../server-parts.ts";
 import type { LogHold } from "./log-holds.ts";
-import type { SnapshotMaker } from "./snapshot-maker.ts";
+import { SnapshotError, type SnapshotMaker, unknownIndex } from "./snapshot-maker.ts";
 
 /** Pieces of a file, or slices of rows, after which the sender hears that something happens here. */
 const itemsPerProgress = 64;
 /** A disk can stay full for days, and Raft would offer a snapshot after every heartbeat. */
 const fullRetryMs = 5000;
-
-/** Why a transfer did not happen; the leader tries again. */
-export class SnapshotError extends AgentError<{
-  code:
-    | "snapshot.busy"
-    | "snapshot.not-started"
-    | "snapshot.stale"
-    | "snapshot.unknown-index"
-    | "snapshot.not-leader";
-}> {
-  override readonly name = "SnapshotError";
-}
 
 export interface SnapshotModules {
   readonly raft: Raft;
@@ -311,10 +299,6 @@ export class SnapshotTransfer {
       throw error;
     }
   }
-}
-
-function unknownIndex(): SnapshotError {
-  return new SnapshotError("the snapshot index is no longer in the log", { code: "snapshot.unknown-index" });
 }
 
 async function* prepended<Item>(first: Item, rest: AsyncIterable<Item>): AsyncGenerator<Item> {
