@@ -115,7 +115,7 @@ export class EngineLoop {
     this.#writes = new EngineWrites({
       ...modules,
       signal,
-      written: (decision) => this.#written(decision),
+      written: (decision) => this.#running?.engine.written(decision),
       again: () => this.#work(),
       full: () => this.#waitForRoom(),
     });
@@ -395,10 +395,6 @@ export class EngineLoop {
 
   #write(decisions: readonly Decision[]): void {
     void this.#writes.write(decisions, this.#claim.revision).then(() => this.#work());
-  }
-
-  #written(decision: Decision): void {
-    this.#running?.engine.written(decision);
   }
 
   /** Wakes the engine when a machine has been silent for so long that this means something. */
