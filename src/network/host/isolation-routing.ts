@@ -6,7 +6,7 @@ import type { Libc } from "./netlink/libc.ts";
 import { AF_INET, AF_INET6, address, familyNumber, flag, u8, u32, zeroEnded } from "./netlink/message.ts";
 import { RequestSocket } from "./netlink/request-socket.ts";
 import { protocolOwn, tableMain } from "./netlink/route.ts";
-import { isRefusal } from "./netlink/rtnetlink.ts";
+import { unlessRefused } from "./netlink/rtnetlink.ts";
 
 const RTM = { NEWRULE: 32, DELRULE: 33 } as const;
 const FRA = {
@@ -36,6 +36,7 @@ export function ensureIsolationRules(libc: Libc, subnets: readonly PrefixText[])
     [FR_ACT.TO_TBL, [...unmarked, u32(FRA.SUPPRESS_IFGROUP, isolatedGroup)]],
     [FR_ACT.BLACKHOLE, unmarked],
   ] as const;
+  using socket = new RequestSocket(libc);
   for (const subnet of subnets)
     for (const [index, [action, selectors]] of rules.entries()) {
       const parts = [
@@ -43,15 +44,13 @@ export function ensureIsolationRules(libc: Libc, subnets: readonly PrefixText[])
         address(FRA.DST, baseOf(subnet)),
         ...selectors,
       ];
-      change(
-        libc,
-        { operation: "add a routing rule", type: RTM.NEWRULE, flags: flag.CREATE | flag.EXCL, parts },
-        [errno.EEXIST],
-      );
+      const request = { operation: "add a routing rule", type: RTM.NEWRULE, flags: flag.CREATE | flag.EXCL };
+      unlessRefused([errno.EEXIST], () => socket.change({ ...request, parts }));
     }
 }
 
 export function removeIsolationRules(libc: Libc): void {
+  using socket = new RequestSocket(libc);
   const absent = [errno.ENOENT, errno.EAFNOSUPPORT, errno.EOPNOTSUPP];
   for (const family of [AF_INET, AF_INET6])
     for (const index of [2, 1, 0]) {
@@ -61,42 +60,15 @@ export function removeIsolationRules(libc: Libc): void {
         flags: 0,
         parts: ruleHead(family, 0, FR_ACT.UNSPEC, index),
       };
-      while (change(libc, request, absent));
+      while (unlessRefused(absent, () => socket.change(request)));
     }
 }
 
 function ruleHead(family: number, length: number, action: number, index: number): Buffer[] {
-  const body = Buffer.from([
-    family,
-    length,
-    0,
-    0,
-    action === FR_ACT.TO_TBL ? tableMain : 0,
-    0,
-    0,
-    action,
-    0,
-    0,
-    0,
-    0,
-  ]);
+  const body = Buffer.alloc(12);
+  body[0] = family;
+  body[1] = length;
+  body[4] = action === FR_ACT.TO_TBL ? tableMain : 0;
+  body[7] = action;
   return [body, u32(FRA.PRIORITY, firstPriority + index), u8(FRA.PROTOCOL, protocolOwn)];
-}
-
-/** False after one of the `expected` errors. */
-function change(
-  libc: Libc,
-  request: Parameters<RequestSocket["change"]>[0],
-  expected: readonly number[],
-): boolean {
-  const socket = new RequestSocket(libc);
-  try {
-    socket.change(request);
-    return true;
-  } catch (error) {
-    if (!expected.some((code) => isRefusal(error, code))) throw error;
-    return false;
-  } finally {
-    socket.close();
-  }
 }

@@ -9,7 +9,7 @@ import type { Libc } from "./netlink/libc.ts";
 import { address, flag, zeroEnded } from "./netlink/message.ts";
 import { RequestSocket } from "./netlink/request-socket.ts";
 import { encodeRoute, protocolOwn, routeType } from "./netlink/route.ts";
-import { isRefusal } from "./netlink/rtnetlink.ts";
+import { unlessRefused } from "./netlink/rtnetlink.ts";
 import { NETLINK_NETFILTER } from "./netlink/socket.ts";
 import { ensureBridge } from "./netns/bridge.ts";
 import { reconnectPorts } from "./netns/bridge-ports.ts";
@@ -39,7 +39,8 @@ export function ensureServiceRoute(libc: Libc, facts: SubnetFacts, range: Prefix
     const { index } = other ?? ensureBridge(links, network, () => hasContainers);
     const parts = [...routeTo(index, range), address(RTA_PREFSRC, baseOf(subnets[0]!))];
     const flags = flag.CREATE | flag.REPLACE;
-    request(libc, { operation: `add route ${range}`, type: routeType.NEW, flags, parts });
+    using socket = new RequestSocket(libc);
+    socket.change({ operation: `add route ${range}`, type: routeType.NEW, flags, parts });
     return bridge ? reconnectPorts(links, bridge) : [];
   } finally {
     links.close();
@@ -47,16 +48,9 @@ export function ensureServiceRoute(libc: Libc, facts: SubnetFacts, range: Prefix
 }
 
 export function removeServiceRoute(libc: Libc, range: PrefixText): void {
-  try {
-    request(libc, {
-      operation: `delete route ${range}`,
-      type: routeType.DEL,
-      flags: 0,
-      parts: routeTo(0, range),
-    });
-  } catch (error) {
-    if (!isRefusal(error, errno.ESRCH)) throw error;
-  }
+  using socket = new RequestSocket(libc);
+  const request = { operation: `delete route ${range}`, type: routeType.DEL, flags: 0 };
+  unlessRefused([errno.ESRCH], () => socket.change({ ...request, parts: routeTo(0, range) }));
 }
 
 export function hasServiceTable(libc: Libc): boolean {
@@ -67,7 +61,8 @@ export function hasServiceTable(libc: Libc): boolean {
 export function hasTable(libc: Libc, { family, name }: { family: "inet" | "ip"; name: string }): boolean {
   const parts = [Buffer.from([NFPROTO[family], 0, 0, 0]), zeroEnded(1, name)];
   try {
-    request(libc, { operation: "look up table", type: NFT_MSG_GETTABLE, flags: 0, parts }, NETLINK_NETFILTER);
+    using socket = new RequestSocket(libc, NETLINK_NETFILTER);
+    socket.change({ operation: "look up table", type: NFT_MSG_GETTABLE, flags: 0, parts });
     return true;
   } catch (error) {
     if (!(error instanceof NetlinkError)) throw error;
@@ -77,13 +72,4 @@ export function hasTable(libc: Libc, { family, name }: { family: "inet" | "ip"; 
 
 function routeTo(index: number, destination: PrefixText): Buffer[] {
   return encodeRoute(index, { destination, gateway: null, onlink: false, kind: "unicast" }, protocolOwn);
-}
-
-function request(libc: Libc, message: Parameters<RequestSocket["change"]>[0], protocol?: number): void {
-  const socket = new RequestSocket(libc, protocol);
-  try {
-    socket.change(message);
-  } finally {
-    socket.close();
-  }
 }

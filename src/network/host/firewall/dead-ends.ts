@@ -9,7 +9,7 @@ import type { Libc } from "../netlink/libc.ts";
 import { AF_INET, AF_INET6, flag } from "../netlink/message.ts";
 import { RequestSocket } from "../netlink/request-socket.ts";
 import { decodeRoute, encodeDeadEnd, encodeDeadEndQuery, isDeadEnd, routeType } from "../netlink/route.ts";
-import { isRefusal } from "../netlink/rtnetlink.ts";
+import { unlessRefused } from "../netlink/rtnetlink.ts";
 import type { RulePlace } from "./rule-place.ts";
 
 export class DeadEnds implements RulePlace {
@@ -24,19 +24,15 @@ export class DeadEnds implements RulePlace {
 
   async keep({ deadEnds }: { readonly deadEnds: readonly string[] }): Promise<boolean> {
     if (deadEnds.length === 0 && this.#known?.size === 0) return false;
-    const socket = new RequestSocket(this.#libc);
-    try {
-      this.#known ??= left(socket);
-      const surplus = [...this.#known].filter((subnet) => !deadEnds.includes(subnet));
-      const changes = [
-        ...surplus.map((subnet) => change(socket, "delete", subnet)),
-        ...deadEnds.map((subnet) => change(socket, "add", subnet)),
-      ];
-      this.#known = new Set(deadEnds);
-      return changes.includes(true);
-    } finally {
-      socket.close();
-    }
+    using socket = new RequestSocket(this.#libc);
+    this.#known ??= left(socket);
+    const surplus = [...this.#known].filter((subnet) => !deadEnds.includes(subnet));
+    const changes = [
+      ...surplus.map((subnet) => change(socket, "delete", subnet)),
+      ...deadEnds.map((subnet) => change(socket, "add", subnet)),
+    ];
+    this.#known = new Set(deadEnds);
+    return changes.includes(true);
   }
 }
 
@@ -61,16 +57,7 @@ function left(socket: RequestSocket): Set<string> {
 /** Returns whether it was not so before. */
 function change(socket: RequestSocket, verb: "add" | "delete", subnet: string): boolean {
   const [type, flags] = verb === "add" ? [routeType.NEW, flag.CREATE | flag.EXCL] : [routeType.DEL, 0];
-  try {
-    socket.change({
-      operation: `${verb} blackhole route for ${subnet}`,
-      type,
-      flags,
-      parts: encodeDeadEnd(subnet),
-    });
-    return true;
-  } catch (error) {
-    if (isRefusal(error, errno.EEXIST, errno.ESRCH, errno.ENOENT)) return false;
-    throw error;
-  }
+  const operation = `${verb} blackhole route for ${subnet}`;
+  const request = { operation, type, flags, parts: encodeDeadEnd(subnet) };
+  return unlessRefused([errno.EEXIST, errno.ESRCH, errno.ENOENT], () => socket.change(request));
 }

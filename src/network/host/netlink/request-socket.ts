@@ -112,6 +112,10 @@ export class RequestSocket {
     this.#open = false;
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   /** Sends, and reads until the end of the answer. Returns false if a part says that the dump was interrupted. */
   *#exchange(
     request: Request,

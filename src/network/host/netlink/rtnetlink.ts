@@ -153,3 +153,14 @@ export function isRefusal(error: unknown, ...codes: number[]): boolean {
     codes.includes(error.detail.errno)
   );
 }
+
+/** Makes a change. Returns false if the kernel rejects it with one of `codes`, and throws any other error. */
+export function unlessRefused(codes: readonly number[], change: () => void): boolean {
+  try {
+    change();
+    return true;
+  } catch (error) {
+    if (isRefusal(error, ...codes)) return false;
+    throw error;
+  }
+}

@@ -4,7 +4,7 @@ import { errno } from "../../../host/errno.ts";
 import { type AddressText, baseOf, familyOf, isWithin, type PrefixText } from "../../core/address.ts";
 import type { BridgeNetwork } from "../../core/cni/bridge-network.ts";
 import { cniError } from "../../core/cni/errors.ts";
-import { isRefusal } from "../netlink/rtnetlink.ts";
+import { unlessRefused } from "../netlink/rtnetlink.ts";
 import { formerMac, reconnectPorts } from "./bridge-ports.ts";
 import type { ContainerLink } from "./container-link.ts";
 import type { Links } from "./links.ts";
@@ -38,12 +38,8 @@ export function ensureBridge(
 }
 
 function createBridge(links: Links, { bridge: name, mtu }: BridgeSettings): ContainerLink {
-  try {
-    links.createBridge(name, mtu);
-  } catch (error) {
-    // Another plugin made it just now.
-    if (!isRefusal(error, errno.EEXIST)) throw error;
-  }
+  // Another plugin may have made it just now.
+  unlessRefused([errno.EEXIST], () => links.createBridge(name, mtu));
   const bridge = links.find(name);
   if (!bridge) throw cniError("tryLater", `bridge ${name} was deleted during setup`);
   setNetSysctl(`ipv6/conf/${name}/accept_ra`, "0");
@@ -73,17 +69,10 @@ function ensureGateway(
     const others = present.filter((prefix) => familyOf(prefix) === familyOf(subnet) && prefix !== subnet);
     for (const prefix of others)
       if (forceAddress || isLeftOver(prefix)) links.deleteAddress(bridge.index, prefix);
-    if (!present.includes(subnet)) addOnce(links, bridge, subnet);
+    if (!present.includes(subnet))
+      unlessRefused([errno.EEXIST], () => links.addAddress(bridge.index, subnet));
     const forward = familyOf(subnet) === "ipv4" ? forwardIpv4 : forwardIpv6;
     if (!forward()) throw cniError("generic", `failed to enable ${familyOf(subnet)} forwarding on this host`);
-  }
-}
-
-function addOnce(links: Links, bridge: ContainerLink, address: string): void {
-  try {
-    links.addAddress(bridge.index, address);
-  } catch (error) {
-    if (!isRefusal(error, errno.EEXIST)) throw error;
   }
 }
 

@@ -10,7 +10,7 @@ import type { BridgeNetwork } from "../../core/cni/bridge-network.ts";
 import type { Attachment } from "../../core/cni/call.ts";
 import { cniError } from "../../core/cni/errors.ts";
 import type { AddResult, ResultInterface } from "../../core/cni/result.ts";
-import { isRefusal } from "../netlink/rtnetlink.ts";
+import { isRefusal, unlessRefused } from "../netlink/rtnetlink.ts";
 import { AddressFiles } from "./address-files.ts";
 import { ensureBridge, missingGateways } from "./bridge.ts";
 import { connectPort } from "./bridge-ports.ts";
@@ -109,10 +109,7 @@ export class ContainerNetwork {
   detach(place: Place, addressDirectory: string): void {
     const namespace = place.netns === null ? null : this.#namespaces.open(place.netns, place.viaPid);
     if (namespace) {
-      this.#linksOf(namespace, (inside) => {
-        const link = inside.find(place.attachment.ifname);
-        if (link) deleteOnce(inside, link);
-      });
+      this.#linksOf(namespace, (inside) => deleteOnce(inside, inside.find(place.attachment.ifname)));
     }
     new AddressFiles(addressDirectory, this.#calls).release(place.attachment);
   }
@@ -228,11 +225,7 @@ export class ContainerNetwork {
 }
 
 function deleteOnce(links: Links, link: ContainerLink | null): void {
-  try {
-    if (link) links.delete(link);
-  } catch (error) {
-    if (!isRefusal(error, errno.ENODEV)) throw error;
-  }
+  if (link) unlessRefused([errno.ENODEV], () => links.delete(link));
 }
 
 function shown({ name, mac, mtu }: ContainerLink): ResultInterface {

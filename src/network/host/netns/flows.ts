@@ -4,9 +4,9 @@
  */
 import { errno } from "../../../host/errno.ts";
 import type { Libc } from "../netlink/libc.ts";
-import { attribute, decodeAttributes } from "../netlink/message.ts";
+import { attribute, decodeAttributes, nestedFlag } from "../netlink/message.ts";
 import { RequestSocket } from "../netlink/request-socket.ts";
-import { isRefusal } from "../netlink/rtnetlink.ts";
+import { unlessRefused } from "../netlink/rtnetlink.ts";
 import { NETLINK_NETFILTER } from "../netlink/socket.ts";
 
 /** NFNL_SUBSYS_CTNETLINK with IPCTNL_MSG_CT_GET and IPCTNL_MSG_CT_DELETE. */
@@ -14,7 +14,6 @@ const message = { get: 0x101, delete: 0x102 } as const;
 const TUPLE_ORIG = 1;
 const TUPLE_PROTO = 2;
 const PROTO = { NUM: 1, DST_PORT: 3 } as const;
-const nestedFlag = 0x8000;
 const udp = 17;
 
 /** A flow as it began: what identifies it to the kernel. */
@@ -25,21 +24,14 @@ interface Flow {
 
 /** Forgets flows of UDP to these ports; the next packet begins a new one. Throws NetlinkError. */
 export function forgetFlows(libc: Libc, ports: readonly number[]): void {
-  const socket = new RequestSocket(libc, NETLINK_NETFILTER);
-  try {
-    const request = { operation: "list conntrack entries", type: message.get, flags: 0, parts: [header(0)] };
-    const flows = socket.dump(request, (body) => flowTo(body, ports));
-    for (const { family, tuple } of flows) {
-      const parts = [header(family), attribute(TUPLE_ORIG | nestedFlag, tuple)];
-      try {
-        socket.change({ operation: "delete conntrack entry", type: message.delete, flags: 0, parts });
-      } catch (error) {
-        // It ended by itself.
-        if (!isRefusal(error, errno.ENOENT)) throw error;
-      }
-    }
-  } finally {
-    socket.close();
+  using socket = new RequestSocket(libc, NETLINK_NETFILTER);
+  const request = { operation: "list conntrack entries", type: message.get, flags: 0, parts: [header(0)] };
+  const flows = socket.dump(request, (body) => flowTo(body, ports));
+  for (const { family, tuple } of flows) {
+    const parts = [header(family), attribute(TUPLE_ORIG | nestedFlag, tuple)];
+    const deletion = { operation: "delete conntrack entry", type: message.delete, flags: 0, parts };
+    // The flow may have ended by itself.
+    unlessRefused([errno.ENOENT], () => socket.change(deletion));
   }
 }
 

@@ -18,7 +18,7 @@ const protocols: Readonly<Record<NftFamily, number>> = { inet: 1, ip: 2, ip6: 10
 
 /** Throws NetlinkError. */
 export function extensionNames(libc: Libc, family: NftFamily, table: string, chain: string): ExtensionNames {
-  const socket = new RequestSocket(libc, NETLINK_NETFILTER);
+  using socket = new RequestSocket(libc, NETLINK_NETFILTER);
   const header = Buffer.from([protocols[family], 0, 0, 0]);
   const parts = [header, zeroEnded(RULE.TABLE, table), zeroEnded(RULE.CHAIN, chain)];
   const request = {
@@ -27,11 +27,7 @@ export function extensionNames(libc: Libc, family: NftFamily, table: string, cha
     flags: 0,
     parts,
   };
-  try {
-    return new Map(socket.dump(request, (body) => readRule(decodeAttributes(body, header.length))));
-  } finally {
-    socket.close();
-  }
+  return new Map(socket.dump(request, (body) => readRule(decodeAttributes(body, header.length))));
 }
 
 function readRule(rule: ReadonlyMap<number, Buffer>): [handle: number, names: string[]] | null {

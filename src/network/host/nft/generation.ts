@@ -12,18 +12,15 @@ const headerBytes = 4;
 
 /** Null if the kernel does not report it. */
 export function rulesetGeneration(libc: Libc): number | null {
-  let socket: RequestSocket | undefined;
-  let generation: number | null = null;
   try {
-    socket = new RequestSocket(libc, NETLINK_NETFILTER);
+    using socket = new RequestSocket(libc, NETLINK_NETFILTER);
     const parts = [Buffer.alloc(headerBytes)];
-    socket.query({ operation: "get ruleset generation", type: NFT_MSG_GETGEN, flags: 0, parts }, (body) => {
-      generation = decodeAttributes(body, headerBytes).get(NFTA_GEN_ID)?.readUInt32BE(0) ?? null;
-    });
+    return socket.query(
+      { operation: "get ruleset generation", type: NFT_MSG_GETGEN, flags: 0, parts },
+      (body) => decodeAttributes(body, headerBytes).get(NFTA_GEN_ID)?.readUInt32BE(0) ?? null,
+    );
   } catch (error) {
     if (!(error instanceof NetlinkError)) throw error;
-  } finally {
-    socket?.close();
+    return null;
   }
-  return generation;
 }
