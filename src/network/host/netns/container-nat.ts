@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, unlessMissing } from "../../../base/errors.ts";
+import { lazy } from "../../../base/lazy.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import type { Attachment } from "../../core/cni/call.ts";
 import { type NatRecord, natTable, natTransaction } from "../../core/cni/nat.ts";
@@ -20,8 +21,8 @@ export class ContainerNat {
   readonly #nft: Pick<Nft, "apply" | "listTable">;
   /** Rules in the table as it was written last; null while it is being written. */
   #rules: number | null = 0;
-  /** By file name, oldest first. */
-  #records: Promise<Map<string, NatRecord>> | null = null;
+  /** The records by file name, oldest first. A failed read is repeated by the next call: a lack of descriptors passes. */
+  readonly #load = lazy(() => this.#read());
   /** Bridges whose containers' ports are published on 127.0.0.1, too. */
   #local = new Set<string>();
   /** Containers that come at once share a transaction. */
@@ -109,15 +110,6 @@ export class ContainerNat {
     } finally {
       this.#rules = countRules(transaction.flatMap((command) => Object.values(command)));
     }
-  }
-
-  #load(): Promise<Map<string, NatRecord>> {
-    this.#records ??= this.#read().catch((error: unknown) => {
-      // The next call reads again: a want of descriptors passes.
-      this.#records = null;
-      throw error;
-    });
-    return this.#records;
   }
 
   async #read(): Promise<Map<string, NatRecord>> {
