@@ -1,7 +1,8 @@
 /** /run/flannel/subnet.env on disk: replaced whole by rename, so that a reader sees the old file or the new one. */
-import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
+import { AgentError, messageOf } from "../../base/errors.ts";
+import { readOrNull } from "../../host/read-file.ts";
 import { watchPath } from "../../host/watch-path.ts";
 
 /** The file could not be read or replaced; the old one, if any, is as it was. */
@@ -20,9 +21,8 @@ export class SubnetEnvFile {
   /** The content, or null if there is no file. Throws SubnetFileError. */
   read(): string | null {
     try {
-      return readFileSync(this.path, "utf8");
+      return readOrNull(this.path);
     } catch (error) {
-      if (errnoOf(error) === "ENOENT") return null;
       throw this.#failed("read", error);
     }
   }

@@ -3,9 +3,10 @@
  * use (flannel.md 4.5). Peers know the host by the public key, so it must survive a restart.
  */
 import { createPrivateKey, createPublicKey, randomBytes } from "node:crypto";
-import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
+import { readOrNull } from "../../../host/read-file.ts";
 import { syncPathBlocking } from "../../../host/sync-directory.ts";
 import type { KeyRotation } from "../../core/backends/backend.ts";
 import { WireguardError } from "./errors.ts";
@@ -67,9 +68,8 @@ function randomKey(): string {
 
 function readKey(path: string): string | null {
   try {
-    return readFileSync(path, "utf8").trim();
+    return readOrNull(path)?.trim() ?? null;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw unusable(path, error);
   }
 }
