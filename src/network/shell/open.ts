@@ -33,11 +33,9 @@ export async function openNetwork(
     return packetPath ? { ...status, packetPath } : status;
   };
   return {
+    ...network,
     status: () => withPath(network.status()),
     others: () => network.others().map(withPath),
-    leases: () => network.leases(),
-    explain: (destination) => network.explain(destination),
-    leave: () => network.leave(),
     tunnels: () => tunnels.statistics(),
     async close() {
       await network.close();

@@ -1,7 +1,7 @@
 /** All probes of this host behind one door: sockets are opened when first needed and shared. */
 import type { Clock, Random } from "../../../base/ports.ts";
 import { type AddressText, type Family, familyOf } from "../../core/address.ts";
-import { openProbeCalls, type ProbeCalls } from "./calls.ts";
+import { openProbeCalls } from "./calls.ts";
 import { switchOffloadOff } from "./checksum-offload.ts";
 import { type EchoOutcome, EchoSocket } from "./echo-socket.ts";
 import { type TcpOutcome, tcpConnect } from "./tcp-connect.ts";
@@ -32,55 +32,29 @@ const silent: EchoOutcome = { type: "silent" };
 
 /** Throws netlink.unavailable if the addon for system calls does not load. */
 export async function openProbes(modules: { clock: Clock; random: Random }): Promise<Probes> {
-  return new HostProbes({ ...modules, calls: await openProbeCalls() });
-}
-
-class HostProbes implements Probes {
-  readonly #modules: { calls: ProbeCalls; clock: Clock; random: Random };
-  readonly #sockets = new Map<string, EchoSocket>();
-  #isOpen = true;
-
-  constructor(modules: { calls: ProbeCalls; clock: Clock; random: Random }) {
-    this.#modules = modules;
-  }
-
-  async echo(address: AddressText, bytes: number, timeoutMs: number): Promise<EchoOutcome> {
-    return this.#socket(familyOf(address), false)?.echo(address, bytes, timeoutMs) ?? silent;
-  }
-
-  async echoBehind(
-    router: AddressText,
-    address: AddressText,
-    bytes: number,
-    timeoutMs: number,
-  ): Promise<EchoOutcome> {
-    return this.#socket(familyOf(address), true)?.echo(address, bytes, timeoutMs, router) ?? silent;
-  }
-
-  connect(address: AddressText, port: number, timeoutMs: number): Promise<TcpOutcome> {
-    return tcpConnect(address, port, timeoutMs);
-  }
-
-  synByHand(address: AddressText, port: number, bytes: number, timeoutMs: number): Promise<EchoOutcome> {
-    return synByHand({ address, port, bytes }, timeoutMs, this.#modules);
-  }
-
-  switchOffloadOff(device: string): void {
-    switchOffloadOff(device, this.#modules.calls);
-  }
-
+  const withCalls = { ...modules, calls: await openProbeCalls() };
+  const sockets = new Map<string, EchoSocket>();
+  let isOpen = true;
   /** Null once closed: of probes that run together one may fail, and the others would open sockets that nobody closes. */
-  #socket(family: Family, isNear: boolean): EchoSocket | null {
-    if (!this.#isOpen) return null;
+  const socketOf = (family: Family, isNear: boolean): EchoSocket | null => {
+    if (!isOpen) return null;
     const key = `${family} ${isNear}`;
-    const socket = this.#sockets.get(key) ?? new EchoSocket({ family, isNear }, this.#modules);
-    this.#sockets.set(key, socket);
+    const socket = sockets.get(key) ?? new EchoSocket({ family, isNear }, withCalls);
+    sockets.set(key, socket);
     return socket;
-  }
-
-  close(): void {
-    this.#isOpen = false;
-    for (const socket of this.#sockets.values()) socket.close();
-    this.#sockets.clear();
-  }
+  };
+  return {
+    echo: async (address, bytes, timeoutMs) =>
+      socketOf(familyOf(address), false)?.echo(address, bytes, timeoutMs) ?? silent,
+    echoBehind: async (router, address, bytes, timeoutMs) =>
+      socketOf(familyOf(address), true)?.echo(address, bytes, timeoutMs, router) ?? silent,
+    connect: tcpConnect,
+    synByHand: (address, port, bytes, timeoutMs) => synByHand({ address, port, bytes }, timeoutMs, withCalls),
+    switchOffloadOff: (device) => switchOffloadOff(device, withCalls.calls),
+    close() {
+      isOpen = false;
+      for (const socket of sockets.values()) socket.close();
+      sockets.clear();
+    },
+  };
 }
