@@ -6,6 +6,7 @@ import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { problemText } from "../../../base/problem.ts";
 import { Commands } from "../../../host/command/commands.ts";
+import { ingressGate, plaintextGates } from "../../core/firewall/gate.ts";
 import { dropsTheRest, foreignChains, obstacleIn } from "../../core/firewall/obstacle.ts";
 import type { FirewallPort, FirewallVerdict } from "../../core/firewall/port.ts";
 import type { Ruleset } from "../../core/firewall/rules.ts";
@@ -16,14 +17,7 @@ import { rulesetGeneration } from "../nft/generation.ts";
 import { Nft } from "../nft/nft.ts";
 import { DeadEnds } from "./dead-ends.ts";
 import { forwardingSwitch } from "./forwarding.ts";
-import {
-  formerPlaces,
-  forwardPlaces,
-  ingressPlaces,
-  isSilent,
-  masqueradePlaces,
-  plaintextPlaces,
-} from "./places.ts";
+import { formerPlaces, forwardPlaces, iptablesPlaces, isSilent, masqueradePlaces } from "./places.ts";
 import type { RulePlace } from "./rule-place.ts";
 import { watchFirewall } from "./watch.ts";
 
@@ -82,12 +76,14 @@ export class HostFirewall implements FirewallPort {
     const before = problems.length;
     if (rules.plaintext || this.#mayDropPlaintext) {
       this.#mayDropPlaintext = rules.plaintext !== undefined;
-      for (const place of plaintextPlaces(tools)) if (!(await attempt(place))) this.#mayDropPlaintext = true;
+      for (const place of iptablesPlaces(tools, plaintextGates))
+        if (!(await attempt(place))) this.#mayDropPlaintext = true;
     }
     let plaintextProblem = problems[before];
     if (rules.ingress || this.#mayFilterIngress) {
       this.#mayFilterIngress = rules.ingress !== undefined;
-      for (const place of ingressPlaces(tools)) if (!(await attempt(place))) this.#mayFilterIngress = true;
+      for (const place of iptablesPlaces(tools, [ingressGate]))
+        if (!(await attempt(place))) this.#mayFilterIngress = true;
     }
     for (const place of masqueradePlaces(tools)) {
       if (await attempt(place)) continue;

@@ -4,6 +4,7 @@ import { readOrEmpty } from "../../../host/read-file.ts";
 import {
   directGate,
   forwardGate,
+  type Gate,
   ingressGate,
   masqueradeGate,
   plaintextGates,
@@ -24,23 +25,16 @@ interface Tools {
 }
 
 /** Where the masquerade stands. Without any program this is nftables, whose error then says what to install. */
-export function masqueradePlaces({ commands, nft }: Tools): RulePlace[] {
-  if (usesNft(commands)) return [nftMasquerade(nft)];
-  return families.map((family) => iptablesGate(commands, { family, variant: "" }, masqueradeGate));
+export function masqueradePlaces(tools: Tools): RulePlace[] {
+  return usesNft(tools.commands) ? [nftMasquerade(tools.nft)] : iptablesPlaces(tools, [masqueradeGate]);
 }
 
-/** The iptables chains that drop unencrypted packets. With nftables, the masquerade's table holds these rules. */
-export function plaintextPlaces({ commands }: Tools): RulePlace[] {
+/** The iptables chains of these gates. With nftables there are none: the masquerade's table holds their rules. */
+export function iptablesPlaces({ commands }: Tools, wanted: readonly Gate[]): RulePlace[] {
   if (usesNft(commands)) return [];
   return families.flatMap((family) =>
-    plaintextGates.map((gate) => iptablesGate(commands, { family, variant: "" }, gate)),
+    wanted.map((gate) => iptablesGate(commands, { family, variant: "" }, gate)),
   );
-}
-
-/** The iptables chains that drop connections from outside the cluster. With nftables, the masquerade's table holds these rules. */
-export function ingressPlaces({ commands }: Tools): RulePlace[] {
-  if (usesNft(commands)) return [];
-  return families.map((family) => iptablesGate(commands, { family, variant: "" }, ingressGate));
 }
 
 /** Where the masquerade stood while there was only iptables. Nothing belongs there once nftables has it. */
