@@ -1,5 +1,7 @@
 /** The memory budget of an agent or a proxy, and its metrics. */
+
 import type { MetricRegistry } from "../api/ops/metric-registry.ts";
+import { samples } from "../api/ops/metric-text.ts";
 import { grpcReceiveBytesMax } from "../api/transport/direct-grpc-server.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { type AgentConfig, receiveLimit } from "../config/config.ts";
@@ -25,10 +27,7 @@ export function memoryMetrics(registry: MetricRegistry, memory: MemoryGuard): vo
   registry.gauge(
     "argosy_memory_budget_bytes",
     "The share of the memory limit for clients and for the key index.",
-    () => [
-      { labels: { share: "clients" }, value: shares.clientBytes },
-      { labels: { share: "index" }, value: shares.indexBytes },
-    ],
+    () => samples("share", { clients: shares.clientBytes, index: shares.indexBytes }),
   );
   registry.gauge("argosy_memory_used_bytes", "Estimated memory held for clients and by the key index.", () =>
     memory.use().map(([kind, value]) => ({ labels: { kind }, value })),
@@ -36,6 +35,6 @@ export function memoryMetrics(registry: MetricRegistry, memory: MemoryGuard): vo
   registry.counter(
     "argosy_memory_rejections_total",
     "Connections closed and requests rejected for lack of memory.",
-    () => Object.entries(memory.rejections).map(([reason, value]) => ({ labels: { reason }, value })),
+    () => samples("reason", memory.rejections),
   );
 }

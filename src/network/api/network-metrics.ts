@@ -4,7 +4,7 @@
  */
 import { exponentialBounds, type Histogram } from "../../api/ops/histogram.ts";
 import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
-import type { Sample } from "../../api/ops/metric-text.ts";
+import { type Sample, samples } from "../../api/ops/metric-text.ts";
 
 /** What the last round found out about a peer. */
 export interface PeerPulse {
@@ -47,10 +47,7 @@ export function networkMetrics(registry: MetricRegistry, facts: () => OverlayFac
   registry.gauge("argosy_network_peers", "Other overlay hosts, by whether they respond to pings.", () => {
     const answering = pulses().filter(({ roundTripMs }) => roundTripMs !== null).length;
     if (pulses().length === 0) return [];
-    return [
-      { labels: { answers: "yes" }, value: answering },
-      { labels: { answers: "no" }, value: pulses().length - answering },
-    ];
+    return samples("answers", { yes: answering, no: pulses().length - answering });
   });
   registry.gauge(
     "argosy_network_peer_up",

@@ -1,14 +1,13 @@
 /** What the tunnels of the network's udp backend carry. There are none with another backend, whose packets only the kernel sees. */
 
 import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
-import type { Sample } from "../../api/ops/metric-text.ts";
+import { type Sample, samples } from "../../api/ops/metric-text.ts";
 import { type TunnelStatistics, tunnelCounter } from "../core/udp-tunnel/counters.ts";
 
 type Counter = keyof TunnelStatistics;
 
 /** The outcomes of a packet; the last ones are reasons to drop it. */
 const outcomes = (Object.keys(tunnelCounter) as Counter[]).filter((name) => !name.endsWith("Bytes"));
-const directions = { sent: "sentBytes", received: "receivedBytes" } as const;
 
 /** `tunnels` gives the figures by device. */
 export function tunnelMetrics(
@@ -29,11 +28,6 @@ export function tunnelMetrics(
   registry.counter(
     "argosy_tunnel_bytes_total",
     "Bytes sent or received by the udp backend.",
-    each((figures) =>
-      Object.entries(directions).map(([direction, name]) => ({
-        labels: { direction },
-        value: figures[name],
-      })),
-    ),
+    each((figures) => samples("direction", { sent: figures.sentBytes, received: figures.receivedBytes })),
   );
 }
