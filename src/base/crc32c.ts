@@ -8,8 +8,20 @@
 const polynomial = 0x82f63b78;
 const wordsBytesMin = 512;
 
-/** `tables[t]` advances the checksum by a byte that is followed by `t` more bytes of the same step. */
-const [t0, t1, t2, t3, t4, t5, t6, t7] = makeTables();
+/** Table `tN` advances the checksum by a byte that is followed by N more bytes of the same step. */
+const t0 = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte;
+  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
+  return crc;
+});
+const nextTable = (table: Int32Array): Int32Array => table.map((crc) => (crc >>> 8) ^ t0[crc & 255]!);
+const t1 = nextTable(t0);
+const t2 = nextTable(t1);
+const t3 = nextTable(t2);
+const t4 = nextTable(t3);
+const t5 = nextTable(t4);
+const t6 = nextTable(t5);
+const t7 = nextTable(t6);
 
 /**
  * The checksum of `bytes` continued from `previous`: `crc32c(crc32c(0, a), b)` is the checksum of a followed by b.
@@ -59,32 +71,4 @@ function ofWords(previous: number, words: Int32Array): number {
       t4[first >>> 24]!;
   }
   return crc;
-}
-
-type Tables = readonly [
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-];
-
-function makeTables(): Tables {
-  const one = new Int32Array(256);
-  for (let byte = 0; byte < 256; byte++) {
-    let crc = byte;
-    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
-    one[byte] = crc;
-  }
-  const next = (table: Int32Array): Int32Array => table.map((crc) => (crc >>> 8) ^ one[crc & 255]!);
-  const two = next(one);
-  const three = next(two);
-  const four = next(three);
-  const five = next(four);
-  const six = next(five);
-  const seven = next(six);
-  return [one, two, three, four, five, six, seven, next(seven)];
 }
