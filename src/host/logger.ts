@@ -38,25 +38,17 @@ function createRoot(options: LogOptions, family: pino.Logger[]): Logger {
   const destination = options.format === "text" ? textDestination(raw) : jsonDestination(raw);
   const serializers = { error: (error: unknown) => (error instanceof Error ? error.message : error) };
   const onChild = (child: pino.Logger): void => void family.push(child);
-  const common = { level: options.level, base: null, serializers, onChild };
-  if (options.format === "etcd") return likeEtcd(pino({ ...common, ...etcdKeys }, destination) as Logger);
-  const root = pino(
-    {
-      ...common,
-      timestamp: pino.stdTimeFunctions.isoTime,
-      formatters: { level: (label) => ({ level: label }) },
-    },
-    destination,
-  );
+  const formatters = { level: (label: string) => ({ level: label }) };
+  const common = { level: options.level, base: null, serializers, formatters, onChild };
+  if (options.format === "etcd") {
+    // etcd's keys are `level`, `ts`, `caller` and `msg` (etcd.md 15.6).
+    const timestamp = (): string => `,"ts":"${new Date().toISOString()}"`;
+    return likeEtcd(pino({ ...common, timestamp }, destination) as Logger);
+  }
+  const root = pino({ ...common, timestamp: pino.stdTimeFunctions.isoTime }, destination);
   family.push(root);
   return root as Logger;
 }
-
-/** `level`, `ts`, `caller`, `msg` (etcd.md 15.6). */
-const etcdKeys: Pick<pino.LoggerOptions, "timestamp" | "formatters"> = {
-  timestamp: () => `,"ts":"${new Date().toISOString()}"`,
-  formatters: { level: (label) => ({ level: label }) },
-};
 
 /** Events that tests of etcd wait for by its words. */
 const wordsOfEtcd: ReadonlyMap<string, string> = new Map([["snapshot installed", "applied snapshot"]]);
