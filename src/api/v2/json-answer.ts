@@ -20,16 +20,16 @@ export class ProblemError extends AgentError<{ code: "v2.problem"; problem: Http
 }
 
 /** As bytes: to a text fastify would add a charset, which etcd does not have here. */
+export function sendJsonText(reply: FastifyReply, status: number, text: string): FastifyReply {
+  return reply.code(status).header("content-type", "application/json").send(Buffer.from(text));
+}
+
 export function sendJson(reply: FastifyReply, status: number, value: unknown): FastifyReply {
-  return reply
-    .code(status)
-    .header("content-type", "application/json")
-    .send(Buffer.from(`${goJson(value)}\n`));
+  return sendJsonText(reply, status, `${goJson(value)}\n`);
 }
 
 export function sendProblem(reply: FastifyReply, { status, message }: HttpProblem): FastifyReply {
-  const body = Buffer.from(goJson({ message }));
-  return reply.code(status).header("content-type", "application/json").send(body);
+  return sendJsonText(reply, status, goJson({ message }));
 }
 
 /** Wrong credentials and missing rights are one to v2's clients. Bugs are thrown on. */
