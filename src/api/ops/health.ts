@@ -3,8 +3,8 @@
  * /livez and /readyz are made of.
  */
 import { messageOf } from "../../base/errors.ts";
-import { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { within } from "../../base/within.ts";
 import { type KvClient, KvError } from "../../store/kv.ts";
 import { statusOfKvError } from "../../store/wire/status.ts";
 
@@ -45,21 +45,19 @@ export async function healthReason(sources: HealthSources, query: HealthQuery): 
  * Reads one key; the text of what went wrong, or empty. A store that refuses the reader (auth is on, and this agent is only a
  * client of it) has answered, and that is all that is asked.
  */
-export async function readFailure(
+export function readFailure(
   { kv, clock }: Pick<HealthSources, "kv" | "clock">,
   serializable: boolean,
 ): Promise<string> {
-  const limit = new AbortController();
-  const timer = clock.at(Instant(clock.now() + readTimeoutMs), () => limit.abort());
-  try {
-    const request = { key: Buffer.from("health"), limit: 1, keys_only: true, serializable };
-    await kv.range(request, { signal: limit.signal });
-    return "";
-  } catch (error) {
-    if (limit.signal.aborted) return statusOfKvError(new KvError("kv.timeout")).message;
-    if (!(error instanceof KvError)) return messageOf(error);
-    return error.code.startsWith("auth.") ? "" : statusOfKvError(error).message;
-  } finally {
-    timer.cancel();
-  }
+  return within(clock, readTimeoutMs, async (signal) => {
+    try {
+      const request = { key: Buffer.from("health"), limit: 1, keys_only: true, serializable };
+      await kv.range(request, { signal });
+      return "";
+    } catch (error) {
+      if (signal.aborted) return statusOfKvError(new KvError("kv.timeout")).message;
+      if (!(error instanceof KvError)) return messageOf(error);
+      return error.code.startsWith("auth.") ? "" : statusOfKvError(error).message;
+    }
+  });
 }
