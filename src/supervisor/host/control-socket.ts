@@ -4,6 +4,7 @@
  */
 import { chmod, rm } from "node:fs/promises";
 import { createConnection, createServer, type Server, type Socket } from "node:net";
+import { json } from "node:stream/consumers";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { ControlAnswer, ControlRequest } from "./unit-facts.ts";
@@ -62,7 +63,5 @@ async function firstLine(socket: Socket, bytesMax: number): Promise<string> {
 export async function askSupervisor(path: string, request: ControlRequest): Promise<ControlAnswer> {
   const socket = createConnection(path);
   socket.write(`${JSON.stringify(request)}\n`);
-  const chunks: Buffer[] = [];
-  for await (const chunk of socket) chunks.push(chunk as Buffer);
-  return JSON.parse(Buffer.concat(chunks).toString("utf8")) as ControlAnswer;
+  return (await json(socket)) as ControlAnswer;
 }

@@ -20,6 +20,7 @@ import { join } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { launcherFile } from "../../host/launcher/launcher.ts";
 import type { Libc } from "./libc.ts";
+import { statOf } from "./proc.ts";
 
 /** As long as the name of a process can be: so its processes are known among those of a unit. */
 export const launcherName = "argosy-launcher";
@@ -106,8 +107,5 @@ async function lifeOfHost(): Promise<string> {
   const boot = await readFile("/proc/sys/kernel/random/boot_id", "utf8").catch((error) =>
     String(errnoOf(error)),
   );
-  const first = await readFile("/proc/1/stat", "latin1").catch(() => "");
-  // The start time is the 22nd field; the second one may hold blanks, in parentheses.
-  const startedAt = first.slice(first.lastIndexOf(")")).split(" ")[20];
-  return `${boot.trim()} ${startedAt}`;
+  return `${boot.trim()} ${(await statOf(1))?.startedAt}`;
 }
