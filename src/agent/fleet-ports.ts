@@ -6,7 +6,7 @@
 import { chmodSync, chownSync } from "node:fs";
 import fastify, { type FastifyInstance, type FastifyPluginAsync } from "fastify";
 import type { Access } from "../api/gateway/access.ts";
-import { ClientListener, type ListenAddress, type TlsFront } from "../api/listener.ts";
+import type { ListenAddress, TlsFront } from "../api/listener.ts";
 import { metricsRoute } from "../api/ops/plugin.ts";
 import { messageOf } from "../base/errors.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
@@ -27,7 +27,7 @@ import { answerAsFleet, fleetRouter } from "../units/api/plugin.ts";
 import { fleetVersion } from "../units/api/version.ts";
 import { certificateUserOf } from "./certificate-user.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
-import { noGrpc } from "./ops.ts";
+import { serveHttp } from "./ops.ts";
 import { guardHttp } from "./route-permissions.ts";
 import { routeAccess } from "./routes.ts";
 
@@ -128,17 +128,5 @@ async function serve(
   for (const plugin of routes) await app.register(plugin);
   metricsRoute(app, { registry: metrics.registry, clock });
   await app.ready();
-  const listener = new ClientListener(
-    { listen, connectionsMax },
-    { grpc: noGrpc, http: app.server, tls, budget, clock, logger },
-  );
-  // The file of a socket is made at once, and nobody else may open it before it has its owner and mode.
-  const umask = process.umask(0o077);
-  const listening = listener.listen();
-  process.umask(umask);
-  await listening;
-  return async () => {
-    await listener.close(drainMs);
-    await app.close();
-  };
+  return serveHttp(app, { listen, connectionsMax, drainMs }, { tls, budget, clock, logger });
 }

@@ -1,14 +1,13 @@
 /** The operator's endpoints of this agent (etcd.md section 13): what they ask, and the listeners for monitoring alone. */
 
-import fastify from "fastify";
-import { ClientListener, type TlsFront } from "../api/listener.ts";
+import fastify, { type FastifyInstance } from "fastify";
+import { ClientListener, type ListenAddress, type TlsFront } from "../api/listener.ts";
 import type { AlarmName } from "../api/ops/health.ts";
 import { monitorPlugin, type OpsModules } from "../api/ops/plugin.ts";
 import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
 import type { GrpcServer } from "../api/transport/grpc-server.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import type { ListenAddress } from "../config/urls.ts";
 import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
 import { AlarmType } from "../store/wire/admin-messages.ts";
@@ -55,6 +54,23 @@ export const noGrpc: GrpcServer = {
   close: () => Promise.resolve(),
   force() {},
 };
+
+/** Serves `app` without gRPC, and returns how to stop. Only its owner can open a Unix socket, from the moment that it exists. */
+export async function serveHttp(
+  app: FastifyInstance,
+  { drainMs, ...options }: { listen: readonly ListenAddress[]; connectionsMax: number; drainMs: number },
+  modules: { tls: TlsFront | null; budget?: MemoryBudget | undefined; clock: Clock; logger: Logger },
+): Promise<() => Promise<void>> {
+  const listener = new ClientListener(options, { ...modules, grpc: noGrpc, http: app.server });
+  const umask = process.umask(0o077);
+  const listening = listener.listen();
+  process.umask(umask);
+  await listening;
+  return async () => {
+    await listener.close(drainMs);
+    await app.close();
+  };
+}
 
 /** Serves the monitoring endpoints on addresses of their own. Returns how to stop. Throws ListenError; nothing is open then. */
 export async function openMonitors(

@@ -5,7 +5,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import fastify, { type FastifyPluginAsync } from "fastify";
-import { ClientListener, type ListenAddress } from "../api/listener.ts";
+import type { ListenAddress } from "../api/listener.ts";
 import { serveRoutes, unknownRoutes } from "../api/serve-routes.ts";
 import { AgentError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
@@ -26,7 +26,7 @@ import { StatusGatherer } from "../status/gatherer.ts";
 import { statusRoutes } from "../status/routes.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { Agent, AgentModules } from "./agent.ts";
-import { noGrpc } from "./ops.ts";
+import { serveHttp } from "./ops.ts";
 import type { StartAgent } from "./run-agent.ts";
 
 export interface AloneOptions {
@@ -137,17 +137,6 @@ async function serve(
     // Takes away what a dead process left behind.
     await assertListenable("subnet-file", address);
   }
-  const listener = new ClientListener(
-    { listen: [address], connectionsMax },
-    { grpc: noGrpc, http: app.server, tls: null, clock, logger },
-  );
-  // The file of a socket is its owner's alone from the first moment.
-  const umask = process.umask(0o077);
-  const listening = listener.listen();
-  process.umask(umask);
-  await listening;
-  scope.defer(async () => {
-    await listener.close(0);
-    await app.close();
-  });
+  const options = { listen: [address], connectionsMax, drainMs: 0 };
+  scope.defer(await serveHttp(app, options, { tls: null, clock, logger }));
 }
