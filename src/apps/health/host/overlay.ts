@@ -20,7 +20,7 @@ import { judgeRound, type LinkRound, type ProbeResult } from "../core/links.ts";
 import type { Overlay } from "../shell/checker.ts";
 
 /** Full-size packets of each kind. One is enough to see that a link still loses everything, as several do in a partition. */
-const packets = { screening: 2, fullRound: 10, shortRound: 1 } as const;
+const packets = { screening: 3, fullRound: 10, shortRound: 1 } as const;
 
 type Send = (bytes: number) => Promise<EchoOutcome>;
 
