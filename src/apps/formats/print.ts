@@ -337,6 +337,7 @@ export function routeText({ host, path, port, headers = [], ...route }: Route): 
     certificate: route.privateCertificate && "private",
     timeout: time(route.timeoutMs),
     "idle-timeout": time(route.idleTimeoutMs),
+    hold: time(route.holdMs),
     "max-body": size(route.maxBodyBytes),
     "stream-body": route.streamBody,
     allow: route.allow?.join(),

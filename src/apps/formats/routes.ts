@@ -29,6 +29,7 @@ const settings: Readonly<Record<string, (value: string, earlier: Options) => Opt
   certificate: (value) => ({ privateCertificate: choice("private")(value.toLowerCase()) === "private" }),
   timeout: (value) => ({ timeoutMs: duration(value) }),
   "idle-timeout": (value) => ({ idleTimeoutMs: duration(value) }),
+  hold: (value) => ({ holdMs: duration(value) }),
   "max-body": (value) => ({ maxBodyBytes: bytes(value) }),
   allow: (value, { allow = [] }) => ({ allow: [...allow, ...networksOf(value)] }),
   "basic-auth": (value) => ({

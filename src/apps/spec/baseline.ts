@@ -51,8 +51,8 @@ const withAnyValue: readonly string[] = [
   ...settings("publish.", "hostPort port protocol=tcp protocol=udp localOnly assigned"),
   ...settings(
     "routes.",
-    `host path exact partial port h2c stripPrefix http=allow http=only privateCertificate timeoutMs idleTimeoutMs maxBodyBytes
-    streamBody sticky allow stripAuth redirect temporary headers.name headers.value compress rateLimit.requests rateLimit.periodMs
+    `host path exact partial port h2c stripPrefix http=allow http=only privateCertificate timeoutMs idleTimeoutMs holdMs
+    maxBodyBytes streamBody sticky allow stripAuth redirect temporary headers.name headers.value compress rateLimit.requests rateLimit.periodMs
     rateLimit.burst forwardAuth.port forwardAuth.path forwardAuth.headers`,
   ),
   // `unitOptions` checks these three together.

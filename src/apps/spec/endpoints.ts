@@ -22,6 +22,14 @@ export interface Endpoint {
 /** The replica that a slot's DNS name leads to, healthy or not. */
 export type SlotEndpoint = Pick<Endpoint, "unit" | "addresses">;
 
+/** The requests that wait at the proxies while a service is stopped on purpose. */
+export interface Hold {
+  /** By `routeId`, for how many milliseconds. */
+  readonly routes: Readonly<Record<string, number>>;
+  /** The addresses whose requests never wait, because the service may need them in order to stop or start. */
+  readonly callers: readonly string[];
+}
+
 export interface Endpoints {
   readonly name: string;
   /** The virtual IP. It stays the same for as long as the service exists. */
@@ -51,6 +59,7 @@ export interface Endpoints {
   readonly replicas: readonly Endpoint[];
   /** Replicas that were healthy when their host fell silent or lost its links. Only that host still uses them, for its routes and published ports. */
   readonly silent?: readonly Endpoint[];
+  readonly hold?: Hold;
   /** Hosts may take this long to act on this write. Absent in a small cluster. */
   readonly applyWithinMs?: number;
 }
@@ -69,6 +78,7 @@ export function isEndpoints(value: unknown): value is Endpoints {
     slots = [],
     rivals = [],
     leftTo = {},
+    hold = { routes: {}, callers: [] },
   } = (value ?? {}) as Partial<Endpoints>;
   const isPort = (number: unknown): boolean =>
     Number.isInteger(number) && Number(number) >= 0 && Number(number) < 65_536;
@@ -90,6 +100,9 @@ export function isEndpoints(value: unknown): value is Endpoints {
     Array.isArray(starting) &&
     starting.every(isAddress) &&
     Array.isArray(rivals) &&
+    Array.isArray(hold?.callers) &&
+    hold.callers.every(isAddress) &&
+    Object.values(hold.routes ?? [null]).every(Number.isSafeInteger) &&
     leftTo !== null &&
     Object.values(leftTo).every(Array.isArray) &&
     Array.isArray(slots) &&

@@ -1,7 +1,7 @@
 /** Which routes and ports a rollout must reach. Hosts probe them, and the leader waits for the results, so both use these rules. */
 import { jsonOrNull } from "../../base/json.ts";
 import { isBlock } from "./proxy-labels.ts";
-import { type Route, routeId } from "./route.ts";
+import { type Route, routeId, withoutHold } from "./route.ts";
 import type { ServiceSpec } from "./spec.ts";
 
 /** Offered by hosts that report `openPorts` and `refusedPorts`. */
@@ -35,14 +35,16 @@ export function portsToReach(target: RoutedVersion, stable: RoutedVersion | unde
 
 /** The new and changed routes, which a proxy must load and use. */
 export function routesToReach(target: RoutedVersion, stable: RoutedVersion | undefined): Route[] {
-  const before = new Set(stable?.spec.routes?.map((route) => JSON.stringify(route)));
+  const before = new Set(stable?.spec.routes?.map((route) => JSON.stringify(withoutHold(route))));
   if (target.spec.pod && !sharesUnits(target, stable)) return [];
-  return (target.spec.routes ?? []).filter(
-    (route) =>
-      !isBlock(route) &&
-      !before.has(JSON.stringify(route)) &&
-      (!route.port || target.checkedPorts?.includes(route.port)),
-  );
+  return (target.spec.routes ?? [])
+    .map(withoutHold)
+    .filter(
+      (route) =>
+        !isBlock(route) &&
+        !before.has(JSON.stringify(route)) &&
+        (!route.port || target.checkedPorts?.includes(route.port)),
+    );
 }
 
 interface StoredState {

@@ -17,6 +17,8 @@ import { fullName, labelPattern, localName, projectOf, secretName } from "./name
 
 export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
 
+export const holdMs = { default: 30_000, max: 300_000 } as const;
+
 /** The ingress listens on these. */
 export const ingressPorts: readonly string[] = ["80/tcp", "443/tcp"];
 
@@ -102,6 +104,9 @@ export const route = object(
     idleTimeoutMs: duration(1000, 24 * 3_600_000)
       .optional()
       .describe("The longest silence on a WebSocket"),
+    holdMs: duration(0, holdMs.max)
+      .optional()
+      .describe("How long a request waits while the service, or a dependency, is stopped on purpose"),
     maxBodyBytes: integer(1, 2 ** 44, "from 1 byte to 16T").optional(),
     streamBody: flag
       .optional()
@@ -128,7 +133,11 @@ export const route = object(
 
 export type Route = ValueOf<typeof route>;
 
-/** The options that turn clients away. */
+/** Only the leader reads `holdMs`. A proxy of an earlier release would deny a route that has it. */
+export function withoutHold({ holdMs: _holdMs, ...route }: Route): Route {
+  return route;
+}
+
 /** The full name of the service that approves the requests to a route of `service`. */
 export function loginServiceOf(
   service: string,
@@ -137,6 +146,7 @@ export function loginServiceOf(
   return fullName(localName(name), projectOf(name.includes(".") ? name : service));
 }
 
+/** The options that turn clients away. */
 export type Protection = Pick<Route, "allow" | "basicAuth" | "forwardAuth">;
 
 export function protectionOf({ allow, basicAuth, forwardAuth }: Protection): Protection {

@@ -4,8 +4,10 @@ import { utf8 } from "../../../base/bytes.ts";
 import type { Route } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
+import { compressionLines } from "./compression.ts";
 import { checkerRule, forwardAuthRules, identityRules, type LoginPlan } from "./forward-auth.ts";
 import { watchRules } from "./hangs.ts";
+import { streamRule } from "./hold.ts";
 import { exactTimeRule } from "./latency.ts";
 import { authRules } from "./logins.ts";
 import { backendName, digest, failureVariable, protectionComment, quoted } from "./names.ts";
@@ -36,21 +38,6 @@ export const responseHeaderBytesMax = 6144;
 const networksPerLine = 32;
 /** More would hide an outage of a small site whose visitors arrive through one address. */
 const rememberedPaths = 3;
-
-/** Prefixes of Content-Type. HAProxy itself leaves alone what has Content-Encoding or `Cache-Control: no-transform`. */
-const compressedTypes = Object.entries({
-  text: "html plain css javascript xml csv markdown calendar",
-  application:
-    "json javascript x-javascript xml wasm xhtml+ rss+ atom+ ld+ manifest+ problem+ graphql-response+",
-  image: "svg+ x-icon vnd.microsoft.icon",
-  font: "ttf otf",
-}).flatMap(([type, subtypes]) => subtypes.split(" ").map((subtype) => `${type}/${subtype}`));
-
-const compressionLines = [
-  "filter compression",
-  "compression algo gzip",
-  `compression type ${compressedTypes.join(" ")}`,
-];
 
 export function section(title: string, lines: readonly (string | false | null | undefined)[]): string {
   return `${title}\n${lines.flatMap((line) => (line ? `  ${line}\n` : [])).join("")}`;
@@ -108,7 +95,13 @@ export function renderBackend(planned: PlannedRoute, context: BackendContext): s
     ...bodyRules(route),
     ...(redirect
       ? []
-      : [...watchRules, exactTimeRule, ...failureRules(route, context.client), ...noResponseRules]),
+      : [
+          streamRule,
+          ...watchRules,
+          exactTimeRule,
+          ...failureRules(route, context.client),
+          ...noResponseRules,
+        ]),
     ...(route.compress ? compressionLines : []),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),

@@ -15,8 +15,10 @@ import {
   section,
 } from "./backend.ts";
 import { bodyFilter, headSizeRules } from "./body.ts";
-import { forwardAuthScript, type LoginPlan, loginFrontendLines } from "./forward-auth.ts";
+import { streamScript } from "./compression.ts";
+import { cookieBytesMax, forwardAuthScript, type LoginPlan, loginFrontendLines } from "./forward-auth.ts";
 import { hangRules, pathTable } from "./hangs.ts";
+import { holdRules, holdScript, holdsMapName, streamTable } from "./hold.ts";
 import { latencyRules, timesMapName } from "./latency.ts";
 import { scriptLines } from "./lua.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
@@ -54,11 +56,17 @@ const connectionBytes = 65_536;
  * Clients get an eighth of the memory for the connections of each listener, and a quarter for buffers. A request that passes through a Unix
  * socket takes a second connection, and HAProxy counts two files for each.
  */
-function capacityOf({ memoryBytes, openFiles }: ConfigInput): { connections: number; buffers: number } {
+function capacityOf(input: ConfigInput): { connections: number; buffers: number } {
+  const { memoryBytes, openFiles } = input;
   return {
     connections: Math.floor(Math.min(memoryBytes / 8 / connectionBytes, openFiles / 5)),
-    buffers: Math.floor(Math.min(memoryBytes / 4, 2 ** 31) / bufferBytes),
+    buffers: Math.floor(Math.min(memoryBytes / 4, 2 ** 31) / (bufferBytes + loginBytes(input))),
   };
+}
+
+/** A response that fills its buffer must still have room for the cookies of a login. */
+function loginBytes({ routes }: ConfigInput): number {
+  return routes.some(({ route }) => route.forwardAuth) ? cookieBytesMax : 0;
 }
 
 /** `users` is the content of the route's `basicAuth` secret. */
@@ -85,7 +93,7 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
     routes.flatMap((route) => (isProtected(route) || route.rateLimit ? route.host : [])),
   );
   const needsGuard = ({ host }: Route): boolean => isGuarded.has(host) && hosts.get(host)!.length > 1;
-  const maps = new Map([[timesMapName, ""]]);
+  const maps = new Map([timesMapName, holdsMapName].map((name) => [name, ""]));
   const addFile = (kind: string, text: string): string => {
     const name = `${kind}-${digest(text)}`;
     maps.set(name, text);
@@ -123,7 +131,9 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
   const hasLogins = routes.some(({ forwardAuth }) => forwardAuth);
   const scripts = [
     noResponseScript,
+    holdScript(input.directory, capacityOf(input).connections),
     ...(routes.some(({ streamBody }) => streamBody) ? [bodyFilter] : []),
+    ...(routes.some(({ compress }) => compress) ? [streamScript] : []),
     ...(hasLogins ? [forwardAuthScript(input.directory)] : []),
   ];
   const text = [
@@ -183,16 +193,20 @@ function commonSections(input: ConfigInput, scripts: readonly string[]): string 
       `fd-hard-limit ${openFilesMax}`,
       "hard-stop-after 24h",
       "mworker-max-reloads 50",
-      `tune.bufsize ${bufferBytes}`,
+      `tune.bufsize ${bufferBytes + loginBytes(input)}`,
       `tune.buffers.limit ${capacityOf(input).buffers}`,
-      `tune.maxrewrite ${rewriteBytes}`,
+      `tune.maxrewrite ${rewriteBytes + loginBytes(input)}`,
       "tune.http.maxhdr 256",
+      "localpeer self",
       ...tlsLines,
       `ssl-default-bind-ciphers ${ciphers}`,
       ...scriptLines(scripts),
     ]),
+    section("peers Next", [`peer self unix@${directory}/${proxyFiles.sockets}/Next`]),
     section("defaults", [
       "mode http",
+      // Otherwise the kernel holds back each part of a stream for 200 ms.
+      "option http-no-delay",
       "option idle-close-on-response",
       "option abortonclose",
       "option dontlognull",
@@ -216,6 +230,7 @@ function commonSections(input: ConfigInput, scripts: readonly string[]): string 
       "stick-table type binary len 32 size 10k expire 5s store conn_cur,gpc0,gpc1",
     ]),
     section("backend Paths", [pathTable]),
+    section("backend Endless", [streamTable]),
     section("backend Rates", [rateTable]),
     section("backend Logins", ["stick-table type binary len 32 size 10k expire 1h store gpt0"]),
     section("backend Failures", [
@@ -280,6 +295,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     `http-request track-sc1 src,ipmask(32,64) table Streams if ${isMultiplexed}`,
     `http-request return status 429 if { sc1_conn_cur gt ${Math.ceil(connections / 4)} }`,
     ...directRules,
+    ...holdRules(directory),
     // After a reload, the old worker passes new requests to the current one, which has the current routes and targets.
     `http-request set-var(txn.passed) bool(1) if { stopping } || ${needsSecondPass}`,
     "acl passed var(txn.passed) -m found",

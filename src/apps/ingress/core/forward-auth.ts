@@ -25,6 +25,7 @@ const defaultHeaders = [
 /** A login service may replace these, but a client needs them to log in. */
 const credentialHeaders = ["authorization", "cookie"];
 const cookiesMax = 4;
+export const cookieBytesMax: number = cookiesMax * 4096;
 
 function copiedHeaders({ forwardAuth }: Route): readonly string[] {
   return forwardAuth?.headers?.map((name) => name.toLowerCase()) ?? defaultHeaders;

@@ -64,6 +64,17 @@ export function parseBusyServers(output: string): ServerUse[] {
     .map((row) => ({ backend: row[column.backend]!, server: row[column.server]! }));
 }
 
+/** The backends with open requests other than streams, from `show stat` and the table of hold.ts. */
+export function parseBusyBackends(output: string): string[] {
+  const streams = new Map(
+    Array.from(output.matchAll(/ key=(\d+) .*conn_cur=(\d+)/g), (row) => [row[1], row[2]]),
+  );
+  return statRows(output)
+    .filter((row) => row[column.server] === "BACKEND")
+    .filter((row) => Number(row[column.sessions]) > Number(streams.get(row[column.backendId]) ?? 0))
+    .map((row) => row[column.backend]!);
+}
+
 export interface Session extends ServerUse {
   readonly id: string;
 }

@@ -4,8 +4,8 @@
  */
 import type { Route } from "../../spec/route.ts";
 
-/** All routes share it, and the entry that was used least recently makes room. No bucket takes longer than a day to fill. */
-export const rateTable = "stick-table type binary len 16 size 100k expire 24h store gpt0,conn_cur";
+/** A worker hands it to the next at a reload. All routes share it, and the entry that was used least recently makes room. No bucket takes longer than a day to fill. */
+export const rateTable = "stick-table type binary len 16 size 100k expire 24h store gpt0,conn_cur peers Next";
 
 /** `gpt0` has 32 bits, which then last five days. Times are compared modulo that. */
 const ticksPerMs = 10;

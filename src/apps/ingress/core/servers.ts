@@ -10,6 +10,7 @@ export type WantedServers = ReadonlyMap<
     readonly isSticky: boolean;
     readonly protection: string | null;
     readonly primaryOnly?: true;
+    readonly hold?: ProxyRoute["hold"];
   }
 >;
 
@@ -18,7 +19,7 @@ export type LoadedServers = ReadonlyMap<string, ReadonlyMap<string, boolean>>;
 
 export function wantedServers(routes: readonly ProxyRoute[]): WantedServers {
   return new Map(
-    routes.map(({ route, targets, primaryOnly }) => {
+    routes.map(({ route, targets, primaryOnly, hold }) => {
       const names = targets
         .filter(({ address, port }) => /^\d{1,3}(\.\d{1,3}){3}$/.test(address) && Number.isInteger(port))
         .map((target) => serverName(target, route));
@@ -29,6 +30,7 @@ export function wantedServers(routes: readonly ProxyRoute[]): WantedServers {
           isSticky: route.sticky === true,
           protection: protectionComment(route),
           ...(primaryOnly && { primaryOnly }),
+          ...(hold && { hold }),
         },
       ];
     }),

@@ -25,6 +25,8 @@ export interface ProxyRoute {
   readonly targets: readonly Target[];
   /** Requests to a former target are ended. */
   readonly primaryOnly?: true;
+  /** Its requests wait for at most `ms`, unless they come from one of the `callers`. */
+  readonly hold?: { readonly ms: number; readonly callers: readonly string[] };
 }
 
 export interface ProxyState {
@@ -110,7 +112,7 @@ export interface ProxyPort {
   onRequests(listener: (added: Tallies) => void): void;
   /** Resolves when no new request goes to a target that `state` lacks, or the attempt has failed. Null stops the proxy and deletes its files. */
   apply(state: ProxyState | null): Promise<void>;
-  /** The addresses of removed targets that still have open requests, in any worker process. */
+  /** The addresses of removed and held targets that still have open requests, in any worker process. */
   busyAddresses(): Promise<string[]>;
   /** By `routeId`. */
   counts(): Promise<ReadonlyMap<string, TimedCounts>>;

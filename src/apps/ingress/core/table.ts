@@ -1,6 +1,6 @@
 /** The routes of all services, from their endpoints records. The cost of a change of one service is a sort of the routes. */
 import { ipv4Of } from "../../balancer/core/frontends.ts";
-import { type Endpoints, listedIn, routesIn } from "../../spec/endpoints.ts";
+import { type Endpoints, type Hold, listedIn, routesIn } from "../../spec/endpoints.ts";
 import type { IngressSettings } from "../../spec/ingress.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
 import { routeId, upstreamOf } from "../../spec/route.ts";
@@ -9,6 +9,7 @@ import type { ProxyRoute, SecretRef, Target } from "./state.ts";
 export class RouteTable {
   readonly #machine: string;
   readonly #services = new Map<string, readonly (readonly [id: string, ProxyRoute])[]>();
+  readonly #holds = new Map<string, Hold>();
   #routes: ProxyRoute[] | null = null;
 
   /** `machine` keeps using its own replicas while the leader does not hear from it. */
@@ -16,12 +17,15 @@ export class RouteTable {
     this.#machine = machine;
   }
 
-  /** False if the service has no routes, and had none. */
+  /** False if the service neither has nor holds routes, and did not before. */
   set(name: string, endpoints: Endpoints | undefined): boolean {
     const routes = endpoints ? routesIn(endpoints) : [];
+    const hadHold = this.#holds.delete(name);
+    if (endpoints?.hold) this.#holds.set(name, endpoints.hold);
     if (!endpoints || routes.length === 0) {
-      if (this.#services.has(name)) this.#routes = null;
-      return this.#services.delete(name);
+      const hasChanged = this.#services.delete(name) || hadHold || this.#holds.has(name);
+      if (hasChanged) this.#routes = null;
+      return hasChanged;
     }
     const replicas = listedIn(endpoints).filter(
       ({ machine }, index) => index < endpoints.replicas.length || machine === this.#machine,
@@ -57,6 +61,11 @@ export class RouteTable {
     for (const name of [...this.#services.keys()].sort())
       for (const [id, each] of this.#services.get(name)!)
         if (!byId.get(id)?.targets.length) byId.set(id, each);
+    for (const { routes, callers } of this.#holds.values())
+      for (const [id, ms] of Object.entries(routes)) {
+        const own = byId.get(id);
+        if (own) byId.set(id, { ...own, hold: { ms, callers: [...(own.hold?.callers ?? []), ...callers] } });
+      }
     this.#routes = [...byId.keys()].sort().map((id) => byId.get(id)!);
     // Blocks alone have no wider route to keep away, and must not start the proxy.
     if (this.#routes.every(({ route }) => isBlock(route))) this.#routes = [];

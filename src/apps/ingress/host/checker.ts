@@ -29,7 +29,7 @@ export class Checker {
     const list = `${proxyFiles.check}/empty.list`;
     return rejected(routes, async (some) => {
       const { text, maps } = render(some);
-      for (const [name, content] of maps) await this.#files.write(`${proxyFiles.maps}/${name}`, content);
+      await this.#files.addMaps(maps);
       // Certificates have their own check, and loading thousands takes seconds.
       await this.#files.write(list, "");
       return this.#check(text.replaceAll(`/${proxyFiles.certificateList} alpn`, `/${list} alpn`));

@@ -10,12 +10,14 @@ import {
   type Presented,
 } from "../core/certificates.ts";
 import type { ProxyConfig } from "../core/config.ts";
+import { holdChanges, holdsFile } from "../core/hold.ts";
 import { timesMap } from "../core/latency.ts";
 import { proxyFiles } from "../core/names.ts";
 import {
   addCounts,
   firstError,
   parseActivity,
+  parseBusyBackends,
   parseBusyServers,
   parseCounts,
   parseServers,
@@ -168,6 +170,7 @@ export class Haproxy {
     try {
       const previous = this.#outgoing?.config;
       const error = await this.#changeServers(previous ? await this.#permitted(previous, wanted) : wanted);
+      await this.#setHolds(wanted);
       if (error) throw new ProxyError(`HAProxy rejected a change of replicas: ${error}`);
     } catch (error) {
       this.#servers = null;
@@ -296,6 +299,13 @@ export class Haproxy {
     );
   }
 
+  /** Those of the backends that have open requests in the current worker. */
+  async busyBackends(backends: readonly string[]): Promise<string[]> {
+    if (backends.length === 0) return [];
+    const stats = backends.map((backend) => `show stat ${backend} 2 -1`);
+    return parseBusyBackends(await this.#api.worker("show table Endless", ...stats));
+  }
+
   /** By backend. */
   async counts(): Promise<Map<string, TimedCounts>> {
     if (this.#outgoing) return this.#outgoing.counts;
@@ -330,6 +340,15 @@ export class Haproxy {
       permitted.set(backend, { ...own, names: own.names.filter((name) => loaded?.get(backend)?.get(name)) });
     }
     return permitted;
+  }
+
+  /** The worker's entries count, because they outlast the agent. The file is for the next worker. */
+  async #setHolds(wanted: WantedServers): Promise<void> {
+    const { files, clock } = this.#modules;
+    const shown = await this.#api.worker(`show map ${files.path}/${holdsFile}`);
+    const { text, commands } = holdChanges(wanted, shown, { directory: files.path, wallMs: clock.wallMs() });
+    await this.#api.worker(...commands);
+    if (text !== "" || commands.length > 0) await files.write(holdsFile, text);
   }
 
   /** Returns HAProxy's error if the servers still differ afterwards. */
@@ -372,8 +391,7 @@ export class Haproxy {
 
   async #install(config: ProxyConfig, wanted: WantedServers): Promise<void> {
     await this.#save({ needsReload: true });
-    for (const [name, text] of config.maps)
-      await this.#modules.files.write(`${proxyFiles.maps}/${name}`, text);
+    await this.#modules.files.addMaps(config.maps);
     await this.#writeConfig(config.text, await this.#permitted(config.text, wanted));
     this.#servers = null;
   }

@@ -168,10 +168,19 @@ export class Reconciler {
       (await this.#haproxy.previousMaster
         ?.oldSessions()
         .catch((error) => (isDown(error) ? [] : busy.replaced))) ?? [];
-    const removed = [...busy.current, ...busy.old, ...busy.replaced].filter(
-      ({ backend, server }) => !this.#wanted.get(backend)?.names.includes(server),
+    const isRemoved = ({ backend, server }: ServerUse): boolean =>
+      !this.#wanted.get(backend)?.names.includes(server);
+    const earlier = [...busy.old, ...busy.replaced].filter(
+      (use) => isRemoved(use) || this.#wanted.get(use.backend)?.hold,
     );
-    return [...new Set(removed.map(({ server }) => addressOfServer(server)))];
+    const removed = [...busy.current.filter(isRemoved), ...earlier];
+    const held = [...this.#wanted].flatMap(([backend, { hold }]) => (hold ? backend : []));
+    const open = await this.#exclusive(() => this.#haproxy.busyBackends(held)).catch(() => []);
+    const servers = [
+      ...removed.map(({ server }) => server),
+      ...open.flatMap((backend) => this.#wanted.get(backend)?.names ?? []),
+    ];
+    return [...new Set(servers.map(addressOfServer))];
   }
 
   async counts(): Promise<Map<string, TimedCounts>> {
@@ -292,6 +301,7 @@ export class Reconciler {
     if (needsStart) {
       await this.#exclusive(() => haproxy.start(program, config, this.#usable));
       this.#needsRestart = false;
+      await this.#targets.run();
     } else if (config.text !== haproxy.config || haproxy.saved.needsReload)
       await this.#reload(config, this.#modules.clock.now() - checkedFrom);
     await this.#exclusive(() => this.#secrets.keepOnly([...refs, ...served.certificates]));

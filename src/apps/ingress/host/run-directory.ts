@@ -43,6 +43,13 @@ export class RunDirectory {
     await rename(`${path}.new`, path);
   }
 
+  /** Existing files stay, because a name stands for the content that a map starts with. */
+  async addMaps(maps: ReadonlyMap<string, string>): Promise<void> {
+    const present = await this.list(proxyFiles.maps);
+    for (const [name, text] of maps)
+      if (!present.includes(name)) await this.write(`${proxyFiles.maps}/${name}`, text);
+  }
+
   list(directory: string): Promise<string[]> {
     return readdir(join(this.path, directory));
   }

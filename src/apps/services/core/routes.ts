@@ -12,6 +12,7 @@ import {
   routeId,
   type ServedRoute,
   upstreamOf,
+  withoutHold,
 } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -38,7 +39,7 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
         ...(earlier && protectionOf(earlier)),
         ...(earlier?.basicAuth && { usersVersion: earlier.usersVersion! }),
         ...(earlier?.partial && isProtected(earlier) && { partial: true }),
-        ...route,
+        ...withoutHold(route),
         ...(route.basicAuth && { usersVersion: version!.secretVersions[route.basicAuth] ?? 0 }),
       });
     }

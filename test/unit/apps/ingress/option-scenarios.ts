@@ -2,12 +2,13 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { Agent, get } from "node:https";
-import { gunzipSync } from "node:zlib";
+import { createGunzip, gunzipSync } from "node:zlib";
 import tap, { test } from "tap";
+import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
 import { launchBrowser, noBrowser, openPage } from "../../../support/browser.ts";
 import { until } from "../../../support/until.ts";
 import { noOauth2Proxy, startOauth2Proxy } from "./oauth2-proxy.ts";
-import { connectH2, replica, request, requestH2, to, World } from "./proxy-world.ts";
+import { connectH2, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
 
 tap.setTimeout(1_200_000);
 const world = new World();
@@ -54,6 +55,76 @@ test("compress leaves event streams and compressed responses alone", async (t) =
   const events = await open("/?content-type=text/event-stream");
   t.equal(`${await once(events, "data")}`, "data: 1\n\n");
   events.destroy();
+});
+
+test("compress keeps conditional requests and streamed pages working", async (t) => {
+  const body = "text ".repeat(2000);
+  const seen = [];
+  const target = await serving(({ url, headers }, response) => {
+    seen.push(headers["if-match"] ?? headers["if-none-match"]);
+    const etag = url === "/weak" ? 'W/"v1"' : '"v1"';
+    response.setHeader("content-type", "text/html").setHeader("etag", etag);
+    if (url === "/stream") response.write("<p>first part</p>");
+    else if (url === "/chunked") response.write(body, () => response.end());
+    else if (headers["if-none-match"] === etag) response.writeHead(304).end();
+    else response.end(body);
+  });
+  await world.serve([to([target], { compress: true })]);
+  const send = (path, headers = {}, method = "GET") =>
+    request(`https://a.test${path}`, { method, headers: { "accept-encoding": "gzip", ...headers } });
+  for (const [path, own] of [
+    ["/", '"v1"'],
+    ["/weak", 'W/"v1"'],
+  ]) {
+    const { headers } = await send(path);
+    t.equal(headers["content-encoding"], "gzip");
+    const again = await send(path, { "if-none-match": headers.etag });
+    t.same([again.status, again.headers.etag.replace("W/", "")], [304, headers.etag.replace("W/", "")], path);
+    await send(path, { "if-match": `"other", ${headers.etag}` }, "PUT");
+    t.equal(seen.at(-1), `"other", ${own}`);
+  }
+  t.equal((await send("/", { "accept-encoding": "identity" })).headers.etag, '"v1"');
+  t.equal((await send("/chunked")).headers["content-encoding"], "gzip");
+  const headers = { host: "a.test", "accept-encoding": "gzip" };
+  const options = { path: "/stream", headers, servername: "a.test", rejectUnauthorized: false, agent: false };
+  const [response] = await once(get("https://127.0.0.1", options), "response");
+  const stream = response.headers["content-encoding"] ? response.pipe(createGunzip()) : response;
+  t.equal(`${await once(stream, "data")}`, "<p>first part</p>");
+  response.destroy();
+});
+
+test("a rate limit outlasts a change of other routes", async (t) => {
+  const limited = to([one], { path: "/kept", rateLimit: { requests: 2, periodMs: 3_600_000 } });
+  await world.serve([limited]);
+  const api = new RuntimeApi(runDirectory);
+  // A worker without a predecessor waits 10 seconds for one, and hands nothing on meanwhile.
+  await until("the worker has stopped waiting", async () =>
+    /resync_timeout=<PAST>/.test(await api.worker("show peers")),
+  );
+  const statuses = [];
+  for (let count = 0; count < 2; count++) statuses.push(await status("https://a.test/kept"));
+  for (const host of ["b.test", "c.test"]) {
+    await world.serve([limited, to([one], { host })]);
+    await until("the new worker has the counts", async () =>
+      /key=/.test(await api.worker("show table Rates")),
+    );
+    statuses.push(await status("https://a.test/kept"));
+  }
+  t.same(statuses, [200, 200, 429, 429]);
+});
+
+test("the large cookies of a login fit beside a large page", async (t) => {
+  const cookies = [0, 1, 2, 3].map((part) => `session_${part}=${"x".repeat(4000)}`);
+  const login = await serving((_, response) => response.setHeader("set-cookie", cookies).end());
+  const page = await serving((_, response) => response.end("x".repeat(200_000)));
+  await world.serve([
+    to([page], { forwardAuth: { service: "login", port: 8080, path: "/" } }),
+    { ...to([login], { host: "login.test" }), service: "login" },
+  ]);
+  for (let count = 0; count < 20; count++) {
+    const { status, headers, text } = await request("https://a.test/", { maxHeaderSize: 65_536 });
+    t.same([status, text.length, headers["set-cookie"]?.length], [200, 200_000, 4]);
+  }
 });
 
 test("response times are summed across a reload", async (t) => {
@@ -127,7 +198,8 @@ test("forward-auth passes only what the login service approves", async (t) => {
     else if (headers.cookie === "large") response.writeHead(403).end("x".repeat(100_000));
     else if (headers.cookie === "ann")
       response.writeHead(200, { "x-user": "ann", "x-other": "1", "set-cookie": ["a=1", "b=2"] }).end("ok");
-    else if (headers.cookie === "groups") response.writeHead(200, { "x-role": "x".repeat(15_000) }).end();
+    else if (headers.cookie === "groups")
+      response.writeHead(200, { "x-role": Array(2).fill("x".repeat(11_000)) }).end();
     else if (headers.cookie === "hints") {
       response.writeEarlyHints({ link: "</a.css>; rel=preload" });
       response.end();
@@ -180,7 +252,7 @@ test("forward-auth passes only what the login service approves", async (t) => {
   t.equal(await status("https://a.test/foreign", { headers: { cookie: "ann" } }), 503, "another project");
   t.match(world.proxy.status.routeProblems.get("a.test/foreign"), /login has no route to port 8080/);
   t.equal((await hanging).status, 503);
-  const crowded = { cookie: "groups", "x-padding": "x".repeat(9000) };
+  const crowded = { cookie: "groups", "x-padding": "x".repeat(15_000) };
   t.equal(await status("https://a.test/", { headers: crowded }), 431, "no room for the identity");
   const counts = async () => (await world.proxy.counts()).get("a.test");
   const [before, checked] = [await counts(), checks.length];

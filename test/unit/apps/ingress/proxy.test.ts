@@ -13,7 +13,7 @@ const script = `mount -t tmpfs -o mode=755 none /run && mount -t tmpfs -o ro non
 tap.setTimeout(1_200_000);
 if (reason) tap.test("the proxy with HAProxy", { skip: reason }, () => {});
 else
-  for (const file of ["proxy-scenarios.ts", "guard-scenarios.ts", "option-scenarios.ts"])
+  for (const file of ["proxy-scenarios.ts", "guard-scenarios.ts", "option-scenarios.ts", "hold-scenarios.ts"])
     tap.spawn(
       "unshare",
       [...namespaces, "sh", "-c", script, "sh", process.execPath, `${import.meta.dirname}/${file}`],

@@ -1,0 +1,83 @@
+/**
+ * Lets requests wait while their service is stopped on purpose. A map has UNTIL/MILLISECONDS/,CALLER,CALLER, for each such backend, and
+ * a Lua action polls it. After UNTIL, a backend that has servers no longer waits, so a hold ends also without the agent or a quorum.
+ *
+ * Requests wait in the frontend, so a route's counts of failures and hangs never include them.
+ */
+import { ifHasLua } from "./lua.ts";
+import { digest, proxyFiles } from "./names.ts";
+import type { WantedServers } from "./servers.ts";
+
+export const holdsMapName = `holds-${digest("")}`;
+export const holdsFile: string = `${proxyFiles.maps}/${holdsMapName}`;
+
+/** WebSockets and event streams by backend ID. They do not end by themselves, so a stop does not wait for them. */
+export const streamTable = "stick-table type string len 8 size 10k expire 1s store conn_cur";
+export const streamRule =
+  "http-request track-sc2 be_id table Endless if { req.hdr(upgrade) -m found } || { req.hdr(accept) -m beg text/event-stream }";
+
+/** For the frontends, before they pass a request to the current worker. */
+export function holdRules(directory: string): string[] {
+  return [
+    ifHasLua,
+    `http-request lua.hold if { var(txn.route),map(${directory}/${holdsFile}) -m found } !{ path_beg /.well-known/acme-challenge/ }`,
+    String.raw`http-request return status 503 content-type text/plain string "The service is restarting.\n" hdr retry-after 5 hdr cache-control no-store if { var(txn.held) -m found }`,
+    ".endif",
+  ];
+}
+
+/**
+ * HAProxy ends the action of a client that leaves, so no count could be decremented. Instead, each waiting request counts itself once in
+ * every second. Threads share nothing, so each has its part of the limits. A worker that is replaced passes its requests to the next.
+ */
+export function holdScript(directory: string, connections: number): string {
+  return `local holds = Map.new("${directory}/${holdsFile}", Map._str)
+local second, counts, earlier, route_max = 0, {}, {}, nil
+local function is_true(sample) return sample == 1 or sample == true end
+local function waiting(key) return math.max(counts[key] or 0, earlier[key] or 0) end
+
+core.register_action("hold", { "http-req" }, function(txn)
+  local route, began, counted = txn:get_var("txn.route"), txn.f:date(0, "ms"), nil
+  local caller = not is_true(txn.f:src_is_local()) and "," .. txn.f:src() .. ","
+  route_max = route_max or ${Math.ceil(connections / 8)} / core.get_info().Nbthread
+  txn:set_var("txn.held", true)
+  while true do
+    local now = txn.f:date(0, "ms")
+    local last, ms, callers = (holds:lookup(route) or ""):match("^(%d+)/(%d+)/(.*)$")
+    if not last or is_true(txn.f:stopping()) or (caller and callers:find(caller, 1, true)) then break end
+    if now >= tonumber(last) and txn.c:nbsrv(route) > 0 then break end
+    if now - began >= tonumber(ms) then return end
+    if now // 1000 ~= second then second, counts, earlier = now // 1000, {}, now // 1000 == second + 1 and counts or {} end
+    if not counted and (waiting(route) >= route_max or waiting("") >= 4 * route_max) then return end
+    if counted ~= second then counted, counts[route], counts[""] = second, (counts[route] or 0) + 1, (counts[""] or 0) + 1 end
+    core.msleep(25)
+  end
+  txn:unset_var("txn.held")
+end)
+`;
+}
+
+/** The wanted entries by backend, and the commands that lead there. `shown` is the output of `show map`. */
+export function holdChanges(
+  wanted: WantedServers,
+  shown: string,
+  { directory, wallMs }: { readonly directory: string; readonly wallMs: number },
+): { text: string; commands: string[] } {
+  const map = `${directory}/${holdsFile}`;
+  const present = new Map(
+    Array.from(shown.matchAll(/^0x\S+ (\S+) (\d+\/\S+)$/gm), (row) => [row[1]!, row[2]!]),
+  );
+  const commands = [...present.keys()].flatMap((name) =>
+    wanted.get(name)?.hold ? [] : `del map ${map} ${name}`,
+  );
+  let text = "";
+  for (const [name, { hold }] of wanted) {
+    if (!hold) continue;
+    const until = present.get(name)?.split("/")[0] ?? Math.floor(wallMs + hold.ms);
+    const value = `${until}/${hold.ms}/,${hold.callers.join()},`;
+    if (value !== present.get(name))
+      commands.push(`${present.has(name) ? "set" : "add"} map ${map} ${name} ${value}`);
+    text += `${name} ${value}\n`;
+  }
+  return { text, commands };
+}
