@@ -86,7 +86,7 @@ export const handleDrain: Handler = async (given, terminal) => {
       const moving = occupants.filter(({ staysBecause }) => staysBecause === null).map(({ unit }) => unit);
       printWaiting(occupants);
       terminal.progress?.(`Draining ${label}; units left to move: ${moving.length}`);
-      if (moving.length > 0 && performance.now() < end) continue;
+      if ((moving.length > 0 || (await holdsRequests(client))) && performance.now() < end) continue;
       printStaying(occupants);
       const unmoved = result.volumes?.filter(({ host }) => host === null).map(({ volume }) => volume) ?? [];
       result.drained = moving.length === 0 && unmoved.length === 0;
@@ -132,6 +132,12 @@ async function setDraining(
     return `Machine ${result.name || id} ${effect}`;
   });
   return { code, results };
+}
+
+/** A service that has left the host may not serve on its next one yet. */
+async function holdsRequests(client: ApiClient): Promise<boolean> {
+  const listed = await unlessFailed(client.call("GET /argosy/v1/services"));
+  return listed?.services.some((each) => each.holdsRequests) ?? false;
 }
 
 /** Empty if the server has no list of problems, or cannot get it. */

@@ -1,14 +1,18 @@
 /** The first and the last lines of a deploy or a rollback: what the release changes, and which one is live. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ProjectStatus } from "../../apps/projects/core/status.ts";
 import type { PlanItem } from "../../apps/releases/core/plan.ts";
 import { type ReleaseTarget, type ReleaseView, releaseTitle } from "../../apps/releases/core/views.ts";
 import { localName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import { CliError } from "../errors.ts";
-import { type CommandContext, watchOperation } from "../operation/follow.ts";
-import { wantsJson } from "../output.ts";
+import { type CommandContext, progressOf, watchOperation } from "../operation/follow.ts";
+import { forSteps, wantsJson } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 
 const namesWidthMax = 30;
+const pollMs = 200;
+const poolMoveBeginsMs = 15_000;
 
 /** Services with the same change share a line. */
 export function planText(plan: readonly PlanItem[]): string {
@@ -30,13 +34,30 @@ export function openingText(release: ReleaseTarget, plan: readonly PlanItem[], i
   return title + (plan.length > 0 ? planText(plan) : "  no changes\n");
 }
 
+/** After a change of the standby, the services stop while their volumes move. A move that does not begin is waiting for something else. */
+async function readWhenServing(
+  name: string,
+  { client, given, terminal }: CommandContext,
+): Promise<ProjectStatus> {
+  const progress = progressOf(forSteps(given, terminal));
+  for (let end = performance.now() + poolMoveBeginsMs; ; await sleep(pollMs)) {
+    const status = await throughOutage(() =>
+      client.call("GET /argosy/v1/projects/:name", { params: { name } }),
+    );
+    if (status.poolMove === "running") progress("moving the volumes");
+    if (status.poolMove === "running" || status.services.some(({ holdsRequests }) => holdsRequests))
+      end = performance.now() + poolMoveBeginsMs;
+    else if (!status.poolMove || performance.now() > end) return status;
+  }
+}
+
 /** Prints what the project's record says once the rollouts have ended with the exit code `code`. Returns the command's exit code. */
 export async function closeRelease(
   { project, number }: ReleaseTarget,
   { code, operation }: { code: number; operation: number | undefined },
   context: CommandContext,
 ): Promise<number> {
-  const { client, given, terminal } = context;
+  const { given, terminal } = context;
   if (given.flag("detach")) return code;
   let releases: readonly ReleaseView[];
   let stopped: boolean;
@@ -44,8 +65,7 @@ export async function closeRelease(
     // It may also wait for services that an earlier deploy has left to it.
     if (code === 0 && operation)
       await watchOperation(operation, { ...context, terminal: { ...terminal, out() {}, complain() {} } });
-    const read = () => client.call("GET /argosy/v1/projects/:name", { params: { name: project } });
-    ({ releases = [], stopped } = await throughOutage(read));
+    ({ releases = [], stopped } = await readWhenServing(project, context));
   } catch (error) {
     if (error instanceof CliError) return code;
     throw error;

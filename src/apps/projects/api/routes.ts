@@ -125,6 +125,7 @@ export const projectRoutes = {
       dashboard: {},
       response: view<ProjectStatus>("Project", {
         ...summary,
+        poolMove: optional(choice("due", "running")),
         hostLoss: list(hostLoss, "A host that is not listed has nothing of the project"),
         standby: nullable(
           object({

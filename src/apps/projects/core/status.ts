@@ -91,6 +91,8 @@ export interface ProjectStatus extends ProjectSummary, Partial<ReleaseList> {
   readonly hostLoss: readonly HostLoss[];
   /** Null without one. */
   readonly standby: ProjectStandbyView | null;
+  /** Its volumes have yet to enter or leave the pool, which stops its services. Absent after a failed attempt. */
+  readonly poolMove?: "due" | "running";
   /** Newest first. */
   readonly deploys: readonly DeployView[];
 }

@@ -59,7 +59,7 @@ import {
 } from "../../services/core/project-record.ts";
 import { liveReleaseOf } from "../../services/core/releases.ts";
 import { draftWithSecrets, oldSecretsOf } from "../../services/core/secret-values.ts";
-import { latestSpecsOf, settingOf } from "../../services/core/standby.ts";
+import { latestSpecsOf, misplacedVolumes, settingOf } from "../../services/core/standby.ts";
 import { standbyProblems } from "../../services/core/standby-problems.ts";
 import type { DeployResponse, ServiceSummary } from "../../services/core/views.ts";
 import type { Write } from "../../services/core/writes.ts";
@@ -132,8 +132,11 @@ export class Projects {
     const { lastDrill, drillEveryMs } = storedProject(project, cluster.catalog);
     const record = cluster.catalog.standby(project);
     const hasRole = record && (record.standby !== null || settingOf(latestSpecsOf(project, cluster.catalog)));
+    const [move] = operationsOn(project, this.#controller, "pool-move");
+    const isDue = !move?.log.length && misplacedVolumes(project, cluster).length > 0;
     return {
       ...summary,
+      ...(isDue && { poolMove: move ? "running" : "due" }),
       hostLoss: hostLossOf(statesIn(project, cluster.catalog), this.#ports.serverNames(), cluster),
       standby: hasRole
         ? {

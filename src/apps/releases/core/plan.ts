@@ -222,7 +222,8 @@ function outages({ before, after, order }: Transition): Change[] {
     before?.spec.replicas === 1 &&
     after?.spec.mode === "service" &&
     after.spec.replicas !== 0;
-  return isDown ? [{ kind: "outage", text: "is down while it restarts" }] : [];
+  const text = after?.spec.routes ? "its requests wait while it restarts" : "is down while it restarts";
+  return isDown ? [{ kind: "outage", text }] : [];
 }
 
 /** The services with a volume all have the project's setting. */

@@ -57,6 +57,7 @@ const summary: PropertiesOf<views.ServiceSummary> = {
   imageDigest,
   status: text("healthy", "A word or short phrase for display"),
   stoppedWithProject: optional(flag(true, "Starting the project would start it")),
+  holdsRequests: optional(flag(true, "It is stopped on purpose, and requests wait for it")),
   wanted: integer(3),
   healthy: integer(3),
   updated: integer(3, "Replicas of `version` that have stayed healthy"),

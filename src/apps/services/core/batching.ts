@@ -43,7 +43,8 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
   const before = catalog.endpoints(state.name);
   const isFailover = plan.endpoints !== null && listedPrimary(plan.endpoints) !== listedPrimary(before);
   // A drain counts from its write, and a finished rollout promises that every host reaches the service.
-  const drains = plan.replicas.some((each) => plan.isLeaving(each));
+  const isHeld = Boolean(plan.endpoints?.hold ?? before?.hold);
+  const drains = isHeld || plan.replicas.some((each) => plan.isLeaving(each));
   const isDue = drains || isFailover || plan.state.rollout !== state.rollout;
   if (plan.membership && !isDue && !plan.hasLasted("membership", "", batchMs)) plan.membership = null;
 

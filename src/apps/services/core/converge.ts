@@ -8,6 +8,7 @@
 import { answersProbes } from "../../../units/core/host-state.ts";
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { creationLimit } from "./batching.ts";
+import { isHeldFor } from "./hold.ts";
 import { isSilentMember, mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
 import { moveFailing } from "./moves.ts";
 import { eligibleHosts, hasRoom, type Replica } from "./observe.ts";
@@ -248,7 +249,8 @@ function removeOutgoing(step: Step, stopFirst: boolean): void {
     const replica = mostExpendable(candidates, crowdingAmong(all, step));
     const stableOthers = all.filter((other) => other !== replica && isStable(other)).length;
     const skipped = replica.version === version.version ? [] : plan.state.rollout.skipped;
-    if (stableOthers < floor || !mayStopNow(plan, replica, skipped) || !remove(replica)) return;
+    if (stableOthers < floor || !mayStopNow(plan, replica, skipped)) return;
+    if (!isHeldFor(plan, [replica]) || !remove(replica)) return;
   }
 }
 

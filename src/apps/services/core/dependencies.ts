@@ -1,6 +1,10 @@
 /** What a rollout in the phase `waiting` waits for. */
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
+import { dataMountsOf } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
+import { loginServiceOf } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import { isSameName, type VolumeName } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Cluster, problemOf, replicasOf } from "./observe.ts";
 import { goalOf, type ServiceState, type Version } from "./records.ts";
@@ -24,6 +28,34 @@ function reachedFrom(names: readonly string[], catalog: Catalog): Set<string> {
 
 export function dependsOn(one: ServiceState, other: ServiceState, catalog: Catalog): boolean {
   return one !== other && reachedFrom([one.name], catalog).has(other.name);
+}
+
+/** The service, and those of its project that depend on it or have their logins checked by it. */
+export function dependentsOf(service: string, catalog: Catalog): ServiceState[] {
+  return catalog.inProject(projectOf(service)).flatMap((name) => {
+    const state = catalog.state(name);
+    const routes = (state && catalog.goalVersion(state)?.spec.routes) ?? [];
+    const logins = routes.flatMap(({ forwardAuth }) =>
+      forwardAuth ? loginServiceOf(name, forwardAuth) : [],
+    );
+    return state && reachedFrom([name, ...logins], catalog).has(service) ? state : [];
+  });
+}
+
+/** The dependencies that share a volume with the service, while both replace their only replica. They stop together, so requests wait only once. */
+export function restartingWith(state: ServiceState, catalog: Catalog): ServiceState[] {
+  const mountsOf = ({ name, stable, target }: ServiceState): VolumeName[] => {
+    const spec = catalog.version(name, target.version)?.spec;
+    const isReplaced = stable?.replicas === 1 && target.replicas === 1 && stable.version !== target.version;
+    return isReplaced && spec?.mode === "service" ? dataMountsOf(spec) : [];
+  };
+  const own = mountsOf(state);
+  return (own.length > 0 ? catalog.deployOf(state) : []).filter(
+    (other) =>
+      other.rollout.phase === "rolling" &&
+      mountsOf(other).some((mount) => own.some((each) => isSameName(each, mount))) &&
+      startsAfter(state, other, catalog),
+  );
 }
 
 /** Versions from different deploys may depend on each other in a cycle, and then neither comes first. */

@@ -9,6 +9,7 @@ import { fullName, projectOf } from "../../spec/names.ts";
 import { checkedPortsOf } from "../../spec/route-check.ts";
 import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
+import { withStandby } from "../../spec/standby.ts";
 import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { invalid } from "./guards.ts";
@@ -21,6 +22,7 @@ import { releasedImages } from "./releases.ts";
 import { bindMounts, type Files } from "./slots/binding.ts";
 import { type PathSearch, withoutEmptyCopies } from "./slots/first-hosts.ts";
 import { contested, withSharers } from "./slots/handover.ts";
+import { changesPool } from "./standby.ts";
 import { awaitedPortsOf } from "./template.ts";
 
 /** What the shell has looked up for a deploy. */
@@ -163,8 +165,10 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     isForced ||
     (facts.grant !== undefined && restricting.length > 0) ||
     identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
+  const compared =
+    stored && changesPool(stored, spec, catalog) ? withStandby([stored], spec.standby)[0] : stored;
   const keepsReplicas =
-    !isForced && restricting.length === 0 && haveSameReplicas({ ...running, spec: stored! }, unpinned);
+    !isForced && restricting.length === 0 && haveSameReplicas({ ...running, spec: compared! }, unpinned);
   const request = {
     lookup: facts.images?.get(name),
     pull: facts.pull?.get(name),

@@ -1,5 +1,6 @@
 /** The answers to list, status, history and explain. */
 
+import { shortDurationText } from "../../../base/duration.ts";
 import { sizeText } from "../../../base/size-text.ts";
 import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type Endpoints, portsIn } from "../../spec/endpoints.ts";
@@ -78,6 +79,7 @@ export function summaryOf(
           ? "completed"
           : (primaryFault(name, replicas, cluster)?.status ?? healthStatus(healthy, wanted))),
     ...(state.stoppedFrom && goal?.replicas === 0 && { stoppedWithProject: true }),
+    ...(cluster.catalog.endpoints(name)?.hold && { holdsRequests: true }),
     wanted,
     healthy,
     updated: countOf((each) => each.version === goal?.version && each.health === "stable"),
@@ -227,6 +229,10 @@ function stoppingWarnings(
   lacksReplicas: boolean,
   cluster: Cluster,
 ): string[] {
+  if (rollout.slowStopMs && isInProgress(rollout.phase))
+    return [
+      `the old replica took its whole grace period of ${shortDurationText(rollout.slowStopMs)} to stop; make the program exit on SIGTERM, or set init: true or stop_signal`,
+    ];
   const problem = stoppingProblem(name, cluster);
   if (problem === null) return [];
   if (runs[0]?.state === "failed") return [`${problem}; until it does, later runs are delayed or skipped`];

@@ -3,6 +3,7 @@ import { drainingKey } from "../../../units/core/report.ts";
 import { keepsData, sharesVolume } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { isHeldFor } from "./hold.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { primariesOf } from "./primary.ts";
@@ -90,7 +91,7 @@ export function planDrains(plan: Plan, { spec }: Version): void {
   if (!plan.isEmpty || !stopsForDrain(spec) || plan.hasStopping) return;
   const drained = plan.replicas.filter(({ pin }) => pin !== null && isDrainedHost(pin, cluster.catalog));
   const next = primaryLast(plan, drained).find(({ slot }) => !drainObstacle(state, slot, cluster));
-  if (next) stopForDrain(plan, next, "its host is drained");
+  if (next && isHeldFor(plan, [next])) stopForDrain(plan, next, "its host is drained");
 }
 
 /** Keeps a member of a stopped service from starting on a drained host. As with a running service, only one member is left out. */

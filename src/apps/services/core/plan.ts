@@ -47,6 +47,8 @@ export class Plan {
   state: ServiceState;
   /** The service has no replicas left, and its records are deleted. */
   isFinal = false;
+  /** The last serving replica is about to stop (hold.ts). */
+  needsHold = false;
   /** Null if they stay as they are. */
   endpoints: Endpoints | null = null;
   membership: Membership | null = null;
@@ -217,6 +219,7 @@ export class Plan {
     const endpoints = catalog.endpoints(this.state.name);
     // No other replica can take over until the primary has stopped, so draining would only lengthen the outage.
     if (endpoints?.primaryOnly) return false;
+    if (endpoints?.hold && this.version(replica.version)?.spec.rollout.drainForMs === undefined) return false;
     if (listedIn(endpoints).some(({ unit }) => unit === replica.name)) return true;
     // A replica that has just failed a check still has its connections.
     return endpoints !== undefined && replica.health === "unhealthy" && !this.hasBeenUnlisted(replica);

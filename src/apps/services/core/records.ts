@@ -94,6 +94,8 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly skipped?: readonly string[] | undefined;
   /** The service was serving before, so the rollout succeeds only with a primary. A new database may need setting up first. */
   readonly needsPrimary?: true;
+  /** The old replica took its whole grace period, of this length, to stop. */
+  readonly slowStopMs?: number;
   /** Replaces the `stoppedFrom` of a stopped service when the rollout succeeds. With 0, a start leaves the service out. */
   readonly stoppedFrom?: Target["replicas"];
 }

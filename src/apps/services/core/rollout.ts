@@ -8,18 +8,29 @@
  */
 
 import { shortDurationText } from "../../../base/duration.ts";
+import { isReporting } from "../../../units/core/host-state.ts";
 import { outageRoundMs } from "../../../units/core/outage.ts";
 import { unknownSettingsOf } from "../../spec/settings.ts";
 import { badReleaseOf } from "./bad-release.ts";
 import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
-import { awaitedOutages, prerequisitesOf } from "./dependencies.ts";
+import { awaitedOutages, prerequisitesOf, restartingWith } from "./dependencies.ts";
 import { holdReservations } from "./held-reservations.ts";
+import { isHeldFor, updateHold } from "./hold.ts";
 import { failLateRun, finishRun, isBusy, runJob } from "./job.ts";
 import { mayStopNow, planDrains, primaryLast } from "./member-stops.ts";
 import { updateMembership } from "./members.ts";
 import { isCrashing } from "./moves.ts";
-import { type Cluster, hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
+import {
+  type Cluster,
+  hostName,
+  isHealthy,
+  oneOffWriter,
+  problemOf,
+  type Replica,
+  replicasOf,
+  stoppingProblem,
+} from "./observe.ts";
 import { removeEndedOneOffs } from "./one-off.ts";
 import { Plan } from "./plan.ts";
 import { primaryFault } from "./primary.ts";
@@ -48,6 +59,7 @@ import { stopWithdrawn, updateEndpoints } from "./traffic.ts";
 
 /** The reports of a dependency's replicas do not cause a plan for the services that wait for it. */
 const dependencyPollMs = 500;
+const restartPollMs = 50;
 /** How long stable replicas may take to elect a primary. */
 const electionMs = 60_000;
 
@@ -56,9 +68,11 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
   planReplicas(plan);
   stopWithdrawn(plan);
   recordProblems(plan);
+  recordSlowStop(plan);
   if (hasFailed(plan.state.rollout.phase) && state.rollout.phase !== "rolled-back") keepProtection(plan);
   if (!plan.newVersion) {
     updateEndpoints(plan);
+    updateHold(plan);
     updateMembership(plan);
     batchWrites(plan, state);
   }
@@ -87,6 +101,7 @@ function planReplicas(plan: Plan): void {
   if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
   if (plan.isEmpty) stopForOthers(plan);
   if (plan.isEmpty && version) planDrains(plan, version);
+  if (plan.needsHold) return;
   if (plan.isEmpty && version) planSpares(plan, version);
   if (!plan.isEmpty || awaitsImage(plan, version)) return;
   for (const pull of plan.pulls) plan.remove(pull, "it only fetched the image");
@@ -94,7 +109,7 @@ function planReplicas(plan: Plan): void {
   if (goal !== null && oneOffWriter(plan.oneOffs)) return;
   if (goal === null) clear(plan);
   else if (version?.spec.mode === "job") stepJob(plan, version);
-  else if (version && !failsEarly(plan, version)) {
+  else if (version && !awaitsRestarts(plan, version) && !failsEarly(plan, version)) {
     const progress = converge(plan, goal, version);
     if (plan.isEmpty) startAutoMove(plan, version);
     if (state.rollout.phase === "rolling") checkRollout(plan, progress, version);
@@ -139,12 +154,44 @@ function stopForOthers(plan: Plan): void {
     held.map(({ replica }) => replica),
   );
   for (const { replica, reason } of held) {
-    if (movesInTurn(plan, replica) && !(next.includes(replica) && mayStopNow(plan, replica))) continue;
+    const isInTurn = movesInTurn(plan, replica);
+    if (isInTurn && !(next.includes(replica) && mayStopNow(plan, replica))) continue;
+    if (!isHeldFor(plan, isInTurn ? [replica] : held.map((each) => each.replica))) continue;
     const [run] = plan.state.runs;
     if (run?.state === "running" && run.unit === replica.name) finishRun(plan, replica, "cancelled", reason);
     else if (held.length < plan.replicas.length) plan.remove(replica, reason);
     else plan.removeNow(replica, reason);
   }
+}
+
+/** Stops the old replica with those of the dependencies that share its volume. True until their new ones are healthy. */
+function awaitsRestarts(plan: Plan, version: Version): boolean {
+  const { state, cluster } = plan;
+  const awaited = (state.rollout.phase === "rolling" ? restartingWith(state, cluster.catalog) : [])
+    .map(({ name, target }) => ({ ...target, replicas: replicasOf(name, cluster) }))
+    .filter(({ version, replicas }) => !replicas.some((each) => each.version === version && isHealthy(each)));
+  if (awaited.length === 0) return false;
+  plan.wakeIn(restartPollMs);
+  const haveStopped = awaited.every(({ version, replicas }) =>
+    replicas.every((each) => each.version === version),
+  );
+  const old = plan.replicas.filter((each) => each.version !== version.version);
+  if (haveStopped && isHeldFor(plan, old))
+    for (const replica of old) plan.remove(replica, `replaced by version ${version.version}`);
+  return true;
+}
+
+/** Only while no other replica serves, because only then does the grace period cost anything. */
+function recordSlowStop(plan: Plan): void {
+  const { name, rollout, stable } = plan.state;
+  const { catalog, table } = plan.cluster;
+  const graceMs = plan.version(stable?.version)?.spec.container?.stopGraceMs;
+  if (!graceMs || rollout.phase !== "rolling" || rollout.slowStopMs || plan.replicas.length > 0) return;
+  const isStopping = [...table.machines.keys()].some(
+    (id) => catalog.hasStopping(name, id) && isReporting(id, plan.cluster),
+  );
+  if (isStopping && plan.hasLasted("stopping", "", graceMs))
+    plan.set({ rollout: { ...rollout, slowStopMs: graceMs } });
 }
 
 function awaitsImage(plan: Plan, version: Version | undefined): boolean {
@@ -177,7 +224,10 @@ function followPeers(plan: Plan): void {
     fail(plan, failure, failed.rollout.phase === "paused" && rollout.phase !== "waiting");
   } else if (rollout.phase === "waiting") {
     const dependencies = prerequisitesOf(plan.version(target.version)?.spec, plan.cluster.catalog);
-    if (!unfinished.some(({ name }) => dependencies.includes(name)) && !awaitsOutage(plan))
+    const partners = restartingWith(plan.state, plan.cluster.catalog);
+    const isAwaited = (peer: ServiceState): boolean =>
+      dependencies.includes(peer.name) && !partners.includes(peer);
+    if (!unfinished.some(isAwaited) && !awaitsOutage(plan))
       plan.setRollout({ phase: "rolling" }, `dependencies are ready; rolling out version ${target.version}`);
   } else if (rollout.phase === "ready" && unfinished.length === 0) {
     recordChangedSharing(plan);

@@ -1,12 +1,14 @@
 /** What a project's services ask of its standby, and the checks of a command that changes that. */
 import { binarySizeText } from "../../../base/size-text.ts";
+import { isReporting } from "../../../units/core/host-state.ts";
 import { dataMountsOf, keepsData } from "../../spec/mounts.ts";
 import { defaultProject, externalOwner, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
-import { isHostPath, isSameName, volumeId } from "../../spec/volumes.ts";
+import { isHostPath, isSameName, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
+import type { Cluster } from "./observe.ts";
 import { latestSpec } from "./slots/placement.ts";
 
 export function latestSpecsOf(project: string, catalog: Catalog): ServiceSpec[] {
@@ -26,6 +28,27 @@ export function settingOf(specs: readonly ServiceSpec[]): StandbySetting | undef
 /** True if the project's services keep data and none has a standby. One without such services has not said what it wants. */
 export function declinesStandby(specs: readonly ServiceSpec[]): boolean {
   return !settingOf(specs) && specs.some(keepsData);
+}
+
+/** A volume that no service mounts stays where it is, unless the project's other data has left the pool. */
+export function belongsInPool(volume: Volume, catalog: Catalog): boolean {
+  if (isHostPath(volume) || volume.slot !== 1) return false;
+  const specs = latestSpecsOf(projectOf(volume.owner), catalog);
+  const users = specs.filter((spec) => dataMountsOf(spec).some((mount) => isSameName(mount, volume)));
+  if (users.length > 0) return settingOf(users) !== undefined;
+  return volume.subvolume !== undefined && !declinesStandby(specs);
+}
+
+/** Volumes on live hosts that belong in the pool and are not, or the reverse. */
+export function misplacedVolumes(project: string, cluster: Cluster): Volume[] {
+  const { catalog } = cluster;
+  return catalog
+    .allVolumes()
+    .filter(({ owner, machine }) => projectOf(owner) === project && isReporting(machine, cluster))
+    .filter(
+      (each) =>
+        belongsInPool(each, catalog) !== Boolean(each.subvolume) && !cluster.table.isRemoved(each.machine),
+    );
 }
 
 /** For a caller that cannot change the standby: gives the specs the one that they, or the services that they replace, have now. */
@@ -54,6 +77,18 @@ export function changesStandby(spec: ServiceSpec, catalog: Catalog): boolean {
     settingOf(latestSpecsOf(projectOf(spec.name), catalog)) ??
     (record?.standby ? { failover: record.mode } : undefined);
   return spec.standby.failover !== present?.failover;
+}
+
+/** Whether the service's volumes enter or leave the pool after this change. That replaces its replicas, so the rollout need not. */
+export function changesPool(before: ServiceSpec, after: ServiceSpec, catalog: Catalog): boolean {
+  const mounts = dataMountsOf(before);
+  const volumes = catalog.allVolumes().filter((volume) => mounts.some((mount) => isSameName(mount, volume)));
+  const isPooled = Boolean(before.standby);
+  return (
+    isPooled !== Boolean(after.standby) &&
+    volumes.length > 0 &&
+    volumes.every(({ subvolume, slot }) => slot === 1 && Boolean(subvolume) === isPooled)
+  );
 }
 
 /** `specs` are what a command wants, and `leaving` the services that it removes. Throws ServiceError. */
@@ -116,7 +151,7 @@ export function standbyNotes(specs: readonly ServiceSpec[], servers: number, cat
   if (!after)
     return before
       ? [
-          "the standby and its snapshots are removed; after the rollout, the services stop once more while their volumes leave the pool",
+          "the standby and its snapshots are removed; the services stop briefly while their volumes leave the pool",
         ]
       : [];
   const notes = [
@@ -126,7 +161,7 @@ export function standbyNotes(specs: readonly ServiceSpec[], servers: number, cat
   ];
   if (!before)
     notes.push(
-      `the copy is made in the background; if the volumes exist already, their services stop once more after the rollout, to move into the pool; see agent project status ${project}`,
+      `the copy is made in the background; if the volumes exist already, their services stop briefly, to move into the pool; see agent project status ${project}`,
     );
   if (servers > 0 && servers < 3)
     notes.push(

@@ -96,7 +96,7 @@ function routedDrainMs(replica: Replica, version: Version, isConfirmed: boolean,
 }
 
 /** A silent host counts: its kernel still routes by the old endpoints while its agent restarts. */
-function allConfirm(revision: number, isRouted: boolean, { table, catalog, now }: Cluster): boolean {
+export function allConfirm(revision: number, isRouted: boolean, { table, catalog, now }: Cluster): boolean {
   for (const [id, { report }] of table.machines) {
     const { balancer, ingress, offer } = report.machine;
     const proxyLags =
@@ -178,6 +178,7 @@ export function updateEndpoints(plan: Plan): void {
     ...(routes.length > 0 && { routes }),
     replicas,
     ...(others.length > 0 && { silent: listOf(others) }),
+    ...(before?.hold && { hold: before.hold }),
   };
   if (primary && primary[0].name !== listedPrimary(before))
     plan.failovers.push(`${primary[0].name} on ${hostName(primary[1].machine, plan.cluster)} is the primary`);

@@ -49,6 +49,7 @@ export interface ServiceSummary {
   readonly status: string;
   /** `agent project start` would start it. */
   readonly stoppedWithProject?: boolean;
+  readonly holdsRequests?: boolean;
   readonly wanted: number;
   readonly healthy: number;
   /** Replicas of `version` that have been healthy for HealthyFor=. */

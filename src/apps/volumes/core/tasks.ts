@@ -181,12 +181,11 @@ export function commit(
 ): void {
   const { cluster, records, write } = change;
   const done = advance(change, volumes, "done");
-  const { machine: from, task } = done[0]!;
-  const { id, kind, to } = task!;
+  const { id, kind, to } = done[0]!.task!;
   const place = { machine: to, host: hostName(to, cluster), generation: id };
   recordRoles(done, records, cluster.catalog, kind === "move" || cause === switchoverCause);
   for (const volume of done) {
-    const twin = from === to ? undefined : records.on(to, volume);
+    const twin = volume.machine === to ? undefined : records.on(to, volume);
     if (twin) throw conflict(`${place.host} has got ${volumeId(twin)} meanwhile; choose another host`);
     const { subvolume } = volume.task!;
     const isSwitchover = kind === "move" && subvolume === id;
@@ -205,7 +204,8 @@ export function commit(
     });
   }
   const event = `${kind} of ${idsOf(done)} finished on ${place.host}`;
-  const users = from === to ? [] : usersOfAll(done, cluster.catalog);
+  const moved = done.filter(({ machine }) => machine !== to);
+  const users = usersOfAll(moved, cluster.catalog);
   for (const { name } of users) write.event(name, event);
   if (users.length === 0) write.event(done[0]!.owner, event);
 }

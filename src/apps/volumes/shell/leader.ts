@@ -80,7 +80,7 @@ export interface TaskRequest {
   readonly record?: TaskRecorder;
   readonly kind: TaskKind;
   readonly dryRun?: boolean | undefined;
-  /** Chooses the volumes, all of one host, and their next host. It runs again if the records change meanwhile. */
+  /** Chooses the volumes, all of one host unless they enter a pool, and their next host. It runs again if the records change meanwhile. */
   choose(change: Change): Choice;
 }
 
@@ -164,9 +164,9 @@ export class VolumeLeader {
     return this.start(request, async (task) => {
       const { volumes, signal } = task;
       const { kind } = request;
-      const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
+      const { to } = volumes[0]!.task!;
       for (const volume of volumes) if (!isHostPath(volume)) await hosts.checkTarget(to, volume, signal);
-      if (to !== from) await this.pullImages(to, volumes, signal);
+      if (volumes.some(({ machine }) => machine !== to)) await this.pullImages(to, volumes, signal);
       const pooled = volumes.find((each) => each.task!.subvolume);
       if (pooled) await this.preparePool(projectOf(pooled.owner), to, signal);
       const staged = await fill(task).catch((error: unknown) => {
@@ -182,7 +182,8 @@ export class VolumeLeader {
           missing.add(volumeId(volume));
       signal.throwIfAborted();
       await this.step((change) => commit(change, volumes, { filled, missing }));
-      for (const machine of new Set([to, from])) await this.settle(machine, volumes);
+      await this.settle(to, volumes);
+      for (const volume of volumes) if (volume.machine !== to) await this.settle(volume.machine, [volume]);
     });
   }
 
@@ -353,7 +354,8 @@ export class VolumeLeader {
     const { volumes, ended } = own;
     const { id, kind, to } = volumes[0]!.task!;
     const signal = AbortSignal.any([this.signal, ended.signal]);
-    const sources = kind === "move" && !volumes.every(isHostPath) ? [volumes[0]!.machine] : [];
+    const sources =
+      kind === "move" && !volumes.every(isHostPath) ? volumes.map(({ machine }) => machine) : [];
     const stopWatching = this.#watchHosts(kind === "remove" ? [] : [to, ...sources], ended);
     let stopped: Promise<void> | undefined;
     try {
@@ -392,7 +394,7 @@ export class VolumeLeader {
 
   async #stopReplicas(volumes: readonly Volume[], signal: AbortSignal): Promise<void> {
     const { clock, hosts } = this.modules;
-    const { machine, host } = volumes[0]!;
+    const { host, task } = volumes[0]!;
     const end = clock.now() + stopMsMax;
     const held = await this.step((change) => advance(change, volumes, "stopping"));
     while (!areStopped(held, this.cluster)) {
@@ -402,12 +404,9 @@ export class VolumeLeader {
       await sleep(clock, pollMs);
     }
     // A failover leaves the old directories alone, and their host may hang.
-    if (
-      volumes[0]!.task!.kind !== "failover" &&
-      isLive(machine, this.cluster) &&
-      followsRecords(machine, this.cluster)
-    )
-      for (const volume of volumes) await hosts.awaitUnused(machine, volume, signal);
+    for (const volume of task!.kind === "failover" ? [] : volumes)
+      if (isLive(volume.machine, this.cluster) && followsRecords(volume.machine, this.cluster))
+        await hosts.awaitUnused(volume.machine, volume, signal);
     await this.step((change) => advance(change, volumes, "finishing"));
   }
 

@@ -245,7 +245,7 @@ export class VolumeOperations {
   async #copy(task: RunningTask): Promise<Volume[]> {
     const { hosts } = this.leader.modules;
     const { signal } = task;
-    await this.leader.settle(task.volumes[0]!.machine, task.volumes, signal);
+    for (const volume of task.volumes) await this.leader.settle(volume.machine, [volume], signal);
     // From one pool to another, a snapshot carries them all.
     const isPooled = (volume: Volume): boolean => volume.task!.subvolume === task.id;
     const handover = task.volumes.filter(isPooled).map((volume) => this.standbys.of(volume).handover)[0];

@@ -15,7 +15,7 @@ import { isCrashing } from "../../../services/core/moves.ts";
 import { type Cluster, hostName, isHealthy, replicasOf } from "../../../services/core/observe.ts";
 import { isInProgress } from "../../../services/core/records.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
-import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
+import { belongsInPool, latestSpecsOf, misplacedVolumes, settingOf } from "../../../services/core/standby.ts";
 import { serviceOfName } from "../../../spec/replica-unit.ts";
 import {
   type Failover,
@@ -29,7 +29,7 @@ import { copyLike } from "../../core/commands.ts";
 import { isLive, obstacleOn, usersOfAll } from "../../core/groups.ts";
 import { idsOf } from "../../core/tasks.ts";
 import { newestOf, outdatedIn, type PoolReport } from "./pool.ts";
-import { belongsInPool, isDraining, isLost, pooledVolumes, standbyServices, volumesOf } from "./project.ts";
+import { isDraining, isLost, pooledVolumes, standbyServices, volumesOf } from "./project.ts";
 
 export const standbyTimings = {
   round: 5000,
@@ -128,21 +128,21 @@ export function failoverNow(project: string, { failover }: StandbyRecord, cluste
   };
 }
 
-/** Volumes that belong in the pool and are not, or the reverse. */
+/** One task takes the volumes of all hosts, so that the project stops only once. */
 export function poolMove(project: string, cluster: Cluster): Change | null {
   const { catalog } = cluster;
   const [record, all] = [catalog.standby(project), volumesOf(project, catalog)];
   if (!record || all.some(({ task }) => isRunning(task)) || !isSound(record.primary, project, cluster))
     return null;
-  const misplaced = all.filter((each) => belongsInPool(each, catalog) !== Boolean(each.subvolume));
-  const first = misplaced.find(({ machine }) => isLive(machine, cluster));
+  const volumes = misplacedVolumes(project, cluster);
   // An empty pool on a drained host gets another host first.
   const awaitsPrimary = !all.some(({ subvolume }) => subvolume) && isDraining(record.primary, cluster);
-  if (!first || awaitsPrimary || !isIdle(project, cluster)) return null;
-  const volumes = misplaced.filter(
-    (each) => each.machine === first.machine && each.subvolume === first.subvolume,
-  );
-  return { type: "pool-move", volumes, to: record.primary };
+  if (volumes.length === 0 || awaitsPrimary || !isIdle(project, cluster)) return null;
+  return {
+    type: "pool-move",
+    volumes: volumes.filter(({ subvolume }) => subvolume === volumes[0]!.subvolume),
+    to: record.primary,
+  };
 }
 
 export function failoverObstacle(

@@ -1,11 +1,12 @@
 /** The changes to a project's standby record that are part of a task's transactions. */
 
 import type { Catalog } from "../../../services/core/catalog.ts";
+import { belongsInPool } from "../../../services/core/standby.ts";
 import type { VolumeRecords } from "../../../services/core/volume-records.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { StandbyRecord, Volume } from "../../../spec/volumes.ts";
-import { belongsInPool, pooledVolumes } from "./project.ts";
+import { pooledVolumes } from "./project.ts";
 
 /** Where the task `id` puts the volume on the machine `to`: the subvolume, or undefined for an ordinary directory. */
 export function subvolumeAfter(

@@ -5,7 +5,7 @@ import { AgentError, unlessAgentError } from "../../../../base/errors.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { goalOf } from "../../../services/core/records.ts";
-import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
+import { belongsInPool, latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { conflict } from "../../../spec/errors.ts";
 import type { FailoverObstacle } from "../../../spec/standby.ts";
 import { standbyOwner } from "../../../spec/standby.ts";
@@ -23,7 +23,7 @@ import {
   urgentStep,
 } from "../core/plan.ts";
 import { isLowOnSpace } from "../core/pool.ts";
-import { belongsInPool, pooledVolumes, standbyServices, volumesOf } from "../core/project.ts";
+import { pooledVolumes, standbyServices, volumesOf } from "../core/project.ts";
 import { withRoles } from "../core/roles.ts";
 import { obstacleToStart } from "./admission.ts";
 import { Changes, type Move } from "./changes.ts";
