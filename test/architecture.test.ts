@@ -25,6 +25,7 @@ const levels = [
   ["apps/certificates"],
   [
     "apps/projects",
+    "apps/reboots",
     "apps/volumes",
     "apps/images",
     "apps/dns",

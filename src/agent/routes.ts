@@ -17,6 +17,7 @@ import { distributionRoutes, imageRoutes } from "../apps/images/api/routes.ts";
 import { ingressRoutes } from "../apps/ingress/api/routes.ts";
 import { logRoutes } from "../apps/logs/routes.ts";
 import { projectRoutes } from "../apps/projects/api/routes.ts";
+import { rebootRoutes } from "../apps/reboots/api/routes.ts";
 import { secretRoutes } from "../apps/secrets/routes.ts";
 import { operationRoutes } from "../apps/services/api/operation-routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
@@ -36,6 +37,7 @@ import { upgradeRoutes, upgradeUploadRoutes } from "../upgrade/api/routes.ts";
 export const routeGroups = [
   serviceRoutes,
   projectRoutes,
+  rebootRoutes,
   operationRoutes,
   volumeRoutes,
   hostVolumeRoutes,

@@ -12,6 +12,7 @@ import { openIngress, openIngressUnit } from "../apps/ingress/open.ts";
 import { openIsolation } from "../apps/isolation/open.ts";
 import { openLogs } from "../apps/logs/open.ts";
 import { openProjects } from "../apps/projects/open.ts";
+import { openReboots } from "../apps/reboots/open.ts";
 import { openRuntime } from "../apps/runtime/open.ts";
 import { openSecrets, serveSecrets } from "../apps/secrets/open.ts";
 import { openServices } from "../apps/services/open.ts";
@@ -51,6 +52,7 @@ export function openSubsystems(context: AgentContext) {
     .add(openRuntime)
     .add(openServices)
     .add(openProjects)
+    .add(openReboots)
     .add(serveSecrets)
     .add(openStoreAccess)
     .add(openIsolation)

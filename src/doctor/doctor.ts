@@ -5,7 +5,7 @@ import { certificateFiles, readValidity } from "../config/certificate-files.ts";
 import { clusterFacts } from "./cluster-facts.ts";
 import { type CheckResult, diagnose, withoutConfiguration } from "./core/checks.ts";
 import { diskFacts, writeFacts } from "./disk-facts.ts";
-import { firewallFacts, kernelFacts, memoryFacts, portFacts } from "./host-facts.ts";
+import { firewallFacts, kernelFacts, memoryFacts, portFacts, rebootsItself } from "./host-facts.ts";
 import { findAgent, type LocalAgent } from "./local-agent.ts";
 import type { DoctorOptions, DoctorPorts } from "./ports.ts";
 import { replicaFacts } from "./replica-facts.ts";
@@ -56,6 +56,7 @@ export async function runChecks(
   return diagnose({
     ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
     diskFault,
+    rebootsItself: await rebootsItself(),
     ...{ ...cluster, fsync, disks, ports, certificates, kernel, firewall, programs, replica },
   });
 }

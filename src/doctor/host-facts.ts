@@ -41,6 +41,12 @@ export function memoryFacts({ config, pid }: LocalAgent, status: MemoryStatus | 
   };
 }
 
+export async function rebootsItself(): Promise<boolean> {
+  const words = ["shell", "REBOOT", "Unattended-Upgrade::Automatic-Reboot/b"];
+  const result = await new Commands().run("apt-config", words).catch(() => null);
+  return result?.output.includes("'true'") ?? false;
+}
+
 export async function portFacts({ config, pid }: LocalAgent): Promise<PortFacts[]> {
   const peer = config.store.type === "member" ? config.store.server.listenPeer : [];
   const facts: PortFacts[] = [];

@@ -199,7 +199,10 @@ export async function servicesWorld(
     };
   }
 
-  async function addHost(id, { metadata = {}, offer = {}, isProbed = false, name = id } = {}) {
+  async function addHost(
+    id,
+    { metadata = {}, offer = {}, isProbed = false, name = id, incarnation = id } = {},
+  ) {
     const machine = {
       id,
       name,
@@ -211,7 +214,7 @@ export async function servicesWorld(
     if (offer)
       machine.offer = { cpuMillis: 2000, memoryBytes: 2 ** 30, features: ["overlay", "systemd"], ...offer };
     const loop = new MachineLoop(
-      { machine, ttlMs, incarnation: id },
+      { machine, ttlMs, incarnation, formerly: id },
       { ...modules, view, driver: driverOf(id), send, lost: () => {} },
     );
     off.delete(id);

@@ -138,3 +138,6 @@ function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSettings 
 
 /** As the leader, the host finishes stored operations. */
 export const operationsFeature = "operations";
+/** Offered by hosts that follow an order to reboot, and by those whose packages ask for one. */
+export const rebootFeature = "reboot";
+export const rebootRequiredFeature = "reboot-required";

@@ -123,6 +123,31 @@ export const machine: Group = {
       },
     ),
     {
+      ...forMachines(
+        "reboot",
+        "Drain and reboot machines, one at a time",
+        async () => (await import("./reboot.ts")).handleReboot,
+      ),
+      positionals: "[machine..]",
+      options: {
+        all: explicitSwitch("Reboot every machine"),
+        "dry-run": { type: "boolean", describe: "Only say which projects would be down" },
+        ...connectionOptions,
+        ...outputOption,
+      },
+    },
+    {
+      name: "reboot-window",
+      positionals: "[schedule]",
+      summary: "Show or set the time at which hosts with /var/run/reboot-required are rebooted",
+      options: { ...connectionOptions, ...outputOption },
+      examples: [
+        ["machine reboot-window 'Sun 03:00 Europe/Berlin'", "Reboot them on Sunday nights"],
+        ["machine reboot-window off", "Remove the window"],
+      ],
+      load: async () => (await import("./reboot.ts")).handleRebootWindow,
+    },
+    {
       name: "eviction",
       positionals: "[state]",
       summary: "Show or set whether work moves away from hosts with a faulty disk or network",

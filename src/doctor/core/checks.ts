@@ -326,7 +326,12 @@ const authentication: Check = ({ open, isSecured, publicAddress }, report) => {
 };
 
 /** A missing program is not a failure, because a cluster may have no use for it. */
-const programs: Check = ({ programs }, report) => {
+const programs: Check = ({ programs, rebootsItself }, report) => {
+  if (rebootsItself)
+    report.warnings.push({
+      problem: "unattended-upgrades reboots this host without regard to the others",
+      fix: 'set Unattended-Upgrade::Automatic-Reboot to "false", and use agent machine reboot-window',
+    });
   const summaries = programs.map((program) => {
     const problem = programProblem(program);
     if (problem && program.state !== "missing") report.findings.push(networkFinding(problem));

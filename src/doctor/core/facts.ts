@@ -28,6 +28,8 @@ export interface Facts {
   readonly agent: AgentFacts;
   readonly kernel: KernelFacts;
   readonly programs: readonly HostProgram[];
+  /** unattended-upgrades is set to reboot this host. */
+  readonly rebootsItself?: boolean;
   /** Null if no replica on this host has an overlay address. */
   readonly replica: Maybe<ReplicaFacts | null>;
   readonly disks: readonly DiskFacts[];

@@ -24,6 +24,7 @@ export const operationKinds = [
   "pool-move",
   "remount",
   "drill",
+  "reboot",
 ] as const;
 export type OperationKind = (typeof operationKinds)[number];
 

@@ -1,6 +1,6 @@
 /** What this host offers to replicas. */
 
-import { readFileSync, readlinkSync } from "node:fs";
+import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
@@ -11,7 +11,12 @@ import { checksFeature } from "../../../units/core/host-checks.ts";
 import { type HostOffer, type MissingFeature, settingFeature } from "../../../units/core/replica.ts";
 import { architectureFeature, imagesFeature } from "../../spec/image.ts";
 import { addressFormat } from "../../spec/ingress.ts";
-import { oneOffFeature, operationsFeature } from "../../spec/replica-unit.ts";
+import {
+  oneOffFeature,
+  operationsFeature,
+  rebootFeature,
+  rebootRequiredFeature,
+} from "../../spec/replica-unit.ts";
 import { proxyCheckFeature, routeCheckFeature } from "../../spec/route-check.ts";
 import { settingFeatures } from "../../spec/settings.ts";
 import { poolFeature } from "../../spec/standby.ts";
@@ -87,6 +92,8 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
     podman: canPrepare && has("podman"),
     overlay: canPrepare && attacher?.hasSubnet() === true && has("unshare"),
     systemd: canPrepare && driver === "systemd",
+    [rebootFeature]: canPrepare && driver === "systemd",
+    [rebootRequiredFeature]: existsSync("/var/run/reboot-required"),
     [poolFeature]: canPrepare && has("btrfs") && has("mkfs.btrfs") && formatGate(dataDir)(standbyFeature),
   };
   return {

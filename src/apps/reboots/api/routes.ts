@@ -1,0 +1,50 @@
+/** The routes that reboot hosts. */
+import { connectionUser } from "../../../api/connection-user.ts";
+import { operators } from "../../../api/core/access.ts";
+import { flag, list, nullable, object, optional, text, time } from "../../../api/openapi/schema.ts";
+import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { operationId } from "../../operations/api/schemas.ts";
+import { serviceErrors } from "../../services/api/errors.ts";
+import { forwardingRoute } from "../../services/api/forwarding.ts";
+import { closed } from "../../services/api/schemas.ts";
+import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
+import type { Reboots } from "../shell/reboots.ts";
+
+interface Modules {
+  readonly leader: LeaderCommands<Reboots>;
+}
+
+const route = routesWith<Modules>();
+
+export const rebootRoutes = {
+  tag: "Services",
+  ...serviceErrors,
+  routes: [
+    route("POST /argosy/v1/reboots", {
+      summary: "Start draining and rebooting machines, one at a time",
+      roles: operators,
+      bodyLimit: 65_536,
+      body: closed(
+        { machines: list(text("3f2a9c1e5b7d4a60b8c2d4e6f8091a2b")), dryRun: optional(flag(false)) },
+        { machines: [] },
+      ),
+      response: object({
+        operation: nullable(operationId),
+        outages: list(text("wiki will be down while h3 reboots")),
+      }),
+      event: ({ body }) => (body.dryRun ? [] : "reboot started"),
+      handle: ({ body, raw }, { leader }) =>
+        leader.call("reboot", [...new Set(body.machines)], body.dryRun === true, connectionUser(raw.socket)),
+    }),
+    route("POST /argosy/v1/reboot-window", {
+      summary: "Read or set the time at which hosts that need a reboot get one",
+      roles: operators,
+      bodyLimit: 1024,
+      body: closed({ schedule: optional(text("Sun 03:00", "An empty text removes the window")) }, {}),
+      response: object({ schedule: nullable(text("Sun 03:00")), next: nullable(time) }),
+      event: ({ body }) => (body.schedule === undefined ? [] : "reboot window changed"),
+      handle: ({ body }, { leader }) => leader.call("window", body.schedule ?? null),
+    }),
+    forwardingRoute("reboots", { bodyLimit: 131_072, commands: ({ leader }: Modules) => leader }),
+  ],
+} satisfies RouteGroup<Modules>;

@@ -1,0 +1,97 @@
+/** Rebooting hosts one at a time: the records, and what each step waits for. See docs/reference/reboots.md. */
+import type { RecordKey } from "../../../records/core/record.ts";
+import { isReporting } from "../../../units/core/host-state.ts";
+import { replicasOn, summaryOf } from "../../services/core/describe.ts";
+import { type Cluster, hostName, replicasOf } from "../../services/core/observe.ts";
+import { projectOf } from "../../spec/names.ts";
+import { rebootFeature } from "../../spec/replica-unit.ts";
+import { isRunning } from "../../spec/volumes.ts";
+
+export const windowKey: RecordKey<{ readonly schedule: string }> = "reboot-window";
+
+export interface RebootRequest {
+  readonly machines: readonly string[];
+  /** No further host is drained after this time. */
+  readonly until?: number;
+}
+
+export interface RebootResult {
+  readonly done: readonly string[];
+  /** The host whose turn it is, and the services that lacked replicas before. */
+  readonly current: {
+    readonly machine: string;
+    readonly wasDrained: boolean;
+    readonly unhealthy: readonly string[];
+  } | null;
+  /** The order to that host: it reboots if this is its incarnation, and so only once. */
+  readonly ends: string | null;
+}
+
+export function offers(machine: string, feature: string, { table }: Cluster): boolean {
+  return table.machines.get(machine)?.report.machine.offer?.features.includes(feature) === true;
+}
+
+/** Why the cluster cannot do without the host now. */
+export function hostObstacle(
+  machine: string,
+  servers: readonly string[],
+  cluster: Cluster,
+): string | undefined {
+  const name = hostName(machine, cluster);
+  if (!isReporting(machine, cluster)) return `${name} is down`;
+  const live = [...cluster.table.machines.keys()].filter((id) => isReporting(id, cluster));
+  const liveServers = live.filter((id) => servers.includes(hostName(id, cluster)));
+  // Any server may become the leader, and has to continue.
+  const unable = [machine, ...liveServers].find((id) => !offers(id, rebootFeature, cluster));
+  if (unable)
+    return `${hostName(unable, cluster)} runs an earlier release, or its agent does not run under systemd`;
+  return servers.includes(name) && liveServers.length - 1 <= servers.length / 2
+    ? `${liveServers.length} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`
+    : undefined;
+}
+
+export function standbyObstacle(machine: string, { catalog }: Cluster): string | undefined {
+  const pooled = catalog.allVolumes().filter(({ subvolume }) => subvolume);
+  const project = pooled
+    .map(({ owner }) => projectOf(owner))
+    .find((name) => {
+      const { primary, standby, state, obstacle } = catalog.standby(name) ?? {};
+      return (machine === primary || machine === standby) && (state !== "current" || obstacle);
+    });
+  return project && `the standby of ${project} is not ready`;
+}
+
+/** What has yet to leave the drained host, or to serve on its next one. */
+export function drainObstacle(machine: string, cluster: Cluster): string | undefined {
+  const { catalog } = cluster;
+  const replica = replicasOn(machine, cluster).find(({ tiedBy }) => tiedBy === null);
+  if (replica) return `${replica.unit} has not moved`;
+  const volume = catalog
+    .allVolumes()
+    .find((each) => each.machine === machine && (each.subvolume || isRunning(each.task)));
+  if (volume) return `${projectOf(volume.owner)} has not moved its data`;
+  const held = [...catalog.names].find((name) => catalog.endpoints(name)?.hold);
+  return held && `${held} is starting`;
+}
+
+export function unhealthyServices(cluster: Cluster): string[] {
+  return cluster.catalog
+    .states()
+    .map((state) => summaryOf(state, cluster))
+    .flatMap(({ name, mode, healthy, wanted }) => (mode === "service" && healthy < wanted ? name : []));
+}
+
+/** A line for each project with a service that cannot leave the host. */
+export function outagesOf(machine: string, cluster: Cluster): string[] {
+  const tied = replicasOn(machine, cluster).filter(
+    ({ service, tiedBy }) =>
+      tiedBy !== null &&
+      summaryOf(cluster.catalog.state(service)!, cluster).status === "healthy" &&
+      replicasOf(service, cluster).every((each) => each.machine === machine),
+  );
+  return Array.from(
+    Map.groupBy(tied, ({ service }) => projectOf(service)),
+    ([project, [first]]) =>
+      `${project} will be down while ${hostName(machine, cluster)} reboots; ${first!.service} cannot move, because ${first!.tiedBy}`,
+  );
+}

@@ -1,0 +1,181 @@
+/** The leader's side of reboots: the commands, the window, and the operation. */
+import { TaskLoop } from "../../../base/task-loop.ts";
+import { recordIn } from "../../../records/core/record.ts";
+import { isReporting } from "../../../units/core/host-state.ts";
+import { registryKeys } from "../../../units/core/registry.ts";
+import { put } from "../../../units/core/registry-writes.ts";
+import { drainingKey } from "../../../units/core/report.ts";
+import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { nextTick } from "../../services/core/job.ts";
+import { isDrainedHost } from "../../services/core/member-stops.ts";
+import { hostName } from "../../services/core/observe.ts";
+import type { Write } from "../../services/core/writes.ts";
+import type { Controller } from "../../services/shell/controller.ts";
+import type { LeaderAccessModules } from "../../services/shell/leader-access.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
+import { rebootRequiredFeature } from "../../spec/replica-unit.ts";
+import {
+  drainObstacle,
+  hostObstacle,
+  offers,
+  outagesOf,
+  type RebootRequest,
+  type RebootResult,
+  standbyObstacle,
+  unhealthyServices,
+  windowKey,
+} from "../core/reboot.ts";
+
+type Reboot = RunningOperation<RebootRequest, RebootResult>;
+type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames">;
+
+const stepMinutes = 15;
+const windowMs = 2 * 3_600_000;
+const windowCheckMs = 30_000;
+
+export class Reboots {
+  readonly #controller: Controller;
+  readonly #modules: Modules;
+
+  constructor(controller: Controller, modules: Modules) {
+    this.#controller = controller;
+    this.#modules = modules;
+    controller.operations.handle("reboot", (operation: Reboot) => this.#run(operation));
+    const step = (): Promise<number> => this.#useWindow().then(() => windowCheckMs);
+    new TaskLoop({ action: "start scheduled reboots", step }, { ...modules, signal: controller.signal });
+  }
+
+  async reboot(
+    machines: readonly string[],
+    dryRun: boolean,
+    user?: string,
+  ): Promise<{ operation: number | null; outages: string[] }> {
+    await this.#controller.ready;
+    return this.#controller.change((cluster, write) => {
+      const problem = machines
+        .map((id) => hostObstacle(id, this.#modules.serverNames(), cluster))
+        .find(Boolean);
+      if (problem) throw conflict(`cannot reboot: ${problem}; see agent status`);
+      const outages = machines.flatMap((id) => outagesOf(id, cluster));
+      return { operation: dryRun ? null : this.#begin(write, { machines }, user), outages };
+    });
+  }
+
+  /** An empty schedule removes the window, and null only reads it. */
+  window(change: string | null): Promise<{ schedule: string | null; next: number | null }> {
+    return this.#controller.change(({ catalog, wallMs }, write) => {
+      const stored = recordIn(catalog.registry.records, windowKey);
+      const schedule = (change ?? stored.value?.schedule) || null;
+      const next = schedule === null ? null : nextTick(schedule, wallMs);
+      if (change && next === null)
+        throw new ServiceError(
+          "services.invalid",
+          'the window must be a future calendar expression such as "Sun 03:00", or a cron schedule',
+        );
+      if (change !== null) write.set(stored, change ? { schedule: change } : null);
+      return { schedule, next };
+    });
+  }
+
+  #begin(write: Write, request: RebootRequest, user?: string): number {
+    const { operations, cluster } = this.#controller;
+    const [running] = operations.active("reboot");
+    if (running) throw conflict(`a reboot is running; see agent operation follow ${running.id}`);
+    const subject = request.machines.map((id) => hostName(id, cluster)).join(", ");
+    const result: RebootResult = { done: [], current: null, ends: null };
+    return operations.begin(write, { kind: "reboot", subject, project: null, user, request, result });
+  }
+
+  /** Once per window, and not while a host is down, because the same update may have broken it. */
+  async #useWindow(): Promise<void> {
+    await this.#controller.ready;
+    await this.#controller.change((cluster, write) => {
+      const { catalog, table, now, wallMs } = cluster;
+      const { schedule } = recordIn(catalog.registry.records, windowKey).value ?? {};
+      const opened = typeof schedule === "string" ? nextTick(schedule, wallMs - windowMs) : null;
+      if (opened === null || opened > wallMs || table.lost(now).length > 0) return;
+      const last = this.#controller.operations.all().findLast(({ kind }) => kind === "reboot");
+      const machines = [...table.machines.keys()].filter((id) => offers(id, rebootRequiredFeature, cluster));
+      if (machines.length > 0 && (!last || (last.finishedAt ?? wallMs) < opened))
+        this.#begin(write, { machines, until: opened + windowMs });
+    });
+  }
+
+  async #run(operation: Reboot): Promise<void> {
+    const { machines, until = Number.POSITIVE_INFINITY } = operation.record.request;
+    for (const machine of machines.filter((id) => !operation.record.result.done.includes(id))) {
+      if (!operation.record.result.current && this.#controller.cluster.wallMs > until) return;
+      if (!operation.record.result.ends) await this.#order(machine, operation);
+      await this.#awaitReturn(machine, operation);
+    }
+  }
+
+  async #order(machine: string, operation: Reboot): Promise<void> {
+    const controller = this.#controller;
+    const name = hostName(machine, controller.cluster);
+    const obstacle = (): string | undefined =>
+      hostObstacle(machine, this.#modules.serverNames(), controller.cluster);
+    try {
+      if (!operation.record.result.current) {
+        await this.#await(operation, () => obstacle() ?? standbyObstacle(machine, controller.cluster));
+        await controller.change((cluster, write) => {
+          const current = {
+            machine,
+            wasDrained: isDrainedHost(machine, cluster.catalog),
+            unhealthy: unhealthyServices(cluster),
+          };
+          write.add([put(registryKeys.metadata(machine, drainingKey), "true")]);
+          operation.save(write, { current }, `${name}: draining`);
+        });
+      }
+      await this.#await(operation, () => obstacle() ?? drainObstacle(machine, controller.cluster));
+      const ends = controller.cluster.table.machines.get(machine)!.report.incarnation;
+      await operation.update({ ends }, `${name}: rebooting`);
+    } catch (error) {
+      if (error instanceof ServiceError && !controller.isClosed) await this.#undrain(operation);
+      throw error;
+    }
+  }
+
+  /** A host that does not come back stays drained. */
+  async #awaitReturn(machine: string, operation: Reboot): Promise<void> {
+    const controller = this.#controller;
+    const { done, current, ends } = operation.record.result;
+    const name = hostName(machine, controller.cluster);
+    await this.#await(operation, () => {
+      const { incarnation = ends } = controller.cluster.table.machines.get(machine)?.report ?? {};
+      return incarnation !== ends && isReporting(machine, controller.cluster)
+        ? undefined
+        : `${name} has not come back from its reboot`;
+    });
+    await this.#undrain(operation);
+    await this.#await(operation, () => {
+      const service = unhealthyServices(controller.cluster).find(
+        (each) => !current!.unhealthy.includes(each),
+      );
+      return service && `${service} is not healthy`;
+    });
+    await operation.update({ done: [...done, machine], current: null, ends: null }, `${name}: rebooted`);
+  }
+
+  #undrain(operation: Reboot): Promise<void> {
+    return this.#controller.change((_cluster, write) => {
+      const { current } = operation.record.result;
+      if (current && !current.wasDrained)
+        write.add([put(registryKeys.metadata(current.machine, drainingKey), "")]);
+    });
+  }
+
+  /** Resolves when there is no obstacle. Rejects with ServiceError if one lasts. */
+  async #await(operation: Reboot, obstacleNow: () => string | undefined): Promise<void> {
+    const { clock } = this.#modules;
+    const end = clock.now() + stepMinutes * 60_000;
+    await operation.until(() => {
+      const obstacle = obstacleNow();
+      if (obstacle && clock.now() > end)
+        throw conflict(`after ${stepMinutes} minutes, ${obstacle}; see agent status`);
+      if (obstacle) operation.show(`waiting: ${obstacle}`);
+      return !obstacle;
+    });
+  }
+}

@@ -1,0 +1,128 @@
+/** The leader's part of a reboot. test/lab/planned.test.ts reboots real hosts. */
+import { test } from "tap";
+import { Reboots } from "../../../../src/apps/reboots/shell/reboots.ts";
+import { isDrainedHost } from "../../../../src/apps/services/core/member-stops.ts";
+import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
+import { silent } from "../../../../src/base/ports.ts";
+import { servicesWorld, spec } from "../../../support/services-world.ts";
+
+const offer = { features: ["overlay", "systemd", "volumes", "reboot", ...settingFeatures] };
+const names = ["h1", "h2", "h3"];
+
+async function rebootWorld(t) {
+  const world = await servicesWorld(t, Object.fromEntries(names.map((name) => [name, { offer }])));
+  const open = () =>
+    new Reboots(world.controller(), { clock: world.clock, logger: silent, serverNames: () => names });
+  let reboots = open();
+  const last = () =>
+    world
+      .controller()
+      .operations.all()
+      .findLast(({ kind }) => kind === "reboot");
+  return Object.assign(world, {
+    last,
+    async run(command, ...args) {
+      const result = reboots[command](...args);
+      result.catch(() => {});
+      await world.pass(500);
+      return result;
+    },
+    async newLeader() {
+      await world.replaceLeader();
+      reboots = open();
+    },
+    ordered: () => (last()?.state === "running" && last().result.ends ? last().result.current.machine : null),
+    drained: () => names.filter((name) => isDrainedHost(name, world.cluster().catalog)),
+    async restart(name) {
+      world.powerOff(name);
+      await world.pass(5000);
+      await world.addHost(name, { offer, incarnation: `${name} again` });
+      await world.pass(10_000);
+    },
+  });
+}
+
+test("hosts reboot one at a time, after their replicas have left, also with a new leader", async (t) => {
+  const world = await rebootWorld(t);
+  await world.deploy(
+    spec("web", "good", { replicas: 2 }),
+    spec("db", "good", { volumes: [{ source: "data", target: "/data" }] }),
+  );
+  const outages = [
+    `default will be down while ${world.hostsOf("db")} reboots; db cannot move, because its volume is on this host`,
+  ];
+  t.same(await world.run("reboot", names, true), { operation: null, outages });
+  await world.drain("h3");
+  t.match(await world.run("reboot", names, false), { operation: Number, outages });
+  await t.rejects(world.run("reboot", ["h2"], false), /a reboot is running/);
+  for (const name of names) {
+    await world.pass(10_000);
+    t.same([world.ordered(), world.drained()], [name, [...new Set([name, "h3"])]]);
+    t.notMatch(world.hostsOf("web"), name);
+    if (name === "h2") await world.newLeader();
+    await world.pass(10_000);
+    t.equal(world.ordered(), name, "the same boot does not count");
+    await world.restart(name);
+  }
+  t.match(world.last(), { state: "succeeded", result: { done: names } });
+  t.same(world.drained(), ["h3"], "a host that was drained before stays so");
+});
+
+test("it stops at a host that does not come back", async (t) => {
+  const world = await rebootWorld(t);
+  await world.run("reboot", ["h2", "h3"], false);
+  world.powerOff(world.ordered());
+  await world.pass(16 * 60_000, 1000);
+  t.match(world.last(), { state: "failed", problem: /h2 has not come back/, result: { done: [] } });
+  t.same(world.drained(), ["h2"]);
+  await t.rejects(
+    world.run("reboot", ["h3"], false),
+    /2 of 3 servers are up, so the cluster has no quorum without h3/,
+  );
+});
+
+test("a server that fails during the drain holds back the order, and a cancellation undrains the host", async (t) => {
+  const world = await rebootWorld(t);
+  await world.deploy(spec("web"));
+  const host = world.hostsOf("web");
+  for (const name of names) world.faults.set(name, { health: "starting" });
+  await world.run("reboot", [host], false);
+  await world.pass(1000);
+  const next = world
+    .hostsOf("web")
+    .split(" ")
+    .find((name) => name !== host);
+  world.powerOff(names.find((name) => name !== host && name !== next));
+  await world.pass(5000);
+  for (const { set } of world.running.values()) set({ health: "stable" });
+  await world.pass(20_000);
+  t.same([world.hostsOf("web"), world.ordered(), world.drained()], [next, null, [host]]);
+  void world.controller().operations.cancel(world.last().id);
+  await world.pass(2000);
+  t.same([world.last().state, world.drained()], ["cancelled", []]);
+});
+
+test("a host of an earlier release is refused", async (t) => {
+  const world = await rebootWorld(t);
+  world.offer("h3", { features: ["systemd"] });
+  await world.pass(1000);
+  await t.rejects(world.run("reboot", ["h2"], false), /h3 runs an earlier release/);
+});
+
+test("the window reboots only hosts that ask for it, and only once", async (t) => {
+  const world = await rebootWorld(t);
+  const asking = { features: [...offer.features, "reboot-required"] };
+  await t.rejects(world.run("window", "at night"), /calendar expression/);
+  world.offer("h2", asking);
+  const opens = new Date(world.clock.wallMs() + 180_000).toISOString().slice(11, 16);
+  t.match(await world.run("window", opens), { schedule: opens, next: Number });
+  await world.pass(100_000, 500);
+  t.equal(world.last(), undefined);
+  await world.pass(130_000, 500);
+  t.same([world.last().request.machines, world.ordered()], [["h2"], "h2"]);
+  await world.restart("h2");
+  world.offer("h2", asking);
+  await world.pass(120_000, 500);
+  t.match(world.last(), { id: 1, state: "succeeded" });
+  t.same(await world.run("window", ""), { schedule: null, next: null });
+});
