@@ -45,6 +45,8 @@ npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
 npm run bench -- standby [failover] [rate] [drain] [--runs 20] [--seconds 120] [--scale N]
     Measure PostgreSQL with a standby: power cuts, its write rate against a plain directory, and drains. Requires root, btrfs and pgbench.
+npm run bench -- planned
+    Measure how long requests to examples/wordpress wait during releases, a drain and reboots. Requires root and btrfs.
 npm run bench -- availability [faults] [saturation] [power] [--faults ...] [--roles ...] [--seconds 65] [--minutes 10] [--runs 3]
     Measure examples/postgres-ha under partial failures, saturated CPUs and disks, and power losses with maintenance. Default: all three.
     Requires root, and keepalived for power.
@@ -63,7 +65,7 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec ssh secured hosts balancer projects previews logs ingress volumes standby images availability".split(
+  ..."dashboard exec ssh secured hosts balancer projects previews logs ingress volumes standby planned images availability".split(
     " ",
   ),
 ];
