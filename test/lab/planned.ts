@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { poolSkipReason } from "../support/pools.ts";
-import { skipReason } from "./cluster.ts";
+import { executable, skipReason } from "./cluster.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, type Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
@@ -115,39 +115,25 @@ export class Blog {
     return until("the standby is current", primary, slowly);
   }
 
-  /** Boots each host again when it has shut down. The command ends with its own host, so the operation's record gives the result. */
+  /** Boots each host again when it has shut down. A command that is entered into a host from outside would block its shutdown. */
   async rebootAll() {
-    const output = attempt(this.servers[0], "agent machine reboot --all").then(
-      ({ stdout }) => stdout,
-      String,
-    );
-    let operation: { state: string; problem: string | null } | undefined;
-    const lastSeen = new Map(this.servers.map((host) => [host, Date.now()]));
-    const hasEnded = async () => {
-      for (const host of this.servers) {
-        const askedAt = Date.now();
-        const { stdout = "" } = await host.exec("systemctl is-system-running").catch(() => ({}));
-        if (/running|degraded/.test(stdout)) {
-          lastSeen.set(host, askedAt);
-          continue;
-        }
-        const period = { from: lastSeen.get(host), to: Number.POSITIVE_INFINITY };
-        this.#reboots.set(host.ip, period);
-        await until(`${host.name} has shut down`, () => !existsSync(`${host.root}/etc`), slowly);
-        await host.powerOff();
-        await host.boot();
-        const bootedAt = Date.now();
-        const isServed = ({ host: ip, startedAt, error }) => ip === host.ip && startedAt > bootedAt && !error;
-        period.to = (
-          await until(`${host.name} serves`, () => this.requests().find(isServed), slowly)
-        ).startedAt;
-      }
-      const { operations = [] } = await this.json("operation list").catch(() => ({}));
-      operation = operations.find(({ kind }) => kind === "reboot");
-      return operation && operation.state !== "running";
+    await this.servers[0].must(`systemd-run --unit=reboot-all ${executable} machine reboot --all`);
+    for (const _ of this.servers) {
+      const isOff = ({ root }: Host) => !existsSync(`${root}/etc`);
+      const host = await until("a host has shut down", () => this.servers.find(isOff), slowly);
+      const served = () => this.requests().filter((each) => each.host === host.ip && !each.error);
+      const period = { from: served().at(-1).endedAt, to: Number.POSITIVE_INFINITY };
+      this.#reboots.set(host.ip, period);
+      await host.powerOff();
+      await host.boot();
+      const next = () => served().find(({ startedAt }) => startedAt > period.from);
+      period.to = (await until(`${host.name} serves`, next, slowly)).startedAt;
+    }
+    const ended = async () => {
+      const { operations } = await this.json("operation list");
+      return operations.find(({ kind, state }) => kind === "reboot" && state !== "running");
     };
-    await until("the operation has ended", hasEnded, { withinMs: 1_200_000, everyMs: 1000 });
-    return { ...operation, output: await output, rebooted: this.#reboots.size };
+    return { ...(await until("the operation has ended", ended, slowly)), rebooted: this.#reboots.size };
   }
 
   requests() {

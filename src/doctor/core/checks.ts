@@ -330,7 +330,7 @@ const programs: Check = ({ programs, rebootsItself }, report) => {
   if (rebootsItself)
     report.warnings.push({
       problem: "unattended-upgrades reboots this host without regard to the others",
-      fix: 'set Unattended-Upgrade::Automatic-Reboot to "false", and use agent machine reboot-window',
+      fix: 'set Unattended-Upgrade::Automatic-Reboot to "false", and use agent machine reboot-window instead',
     });
   const summaries = programs.map((program) => {
     const problem = programProblem(program);

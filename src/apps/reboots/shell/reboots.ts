@@ -1,4 +1,5 @@
 /** The leader's side of reboots: the commands, the window, and the operation. */
+import { sleep } from "../../../base/sleep.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { recordIn } from "../../../records/core/record.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
@@ -30,6 +31,8 @@ type Reboot = RunningOperation<RebootRequest, RebootResult>;
 type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames">;
 
 const stepMinutes = 15;
+/** For the requests that the host's proxy has held until the end of the drain. */
+const releasedRequestsMs = 3000;
 const windowMs = 2 * 3_600_000;
 const windowCheckMs = 30_000;
 
@@ -128,7 +131,11 @@ export class Reboots {
           operation.save(write, { current }, `${name}: draining`);
         });
       }
-      await this.#await(operation, () => obstacle() ?? drainObstacle(machine, controller.cluster));
+      const isDrained = (): Promise<void> =>
+        this.#await(operation, () => obstacle() ?? drainObstacle(machine, controller.cluster));
+      await isDrained();
+      await sleep(this.#modules.clock, releasedRequestsMs, operation.signal);
+      await isDrained();
       const ends = controller.cluster.table.machines.get(machine)!.report.incarnation;
       await operation.update({ ends }, `${name}: rebooting`);
     } catch (error) {

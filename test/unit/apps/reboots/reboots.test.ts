@@ -71,6 +71,7 @@ test("hosts reboot one at a time, after their replicas have left, also with a ne
 test("it stops at a host that does not come back", async (t) => {
   const world = await rebootWorld(t);
   await world.run("reboot", ["h2", "h3"], false);
+  await world.pass(5000);
   world.powerOff(world.ordered());
   await world.pass(16 * 60_000, 1000);
   t.match(world.last(), { state: "failed", problem: /h2 has not come back/, result: { done: [] } });
