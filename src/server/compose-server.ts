@@ -3,7 +3,7 @@
  * real parts (server.ts) and simulated ones (test/simulation/cluster).
  */
 import { serverVersion } from "../api/ops/version.ts";
-import { Forward } from "../base/forward.ts";
+import { ExtensionPoint } from "../base/extension-point.ts";
 import type { MemberId } from "../base/ids.ts";
 import { ownTurn } from "../base/turn-budget.ts";
 import { createAccess } from "./compose/access.ts";
@@ -34,13 +34,13 @@ export async function composeServer(
     etcdVersion: options.etcdVersion ?? serverVersion,
     timeoutMs: 5000 + 2 * options.electionMs,
   };
-  const server = new Forward<Components>();
+  const server = new ExtensionPoint<Components>();
   const callbacks = { machine: replicatedMachine(context, server), peers: peerHandlers(context, server) };
 
   const { state, recovery } = await recoverState(context, recovered);
   const replication = createReplication(context, state, recovery, callbacks);
   const services = createServices(context, { ...state, ...replication });
-  const components = server.set({ ...state, ...replication, ...services });
+  const components = server.provide({ ...state, ...replication, ...services });
   await start(context, components);
 
   const { identity, scope, logger } = context;

@@ -4,6 +4,7 @@
  * route, a deleted device and a new peer end the same way, and a thousand peers hold up nobody.
  */
 import { isDeepStrictEqual } from "node:util";
+import { Appointment } from "../../base/appointment.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -28,7 +29,6 @@ import type { SubnetLease } from "../core/lease.ts";
 import { subnetEnvOf } from "../core/this-host.ts";
 import type { SubnetEnvFile } from "../host/subnet-env-file.ts";
 import type { TerritoryFile } from "../host/territory-file.ts";
-import { Appointment } from "./appointment.ts";
 import { ChangeLog } from "./change-log.ts";
 import { Contest } from "./contest.ts";
 import { checkMs, ExternalWatch, othersEveryMs } from "./external-watch.ts";

@@ -3,6 +3,7 @@
  * place, since containers go on without the agent (flannel.md 4.8).
  */
 
+import { Appointment } from "../../base/appointment.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import type { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -10,7 +11,6 @@ import { type Ingress, ingressRules } from "../core/firewall/ingress.ts";
 import { plaintextRules, type Tunnel } from "../core/firewall/plaintext.ts";
 import type { FirewallPort, FirewallVerdict } from "../core/firewall/port.ts";
 import { desiredRules, type FirewallOptions, type OverlayNetwork } from "../core/firewall/rules.ts";
-import { Appointment } from "./appointment.ts";
 
 const firstRetryMs = 1000;
 /** Interval of checks while another firewall may drop overlay traffic. Its tables are not watched. */

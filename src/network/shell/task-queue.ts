@@ -2,11 +2,12 @@
  * Runs tasks one at a time, in time slices. A short task completes within the call that requests it. A task that is requested again while
  * it is queued runs once; one that is requested while it is running runs again afterwards.
  */
+
+import { Appointment } from "../../base/appointment.ts";
 import { AgentError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runSlice } from "../../base/time-slice.ts";
-import { Appointment } from "./appointment.ts";
 
 /** The last step of a slice may add 2 ms. The event loop may be blocked for 10 ms at most. */
 const sliceMs = 2;

@@ -1,4 +1,4 @@
-import type { Forward } from "../../base/forward.ts";
+import type { ExtensionPoint } from "../../base/extension-point.ts";
 import { hex, type MemberId, type Term } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Role } from "../../raft/event.ts";
@@ -14,7 +14,10 @@ import type { State } from "./state.ts";
 
 export type Components = State & Replication & Services;
 
-export function replicatedMachine(context: ServerContext, server: Forward<Components>): ReplicatedMachine {
+export function replicatedMachine(
+  context: ServerContext,
+  server: ExtensionPoint<Components>,
+): ReplicatedMachine {
   return {
     apply(entries, deadline) {
       const components = server.get();
@@ -70,7 +73,7 @@ async function startLeasesOnceConfirmed(
 
 export function peerHandlers(
   { identity, etcdVersion, clock, formatGate }: ServerContext,
-  server: Forward<Components>,
+  server: ExtensionPoint<Components>,
 ): PeerNetworkHandlers {
   return {
     message(message) {

@@ -1,4 +1,4 @@
-import { Forward } from "../../base/forward.ts";
+import { ExtensionPoint } from "../../base/extension-point.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Store } from "../../store/store.ts";
 import { AlarmType } from "../../store/wire/admin-messages.ts";
@@ -32,7 +32,7 @@ export interface Services {
 export function createServices(context: ServerContext, below: State & Replication): Services {
   const { parts, clock, meters } = context;
   const { store, storage, pending } = below;
-  const services = new Forward<Services>();
+  const services = new ExtensionPoint<Services>();
   const keys = createKv(context, below, services);
   const leases = createLeaseTimers(context, store, keys.kv);
   const { maintenance, membership } = createClusterServices(context, below, keys.kv);
@@ -49,7 +49,7 @@ export function createServices(context: ServerContext, below: State & Replicatio
     compacted: (revision, previous) => maintenance.compactionHashes.compacted(revision, previous),
     pauses: parts.steps?.pauses,
   });
-  return services.set({ ...keys, ...leases, maintenance, membership, stateMachine });
+  return services.provide({ ...keys, ...leases, maintenance, membership, stateMachine });
 }
 
 /** Reschedules the leader's lease timers. */
@@ -62,7 +62,7 @@ export function leasesChanged({ expiry, checkpoints }: Services): void {
 function createKv(
   { options, identity, clock, turn, logger, etcdVersion, timeoutMs, memory, formatGate }: ServerContext,
   { store, pump, shell, transport, pending, timeouts, snapshots, diskMonitor }: State & Replication,
-  later: Forward<Services>,
+  later: ExtensionPoint<Services>,
 ): Pick<Services, "features" | "kv" | "v2"> {
   const { requestBytesMax, txnOperationsMax, quotaBytes } = options.limits;
   const slices = new Slices({ now: () => clock.now(), turn });

@@ -1,4 +1,4 @@
-import { Forward } from "../../base/forward.ts";
+import { ExtensionPoint } from "../../base/extension-point.ts";
 import { repeat } from "../../base/repeat.ts";
 import { receiveSlackBytes } from "../../config/limits.ts";
 import type { Configuration } from "../../raft/entry.ts";
@@ -64,7 +64,7 @@ export async function recoverState(
 function createStore(context: ServerContext, storage: StorageSlot): State {
   const { options, parts, authBase, scope, clock, turn, logger, fatal, meters } = context;
   const { requestBytesMax, txnOperationsMax } = options.limits;
-  const watches = new Forward<WatchPump>();
+  const watches = new ExtensionPoint<WatchPump>();
   const leaseMinTtlSeconds = Math.ceil((1.5 * options.electionMs) / 1000);
   const store = new Store(
     {
@@ -87,7 +87,7 @@ function createStore(context: ServerContext, storage: StorageSlot): State {
       logger.info({ revision: store.compactionFinished }, "finished scheduled compaction");
     return more;
   };
-  const pump = watches.set(new WatchPump({ slice, clock, turn, fatal }));
+  const pump = watches.provide(new WatchPump({ slice, clock, turn, fatal }));
   scope.defer(() => {
     pump.close();
     store.treeWatches.end();

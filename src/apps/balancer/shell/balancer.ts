@@ -2,6 +2,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
+import { Appointment } from "../../../base/appointment.ts";
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
@@ -10,7 +11,6 @@ import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
 import { KernelTable } from "../../../network/host/nft/kernel-table.ts";
 import { ensureServiceRoute, removeServiceRoute } from "../../../network/host/service-routing.ts";
-import { Appointment } from "../../../network/shell/appointment.ts";
 import type { OverlayAddresses } from "../../../network/shell/cni/attacher.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
 import type { Directory } from "../../services/shell/directory.ts";

@@ -29,46 +29,38 @@ const list = { operation: "list conntrack entries", type: message.get, flags: 0,
 
 /** The targets of the open TCP connections that `matches` accepts. Throws NetlinkError. */
 export function* connectedTargets(libc: Libc, matches: (flow: Flow) => boolean): Steps<string[]> {
-  const socket = new RequestSocket(libc, NETLINK_NETFILTER);
-  try {
-    return yield* socket.dumpSteps(list, (body) => {
-      const entry = decodeAttributes(body, 4);
-      const flow = flowOf(entry);
-      if (flow?.protocol !== "tcp" || !matches(flow)) return null;
-      const tcp = decodeAttributes(entry.get(CTA.PROTOINFO)!).get(PROTOINFO.TCP)!;
-      const state = decodeAttributes(tcp).get(PROTOINFO.TCP_STATE)![0]!;
-      // An attempt that a replica's isolation has dropped stays in this state for two minutes.
-      const isUnanswered = state === TCP_CONNTRACK_SYN_SENT && flow.plainSource !== undefined;
-      return state < TCP_CONNTRACK_LAST_ACK && !isUnanswered ? flow.targetAddress : null;
-    });
-  } finally {
-    socket.close();
-  }
+  using socket = new RequestSocket(libc, NETLINK_NETFILTER);
+  return yield* socket.dumpSteps(list, (body) => {
+    const entry = decodeAttributes(body, 4);
+    const flow = flowOf(entry);
+    if (flow?.protocol !== "tcp" || !matches(flow)) return null;
+    const tcp = decodeAttributes(entry.get(CTA.PROTOINFO)!).get(PROTOINFO.TCP)!;
+    const state = decodeAttributes(tcp).get(PROTOINFO.TCP_STATE)![0]!;
+    // An attempt that a replica's isolation has dropped stays in this state for two minutes.
+    const isUnanswered = state === TCP_CONNTRACK_SYN_SENT && flow.plainSource !== undefined;
+    return state < TCP_CONNTRACK_LAST_ACK && !isUnanswered ? flow.targetAddress : null;
+  });
 }
 
 /** Also resets the clients of established connections. Returns the number of deleted entries. Throws NetlinkError. */
 export function* deleteFlows(libc: Libc, isStale: (flow: Flow) => boolean): Steps<number> {
-  const socket = new RequestSocket(libc, NETLINK_NETFILTER);
-  try {
-    const stale = yield* socket.dumpSteps(list, (body) => {
-      const entry = decodeAttributes(body, 4);
-      const flow = flowOf(entry);
-      return flow && isStale(flow) ? { flow, identity: identityOf(entry) } : null;
-    });
-    for (const { flow, identity } of stale) {
-      const parts = [header, ...identity];
-      try {
-        socket.change({ operation: "delete conntrack entry", type: message.delete, flags: 0, parts });
-      } catch (error) {
-        if (!isRefusal(error, errno.ENOENT)) throw error;
-      }
-      if (flow.protocol === "tcp" && flow.isReplied) challenge(libc, flow);
-      yield;
+  using socket = new RequestSocket(libc, NETLINK_NETFILTER);
+  const stale = yield* socket.dumpSteps(list, (body) => {
+    const entry = decodeAttributes(body, 4);
+    const flow = flowOf(entry);
+    return flow && isStale(flow) ? { flow, identity: identityOf(entry) } : null;
+  });
+  for (const { flow, identity } of stale) {
+    const parts = [header, ...identity];
+    try {
+      socket.change({ operation: "delete conntrack entry", type: message.delete, flags: 0, parts });
+    } catch (error) {
+      if (!isRefusal(error, errno.ENOENT)) throw error;
     }
-    return stale.length;
-  } finally {
-    socket.close();
+    if (flow.protocol === "tcp" && flow.isReplied) challenge(libc, flow);
+    yield;
   }
+  return stale.length;
 }
 
 /** Errors are ignored: the client then gets its reset when it next sends something. */

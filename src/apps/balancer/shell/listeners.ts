@@ -48,15 +48,14 @@ function isSystemUser(uid: number): boolean {
 
 /** sock_diag(7), with `inet_diag_req_v2` and `inet_diag_msg`. Null if the kernel lacks it for this protocol. */
 export function fromNetlink(libc: Libc, protocol: Protocol): Listener[] | null {
-  let socket: RequestSocket | undefined;
   try {
-    socket = new RequestSocket(libc, NETLINK_SOCK_DIAG);
+    using socket = new RequestSocket(libc, NETLINK_SOCK_DIAG);
     return [AF_INET, AF_INET6].flatMap((family) => {
       const filter = Buffer.alloc(56);
       filter.set([family, protocolNumbers[protocol]]);
       filter.writeUInt32LE(1 << listeningState[protocol], 4);
       const request = { operation: "list sockets", type: SOCK_DIAG_BY_FAMILY, flags: 0, parts: [filter] };
-      return socket!.dump(request, (body) => ({
+      return socket.dump(request, (body) => ({
         address: Buffer.from(body.subarray(8, family === AF_INET ? 12 : 24)),
         port: body.readUInt16BE(4),
         uid: body.readUInt32LE(64),
@@ -65,8 +64,6 @@ export function fromNetlink(libc: Libc, protocol: Protocol): Listener[] | null {
   } catch (error) {
     if (!(error instanceof NetlinkError)) throw error;
     return null;
-  } finally {
-    socket?.close();
   }
 }
 

@@ -1,5 +1,6 @@
 /** Keeps this host's packet filter in step with the members. One update runs at a time, and includes all changes so far. */
 import { setImmediate } from "node:timers/promises";
+import { Appointment } from "../../../base/appointment.ts";
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
@@ -7,7 +8,6 @@ import { isolationTable } from "../../../network/core/firewall/service-table.ts"
 import { ensureIsolationRules } from "../../../network/host/isolation-routing.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
 import { KernelTable } from "../../../network/host/nft/kernel-table.ts";
-import { Appointment } from "../../../network/shell/appointment.ts";
 import type { MemberIndex } from "../../spec/membership.ts";
 import { emptyTable, type FilterHost, FilterUpdates } from "../core/table.ts";
 

@@ -1,7 +1,7 @@
 /** The endpoints and members of all services as this host last saw them. It does not change while the store is unreachable. */
 
+import { Appointment } from "../../../base/appointment.ts";
 import type { Clock } from "../../../base/ports.ts";
-import { Appointment } from "../../../network/shell/appointment.ts";
 import { parseRecord } from "../../../records/core/record.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { type Endpoints, isEndpoints } from "../../spec/endpoints.ts";

@@ -1,6 +1,6 @@
 /** Listens to the kernel for changes that concern the overlay's rules. */
-import { Instant } from "../../../base/ids.ts";
-import type { Clock, Timer } from "../../../base/ports.ts";
+import { Appointment } from "../../../base/appointment.ts";
+import type { Clock } from "../../../base/ports.ts";
 import { NetlinkError } from "../netlink/errors.ts";
 import type { Libc } from "../netlink/libc.ts";
 import {
@@ -24,18 +24,8 @@ export function watchFirewall(
   { libc, clock }: { libc: Libc; clock: Clock },
   changed: () => void,
 ): { close(): void } {
-  let timer: Timer | null = null;
-  let due = Instant(0);
-  const wake = (news: Exclude<News, null>): void => {
-    const at = Instant(clock.now() + settleMs[news]);
-    if (timer && due <= at) return;
-    timer?.cancel();
-    due = at;
-    timer = clock.at(at, () => {
-      timer = null;
-      changed();
-    });
-  };
+  const timer = new Appointment({ act: changed }, { clock });
+  const wake = (news: Exclude<News, null>): void => timer.within(settleMs[news]);
   const sink = {
     notified: (message: Parameters<typeof newsOf>[0]) => {
       const news = newsOf(message);
@@ -48,7 +38,7 @@ export function watchFirewall(
   );
   return {
     close() {
-      timer?.cancel();
+      timer.cancel();
       for (const socket of sockets) socket?.close();
     },
   };

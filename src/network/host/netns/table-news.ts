@@ -1,6 +1,6 @@
 /** Reports changes to the given nftables tables, by the agent or by another program. */
-import { Instant } from "../../../base/ids.ts";
-import type { Clock, Timer } from "../../../base/ports.ts";
+import { Appointment } from "../../../base/appointment.ts";
+import type { Clock } from "../../../base/ports.ts";
 import { NetlinkError } from "../netlink/errors.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { decodeAttributes, type Message, readString } from "../netlink/message.ts";
@@ -19,13 +19,8 @@ export function onTableChange(
   changed: () => void,
   { libc, clock }: { libc: Libc; clock: Clock },
 ): { close(): void } {
-  let timer: Timer | null = null;
-  const wake = (): void => {
-    timer ??= clock.at(Instant(clock.now() + settleMs), () => {
-      timer = null;
-      changed();
-    });
-  };
+  const timer = new Appointment({ act: changed }, { clock });
+  const wake = (): void => timer.within(settleMs);
   const notified = (message: Message): void => {
     if (isAbout(message, tables)) wake();
   };
@@ -33,7 +28,7 @@ export function onTableChange(
     const socket = new NotificationSocket(libc, { notified, overrun: wake }, nftablesNews);
     return {
       close() {
-        timer?.cancel();
+        timer.cancel();
         socket.close();
       },
     };

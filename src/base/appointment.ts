@@ -1,6 +1,6 @@
 /** One thing to do at a time that may be brought forward, never put off. */
-import { Instant } from "../../base/ids.ts";
-import type { Clock, Timer } from "../../base/ports.ts";
+import { Instant } from "./ids.ts";
+import type { Clock, Timer } from "./ports.ts";
 
 export class Appointment {
   readonly #clock: Clock;
