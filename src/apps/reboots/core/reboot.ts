@@ -1,13 +1,16 @@
 /** Rebooting hosts one at a time: the records, and what each step waits for. See docs/reference/reboots.md. */
 import type { RecordKey } from "../../../records/core/record.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
+import { operationsIn } from "../../operations/core/records.ts";
 import { replicasOn, summaryOf } from "../../services/core/describe.ts";
 import { type Cluster, hostName, replicasOf } from "../../services/core/observe.ts";
+import { awaitedMember } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
 import { rebootFeature } from "../../spec/replica-unit.ts";
 import { isRunning } from "../../spec/volumes.ts";
 
-export const windowKey: RecordKey<{ readonly schedule: string }> = "reboot-window";
+export const stepMs: number = 15 * 60_000;
+export const windowKey: RecordKey<{ readonly schedule: string; readonly setAt: number }> = "reboot-window";
 
 export interface RebootRequest {
   readonly machines: readonly string[];
@@ -37,15 +40,22 @@ export function hostObstacle(
   servers: readonly string[],
   cluster: Cluster,
 ): string | undefined {
-  const name = hostName(machine, cluster);
+  const nameOf = (id: string): string => cluster.table.joined?.nameOf(id) ?? hostName(id, cluster);
+  const name = nameOf(machine);
   if (!isReporting(machine, cluster)) return `${name} is down`;
-  const live = [...cluster.table.machines.keys()].filter((id) => isReporting(id, cluster));
-  const liveServers = live.filter((id) => servers.includes(hostName(id, cluster)));
+  const { table, catalog, wallMs } = cluster;
+  // A host goes on reporting while it shuts down, even if its operation has been cancelled.
+  const ending = operationsIn(catalog.registry.records)
+    .filter(({ kind, finishedAt }) => kind === "reboot" && wallMs - (finishedAt ?? wallMs) < stepMs)
+    .map(({ result }) => (result as RebootResult).ends);
+  const liveServers = [...table.machines]
+    .filter(([id, { report }]) => isReporting(id, cluster) && !ending.includes(report.incarnation))
+    .flatMap(([id]) => (servers.includes(nameOf(id)) ? id : []));
   // Any server may become the leader, and has to continue.
   const unable = [machine, ...liveServers].find((id) => !offers(id, rebootFeature, cluster));
   if (unable)
     return `${hostName(unable, cluster)} runs an earlier release, or its agent does not run under systemd`;
-  return servers.includes(name) && liveServers.length - 1 <= servers.length / 2
+  return servers.includes(name) && liveServers.filter((id) => id !== machine).length <= servers.length / 2
     ? `${liveServers.length} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`
     : undefined;
 }
@@ -61,11 +71,14 @@ export function standbyObstacle(machine: string, { catalog }: Cluster): string |
   return project && `the standby of ${project} is not ready`;
 }
 
-/** What has yet to leave the drained host, or to serve on its next one. */
+/** What has yet to leave the drained host or to serve on its next one, or a member that must be up before one on this host stops. */
 export function drainObstacle(machine: string, cluster: Cluster): string | undefined {
   const { catalog } = cluster;
-  const replica = replicasOn(machine, cluster).find(({ tiedBy }) => tiedBy === null);
-  if (replica) return `${replica.unit} has not moved`;
+  for (const { service, slot, unit, tiedBy } of replicasOn(machine, cluster)) {
+    if (tiedBy === null) return `${unit} has not moved`;
+    const member = slot && awaitedMember(catalog.state(service)!, slot, cluster);
+    if (member && member.replica?.machine !== machine) return member.text;
+  }
   const volume = catalog
     .allVolumes()
     .find((each) => each.machine === machine && (each.subvolume || isRunning(each.task)));

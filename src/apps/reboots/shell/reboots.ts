@@ -23,6 +23,7 @@ import {
   type RebootRequest,
   type RebootResult,
   standbyObstacle,
+  stepMs,
   unhealthyServices,
   windowKey,
 } from "../core/reboot.ts";
@@ -30,7 +31,6 @@ import {
 type Reboot = RunningOperation<RebootRequest, RebootResult>;
 type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames">;
 
-const stepMinutes = 15;
 /** For the requests that the host's proxy has held until the end of the drain. */
 const releasedRequestsMs = 3000;
 const windowMs = 2 * 3_600_000;
@@ -75,7 +75,7 @@ export class Reboots {
           "services.invalid",
           'the window must be a future calendar expression such as "Sun 03:00", or a cron schedule',
         );
-      if (change !== null) write.set(stored, change ? { schedule: change } : null);
+      if (change !== null) write.set(stored, change ? { schedule: change, setAt: wallMs } : null);
       return { schedule, next };
     });
   }
@@ -94,11 +94,16 @@ export class Reboots {
     await this.#controller.ready;
     await this.#controller.change((cluster, write) => {
       const { catalog, table, now, wallMs } = cluster;
-      const { schedule } = recordIn(catalog.registry.records, windowKey).value ?? {};
-      const opened = typeof schedule === "string" ? nextTick(schedule, wallMs - windowMs) : null;
+      const { schedule, setAt = 0 } = recordIn(catalog.registry.records, windowKey).value ?? {};
+      const opened =
+        typeof schedule === "string" ? nextTick(schedule, Math.max(setAt, wallMs - windowMs)) : null;
       if (opened === null || opened > wallMs || table.lost(now).length > 0) return;
       const last = this.#controller.operations.all().findLast(({ kind }) => kind === "reboot");
-      const machines = [...table.machines.keys()].filter((id) => offers(id, rebootRequiredFeature, cluster));
+      const machines = [...table.machines.keys()].filter(
+        (id) =>
+          offers(id, rebootRequiredFeature, cluster) &&
+          !hostObstacle(id, this.#modules.serverNames(), cluster),
+      );
       if (machines.length > 0 && (!last || (last.finishedAt ?? wallMs) < opened))
         this.#begin(write, { machines, until: opened + windowMs });
     });
@@ -176,11 +181,11 @@ export class Reboots {
   /** Resolves when there is no obstacle. Rejects with ServiceError if one lasts. */
   async #await(operation: Reboot, obstacleNow: () => string | undefined): Promise<void> {
     const { clock } = this.#modules;
-    const end = clock.now() + stepMinutes * 60_000;
+    const end = clock.now() + stepMs;
     await operation.until(() => {
       const obstacle = obstacleNow();
       if (obstacle && clock.now() > end)
-        throw conflict(`after ${stepMinutes} minutes, ${obstacle}; see agent status`);
+        throw conflict(`after ${stepMs / 60_000} minutes, ${obstacle}; see agent status`);
       if (obstacle) operation.show(`waiting: ${obstacle}`);
       return !obstacle;
     });

@@ -127,3 +127,40 @@ test("the window reboots only hosts that ask for it, and only once", async (t) =
   t.match(world.last(), { id: 1, state: "succeeded" });
   t.same(await world.run("window", ""), { schedule: null, next: null });
 });
+
+test("a server that is still shutting down after a cancellation does not count", async (t) => {
+  const world = await rebootWorld(t);
+  await world.run("reboot", ["h2"], false);
+  await world.pass(5000);
+  t.equal(world.ordered(), "h2");
+  void world.controller().operations.cancel(world.last().id);
+  await world.pass(1000);
+  await t.rejects(world.run("reboot", ["h3"], false), /no quorum without h3/);
+});
+
+test("a member of a database stays up while another is not healthy", async (t) => {
+  const world = await rebootWorld(t);
+  const volumes = [{ source: "data", target: "/data" }];
+  await world.deploy(spec("etcd", "good", { replicas: 3, volumes, replicaSet: "etcd" }));
+  const other = [...world.running.values()].find(({ host }) => host === "h3");
+  other.set({ health: "unhealthy" });
+  await world.run("reboot", ["h2"], false);
+  await world.pass(20_000);
+  t.equal(world.ordered(), null);
+  other.set({ health: "stable" });
+  await world.pass(5000);
+  t.equal(world.ordered(), "h2");
+});
+
+test("a new window does not open in the past, and leaves out a host that cannot reboot", async (t) => {
+  const world = await rebootWorld(t);
+  world.offer("h2", { features: [...offer.features, "reboot-required"] });
+  await world.addHost("w1", { offer: { features: ["reboot-required"] } });
+  const timeIn = (ms) => new Date(world.clock.wallMs() + ms).toISOString().slice(11, 16);
+  await world.run("window", timeIn(-600_000));
+  await world.pass(70_000, 500);
+  t.equal(world.last(), undefined);
+  await world.run("window", timeIn(120_000));
+  await world.pass(180_000, 500);
+  t.same(world.last().request.machines, ["h2"]);
+});
