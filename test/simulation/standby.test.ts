@@ -37,6 +37,42 @@ test("a lost primary is replaced, another standby is made, and the loss is repor
   }
 });
 
+test("after a failed move and a rollback, the replicas have the fence of their version", async (t) => {
+  for (const [first, second, lost] of [
+    [line, "", "stop"],
+    ["", line, "wait"],
+  ]) {
+    const project = await started(t, { line: first });
+    const { hosts } = project.world.volumes.leader.modules;
+    const { copy } = hosts;
+    hosts.copy = (from, to, options) =>
+      options.isFinal ? Promise.reject(new Error("disk full")) : copy(from, to, options);
+    await project.deploy({ line: second });
+    await project.pass(30_000);
+    await project.command("roll back", () => project.world.projects.rollbackProject("shop", false));
+    await project.pass(60_000);
+    const units = ["db.shop", "web.shop"].flatMap((name) => project.catalog.unitsOf(name));
+    t.same(
+      units.map(({ requirements }) => requirements.lost),
+      [lost, lost],
+    );
+  }
+});
+
+test("adding a standby stops each service once, also with volumes on two hosts", async (t) => {
+  const project = await started(t, { line: "" });
+  t.equal(project.writingHosts.length, 2);
+  await project.deploy({ line });
+  await project.pass(60_000);
+  const units = ["db.shop", "web.shop"].flatMap((name) => project.catalog.unitsOf(name));
+  t.match(
+    units,
+    ["db.shop@2.service", "web.shop@2.service"].map((name) => ({ name, requirements: { lost: "stop" } })),
+  );
+  t.same([project.writingHosts, project.record.state], [[project.primary.name], "current"]);
+  project.assertAllKept();
+});
+
 test("an idle standby writes nothing to the store, and a drain leaves no copy", async (t) => {
   const project = await started(t);
   // The volumes' sizes are recorded once.

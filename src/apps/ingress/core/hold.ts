@@ -8,6 +8,9 @@ import { ifHasLua } from "./lua.ts";
 import { digest, proxyFiles } from "./names.ts";
 import type { WantedServers } from "./servers.ts";
 
+/** A command must fit in one of HAProxy's buffers. */
+const callersMax = 100;
+
 export const holdsMapName = `holds-${digest("")}`;
 export const holdsFile: string = `${proxyFiles.maps}/${holdsMapName}`;
 
@@ -74,7 +77,7 @@ export function holdChanges(
   for (const [name, { hold }] of wanted) {
     if (!hold) continue;
     const until = present.get(name)?.split("/")[0] ?? Math.floor(wallMs + hold.ms);
-    const value = `${until}/${hold.ms}/,${hold.callers.join()},`;
+    const value = `${until}/${hold.ms}/,${[...new Set(hold.callers)].slice(0, callersMax).join()},`;
     if (value !== present.get(name))
       commands.push(`${present.has(name) ? "set" : "add"} map ${map} ${name} ${value}`);
     text += `${name} ${value}\n`;

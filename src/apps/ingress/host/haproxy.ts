@@ -347,7 +347,7 @@ export class Haproxy {
     const { files, clock } = this.#modules;
     const shown = await this.#api.worker(`show map ${files.path}/${holdsFile}`);
     const { text, commands } = holdChanges(wanted, shown, { directory: files.path, wallMs: clock.wallMs() });
-    await this.#api.worker(...commands);
+    for (const command of commands) await this.#api.worker(command);
     if (text !== "" || commands.length > 0) await files.write(holdsFile, text);
   }
 

@@ -7,6 +7,7 @@
  */
 import { answersProbes } from "../../../units/core/host-state.ts";
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
 import { creationLimit } from "./batching.ts";
 import { isHeldFor } from "./hold.ts";
 import { isSilentMember, mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
@@ -19,6 +20,7 @@ import { launchOnData, positionOf } from "./slots/controller.ts";
 import { awaitsHandover } from "./slots/handover.ts";
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
+import { misplacedVolumes } from "./standby.ts";
 import { forbidsOverlap, stopsFirst } from "./template.ts";
 import { mayStillRun } from "./traffic.ts";
 import { lowestFree } from "./volume-records.ts";
@@ -121,6 +123,7 @@ function classify(step: Step, replica: Replica): void {
     if (step.slots.get(replica.slot) === pin) step.current.push(replica);
     else if (!outlastsEligibility(replica, plan)) plan.remove(replica, "the host is no longer eligible");
   } else if (isAwayFromData(step, replica)) plan.remove(replica, "its data is on another host");
+  else if (hasOutdatedFence(step, replica)) outgoing.set(replica, "its standby has changed");
   else if (plan.state.evicted.includes(name)) outgoing.set(replica, "rebalancing");
   else step.current.push(replica);
 }
@@ -129,6 +132,21 @@ function classify(step: Step, replica: Replica): void {
 function outlastsEligibility(replica: Replica, plan: Plan): boolean {
   if (replica.condition !== "gone") return replica.draining;
   return mayStillRun(replica, plan) && answersProbes(replica.machine!, plan.cluster);
+}
+
+/** Versions with and without a standby can share units. If no move of the volumes is left to replace a replica, it gets its Lost= here. */
+function hasOutdatedFence(
+  { plan, version: { spec } }: Step,
+  { unit, condition, isCompleted }: Replica,
+): boolean {
+  if ((unit.requirements.lost === "stop") === (spec.standby?.failover === "automatic")) return false;
+  const hadStandby = keepsData(spec) && plan.state.versions.some((each) => plan.version(each)?.spec.standby);
+  return (
+    hadStandby &&
+    condition === "live" &&
+    !isCompleted &&
+    misplacedVolumes(projectOf(spec.name), plan.cluster).length === 0
+  );
 }
 
 function isAwayFromData({ slots, hasData }: Step, { slot, pin, machine, isCompleted }: Replica): boolean {

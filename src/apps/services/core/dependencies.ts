@@ -47,7 +47,10 @@ export function restartingWith(state: ServiceState, catalog: Catalog): ServiceSt
   const mountsOf = ({ name, stable, target }: ServiceState): VolumeName[] => {
     const spec = catalog.version(name, target.version)?.spec;
     const isReplaced = stable?.replicas === 1 && target.replicas === 1 && stable.version !== target.version;
-    return isReplaced && spec?.mode === "service" ? dataMountsOf(spec) : [];
+    // A paused rollout would leave the other service stopped.
+    return isReplaced && spec?.mode === "service" && spec.rollout.onFailure !== "pause"
+      ? dataMountsOf(spec)
+      : [];
   };
   const own = mountsOf(state);
   return (own.length > 0 ? catalog.deployOf(state) : []).filter(

@@ -18,7 +18,6 @@ const openRequestsMs = 10_000;
 /** A host that has just been lost must not lengthen the hold by more. */
 const confirmationMsMax = 2000;
 const pollMs = 20;
-const callersMax = 100;
 
 /** Whether these replicas may stop now. If no other serves, it first has the requests held, and lets the open ones finish. */
 export function isHeldFor(plan: Plan, leaving: readonly Replica[]): boolean {
@@ -101,7 +100,7 @@ function holdOf(plan: Plan): Hold | undefined {
     ]);
   return {
     routes: Object.fromEntries(routes.map((route) => [routeId(route), route.holdMs ?? holdMs.default])),
-    callers: [...new Set([...starting.filter(isRoutable), ...heldAddresses(plan)])].slice(0, callersMax),
+    callers: [...new Set([...starting.filter(isRoutable), ...heldAddresses(plan)])],
   };
 }
 

@@ -1,6 +1,7 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
 
 import type { HeldReservation } from "../../../units/core/held-reservations.ts";
+import { settingFeature } from "../../../units/core/replica.ts";
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
@@ -219,10 +220,19 @@ export class Plan {
     const endpoints = catalog.endpoints(this.state.name);
     // No other replica can take over until the primary has stopped, so draining would only lengthen the outage.
     if (endpoints?.primaryOnly) return false;
-    if (endpoints?.hold && this.version(replica.version)?.spec.rollout.drainForMs === undefined) return false;
+    if (endpoints?.hold && this.#holdReplacesDrain(replica)) return false;
     if (listedIn(endpoints).some(({ unit }) => unit === replica.name)) return true;
     // A replica that has just failed a check still has its connections.
     return endpoints !== undefined && replica.health === "unhealthy" && !this.hasBeenUnlisted(replica);
+  }
+
+  /** A hold has let the open requests finish, except on a route without one, and at a proxy of an earlier release. */
+  #holdReplacesDrain({ version }: Replica): boolean {
+    const { rollout, routes = [] } = this.version(version)?.spec ?? {};
+    const allHold = [...this.cluster.table.machines.values()].every(({ report }) =>
+      report.machine.offer?.features.includes(settingFeature("routes.holdMs")),
+    );
+    return allHold && rollout?.drainForMs === undefined && routes.every(({ holdMs }) => holdMs !== 0);
   }
 
   #leave(replica: Replica, verb: string, reason: string): void {

@@ -176,7 +176,7 @@ function awaitsRestarts(plan: Plan, version: Version): boolean {
     replicas.every((each) => each.version === version),
   );
   const old = plan.replicas.filter((each) => each.version !== version.version);
-  if (haveStopped && isHeldFor(plan, old))
+  if (haveStopped && old.every((each) => mayStopNow(plan, each)) && isHeldFor(plan, old))
     for (const replica of old) plan.remove(replica, `replaced by version ${version.version}`);
   return true;
 }

@@ -164,3 +164,51 @@ test("a deploy says that a container took its whole grace period", async (t) => 
   await world.pass(1500);
   t.match((await world.status("web")).warnings, [/took its whole grace period of 1s to stop/]);
 });
+
+const sharedWith = (owner) => [{ source: "data", target: "/data", owner, sharing: "shared" }];
+
+test("members that each share a volume with a dependency still stop in turn", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  const rollout = { deadlineMs: 60_000 };
+  const all = (command) =>
+    [1, 2].flatMap((n) => [
+      spec(`side${n}`, command, { volumes: sharedWith(`side${n}`), rollout }),
+      spec(`db${n}`, command, {
+        volumes: sharedWith(`side${n}`),
+        dependsOn: [`side${n}`],
+        replicaSet: "db",
+        rollout,
+      }),
+    ]);
+  await world.deploy(...all("good"));
+  begin(world, ...all("good 2"));
+  const states = await watch(world, 25_000);
+  t.same(
+    states.filter((state) => !state.includes("db")),
+    [],
+  );
+  t.equal(states.at(-1), "db1@2 db2@2 side1@2 side2@2");
+});
+
+test("a dependency whose rollout pauses leaves the service that shares its volume running", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  const both = (first, second) => [
+    spec("app", first, { volumes: sharedWith("app"), rollout: { onFailure: "pause" } }),
+    web(second, { volumes: sharedWith("app"), dependsOn: ["app"] }),
+  ];
+  await world.deploy(...both("good", "good"));
+  begin(world, ...both("crash", "good 2"));
+  t.equal((await watch(world, 10_000)).at(-1), "app@2 web@1");
+});
+
+test("a proxy of an earlier release keeps its open requests", async (t) => {
+  const earlier = { features: offer.features.filter((feature) => !feature.includes("holdMs")) };
+  const world = await servicesWorld(t, { h1: { offer }, h2: { offer: earlier } });
+  const patient = { volumes, rollout: { deadlineMs: 60_000 } };
+  await world.deploy(web("good", patient));
+  const { addresses } = world.endpoints("web").replicas[0];
+  begin(world, web("good 2", patient));
+  // It reports only the requests to replicas that are no longer listed.
+  const requests = () => (world.endpoints("web").replicas.length > 0 ? [] : addresses);
+  t.equal((await watch(world, 5000, requests)).at(-1), "[a.test] web@1");
+});
