@@ -38,6 +38,8 @@ export class Host {
     (unit) => this.#replicas.has(unit),
   );
   isOn = true;
+  /** Counts only the reboots that an operation has ordered. */
+  reboots = 0;
   stopsSlowly = false;
   /** The registry as it was when the host was cut off. */
   stale: Registry | null = null;
@@ -292,7 +294,8 @@ export class Host {
     };
     void this.#world.engine.report({
       machine: { id, name, primaryIp: "", metadata: {}, draining, clientUrl: id, offer },
-      incarnation: id,
+      incarnation: `${id} ${this.reboots}`,
+      formerly: `${id} ${this.reboots - 1}`,
       challenged: false,
       skipConfirmation: true,
       revision: this.registry.revision,

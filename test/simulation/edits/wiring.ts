@@ -10,9 +10,10 @@ export const features = [
   "volumes",
   "btrfs",
   "ports",
+  "reboot",
   ...settingFeatures.filter(
     (name) =>
-      !/:(container\.(?!dockerResolver)|routes\.(?!host|path|port|allow)|health|publish|secrets|files)/.test(
+      !/:(container\.(?!dockerResolver)|routes\.(?!host|path|port|allow|holdMs)|health|publish|secrets|files)/.test(
         name,
       ),
   ),

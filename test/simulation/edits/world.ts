@@ -2,6 +2,7 @@
 
 import { BackupOperations } from "../../../src/apps/backup/shell/operations.ts";
 import { leadProjects, type ProjectCommands } from "../../../src/apps/projects/shell/commands.ts";
+import { Reboots } from "../../../src/apps/reboots/shell/reboots.ts";
 import { Controller } from "../../../src/apps/services/shell/controller.ts";
 import type { OperationPorts } from "../../../src/apps/services/shell/deploys.ts";
 import { Operations } from "../../../src/apps/services/shell/operations.ts";
@@ -30,6 +31,7 @@ const commandMsMax = 3_600_000;
 const writesMax = 3000;
 
 export class World {
+  reboots: Reboots | undefined;
   readonly clock = new VirtualClock();
   readonly hosts = [1, 2, 3, 4].map((number) => new Host(number, this));
   readonly serverNames = ["h1"];
@@ -176,6 +178,13 @@ export class World {
     else queueMicrotask(() => this.electLeader());
   }
 
+  /** From now on, every leader runs reboots. */
+  openReboots(): Reboots {
+    const { controller, clock } = this;
+    this.reboots ??= new Reboots(controller, { clock, logger: silent, serverNames: () => this.serverNames });
+    return this.reboots;
+  }
+
   electLeader(): void {
     const { clock, store } = this;
     const modules = { kv: store, view: store, clock, logger: silent };
@@ -241,5 +250,6 @@ export class World {
     };
     this.services = new Operations(controller, ports);
     this.projects = leadProjects(controller, ports);
+    this.reboots = this.reboots && new Reboots(controller, { clock, logger: silent, serverNames });
   }
 }

@@ -22,6 +22,8 @@ export interface File {
   /** More lines below `services`. */
   readonly more?: string;
   readonly project?: string;
+  /** `web` has a route, and depends on `db`. */
+  readonly isRouted?: boolean;
 }
 
 interface Row {
@@ -108,8 +110,13 @@ export class Project {
 
   async deploy(file: File, { isOldClient = false, services: operations = () => this.world.services } = {}) {
     const { line, release = 1, services = ["db", "web"], more = "", project = "shop" } = file;
+    const routed = {
+      db: ', ports: ["5432:5432"]',
+      web: ', ports: ["8080:80"], depends_on: [db], x-argosy: { Route: "shop.test:80" }',
+    };
     const blocks = services.map(
-      (name) => `  ${name}: { image: "box:${release}", volumes: ["${name}:/data"] }\n`,
+      (name) =>
+        `  ${name}: { image: "box:${release}", volumes: ["${name}:/data"]${(file.isRouted && routed[name]) || ""} }\n`,
     );
     const text = `name: ${project}\nx-argosy: { ${isOldClient ? "" : line} }\nvolumes: { ${services.join(", ")} }\nservices:\n${blocks.join("")}${more}`;
     mkdirSync(`${this.#root}/${project}`, { recursive: true });

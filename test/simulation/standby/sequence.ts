@@ -2,6 +2,7 @@
 import { isHealthy, replicasOf } from "../../../src/apps/services/core/observe.ts";
 import { seededRandom } from "../../support/random.ts";
 import { Violation } from "../edits/events.ts";
+import { doPlannedWork } from "./planned.ts";
 import { type File, Project } from "./project.ts";
 
 const lines = ["Standby: 1G", "Standby: 1G", "Standby: 2G", "Standby: 1G, Failover: manual", ""];
@@ -148,6 +149,7 @@ async function takeSteps(project: Project, random): Promise<void> {
     }
   }
   await recover(project, file);
+  await doPlannedWork(project, random);
 }
 
 /** If the status says that the project survives the loss of its primary, it has to. */
