@@ -13,7 +13,7 @@ const compressedTypes = Object.entries({
 const mark = "-argosy-gzip";
 
 /**
- * HAProxy makes the ETag of a compressed response weak, so that If-Match and If-Range could never match. A strong one therefore gets a
+ * HAProxy makes the ETag of a compressed response weak, so that If-Match could never match. A strong one therefore gets a
  * mark, by which it is restored in requests.
  *
  * Before 2.9, HAProxy may hold back the last bytes of each part of a stream. It chooses what to compress before any HTTP rule runs.
@@ -23,11 +23,11 @@ export const compressionLines: readonly string[] = [
   "compression algo gzip",
   `compression type ${compressedTypes.join(" ")}`,
   `http-request set-var(txn.marked) bool(1) if { req.fhdr(if-none-match) -m sub -- ${mark} }`,
-  ...["if-match", "if-none-match", "if-range"].map(
+  ...["if-match", "if-none-match"].map(
     (name) =>
       `http-request set-header ${name} '%[req.fhdr(${name}),regsub("(W/)?(\\"[^\\"]*)${mark}","\\2",g)]' if { req.fhdr(${name}) -m sub -- ${mark} }`,
   ),
-  `http-response replace-header etag '^(".*)"$' '\\1${mark}"' if { res.comp } || { status 304 } { var(txn.marked) -m found }`,
+  `http-response replace-header etag '^(".*)"$' 'W/\\1${mark}"' if { res.comp } || { status 304 } { var(txn.marked) -m found }`,
   `${ifHasLua} && version_before(2.9)`,
   "tcp-response content lua.stream if { status 200 } !{ res.hdr(content-length) -m found } { res.body_len lt 4096 }",
   ".endif",

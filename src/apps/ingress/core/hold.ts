@@ -41,18 +41,19 @@ local function waiting(key) return math.max(counts[key] or 0, earlier[key] or 0)
 
 core.register_action("hold", { "http-req" }, function(txn)
   local route, began, counted = txn:get_var("txn.route"), txn.f:date(0, "ms"), nil
-  local caller = not is_true(txn.f:src_is_local()) and "," .. txn.f:src() .. ","
+  local caller = "," .. (is_true(txn.f:src_is_local()) and "127.0.0.1" or txn.f:src()) .. ","
   route_max = route_max or ${Math.ceil(connections / 8)} / core.get_info().Nbthread
   txn:set_var("txn.held", true)
   while true do
     local now = txn.f:date(0, "ms")
     local last, ms, callers = (holds:lookup(route) or ""):match("^(%d+)/(%d+)/(.*)$")
-    if not last or is_true(txn.f:stopping()) or (caller and callers:find(caller, 1, true)) then break end
+    if not last or is_true(txn.f:stopping()) or callers:find(caller, 1, true) then break end
     if now >= tonumber(last) and txn.c:nbsrv(route) > 0 then break end
     if now - began >= tonumber(ms) then return end
     if now // 1000 ~= second then second, counts, earlier = now // 1000, {}, now // 1000 == second + 1 and counts or {} end
     if not counted and (waiting(route) >= route_max or waiting("") >= 4 * route_max) then return end
     if counted ~= second then counted, counts[route], counts[""] = second, (counts[route] or 0) + 1, (counts[""] or 0) + 1 end
+    txn:set_var("txn.held_ms", now + 25 - tonumber(last) + tonumber(ms))
     core.msleep(25)
   end
   txn:unset_var("txn.held")

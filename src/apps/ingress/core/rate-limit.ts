@@ -29,9 +29,11 @@ export function rateLimitRules({ rateLimit }: Route, client: string): string[] {
     ...rateTrackingRules(client),
     `http-request set-var(req.now) date(0,us),div(${1000 / ticksPerMs})`,
     `http-request set-var(req.debt) sc1_get_gpt0,sub(req.now),${wrap}`,
+    // Held requests arrive together, so the bucket is larger by the length of the hold.
+    `http-request set-var(req.credit) var(txn.held_ms,0),mul(${ticksPerMs})`,
     // The entry is new, or its time has passed. Another thread's clock may be slightly ahead.
-    `http-request set-var(req.debt) int(0) if { sc1_get_gpt0 eq 0 } || { var(req.debt) -m int gt ${tolerance + interval + second} }`,
-    `http-request return status 429 content-type text/plain string "Too many requests.\\n" hdr retry-after %[var(req.debt),add(${second - 1 - tolerance}),div(${second})] if { var(req.debt) -m int gt ${tolerance} }`,
+    `http-request set-var(req.debt) int(0) if { sc1_get_gpt0 eq 0 } || { var(req.debt),sub(req.credit) -m int gt ${tolerance + interval + second} }`,
+    `http-request return status 429 content-type text/plain string "Too many requests.\\n" hdr retry-after %[var(req.debt),add(${second - 1 - tolerance}),div(${second})] if { var(req.debt),sub(req.credit) -m int gt ${tolerance} }`,
     `http-request sc-set-gpt0(1) var(req.debt),add(req.now),add(${interval}),${wrap}`,
   ];
 }

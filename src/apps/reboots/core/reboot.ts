@@ -3,7 +3,7 @@ import type { RecordKey } from "../../../records/core/record.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import { operationsIn } from "../../operations/core/records.ts";
 import { replicasOn, summaryOf } from "../../services/core/describe.ts";
-import { type Cluster, hostName, replicasOf } from "../../services/core/observe.ts";
+import { type Cluster, eligibleHosts, hostName, replicasOf } from "../../services/core/observe.ts";
 import { awaitedMember } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
 import { rebootFeature } from "../../spec/replica-unit.ts";
@@ -96,15 +96,18 @@ export function unhealthyServices(cluster: Cluster): string[] {
 
 /** A line for each project with a service that cannot leave the host. */
 export function outagesOf(machine: string, cluster: Cluster): string[] {
-  const tied = replicasOn(machine, cluster).filter(
-    ({ service, tiedBy }) =>
-      tiedBy !== null &&
-      summaryOf(cluster.catalog.state(service)!, cluster).status === "healthy" &&
-      replicasOf(service, cluster).every((each) => each.machine === machine),
-  );
+  const tied = replicasOn(machine, cluster).flatMap(({ service, tiedBy }) => {
+    const state = cluster.catalog.state(service)!;
+    if (summaryOf(state, cluster).status !== "healthy") return [];
+    const others = eligibleHosts(cluster.catalog.goalVersion(state)!, cluster).filter((id) => id !== machine);
+    const cause = tiedBy ?? (others.length === 0 && "no other host is eligible");
+    return cause && replicasOf(service, cluster).every((each) => each.machine === machine)
+      ? { service, cause }
+      : [];
+  });
   return Array.from(
     Map.groupBy(tied, ({ service }) => projectOf(service)),
     ([project, [first]]) =>
-      `${project} will be down while ${hostName(machine, cluster)} reboots; ${first!.service} cannot move, because ${first!.tiedBy}`,
+      `${project} will be down while ${hostName(machine, cluster)} reboots; ${first!.service} cannot move, because ${first!.cause}`,
   );
 }

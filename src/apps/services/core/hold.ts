@@ -54,12 +54,17 @@ export function updateHold(plan: Plan): void {
 
 function keepsHolding(plan: Plan, before: Endpoints, after: Endpoints): boolean {
   if (plan.needsHold) return true;
-  if (!before.hold) return before.replicas.length > 0 && after.replicas.length === 0 && isExpectedBack(plan);
+  if (!before.hold) return serves(before) && !serves(after) && isExpectedBack(plan);
   if (plan.hasLasted("held", "", holdMs.max)) return false;
   // A request that is released before its host's balancer has the replica would fail.
-  if (after.replicas.length > 0) return before.replicas.length === 0 || !isConfirmed(plan, "release");
+  if (serves(after)) return !serves(before) || !isConfirmed(plan, "release");
   const { phase } = plan.state.rollout;
   return isInProgress(phase) || (phase !== "paused" && !plan.replicas.some(isCrashing));
+}
+
+/** A new replica is listed before its host has found the ports of its routes open. */
+function serves({ routes = [], replicas }: Endpoints): boolean {
+  return replicas.some(({ routePorts }) => routePorts ?? !routes.some(({ port }) => port));
 }
 
 /** A failed release is rolled back, and a replica that fails its checks without its database recovers with that. */
@@ -91,16 +96,15 @@ function holdOf(plan: Plan): Hold | undefined {
     .flatMap((state) => catalog.specsInUse(state).flatMap((spec) => spec.routes ?? []))
     .filter((route) => route.port && route.holdMs !== 0);
   if (routes.length === 0) return undefined;
+  const starting = plan.replicas.filter(({ health }) => health === "starting");
   // The proxy of another host sees the address of the replica's host.
-  const starting = plan.replicas
-    .filter(({ health }) => health === "starting")
-    .flatMap(({ report, machine }) => [
-      report?.address,
-      table.machines.get(machine ?? "")?.report.machine.primaryIp,
-    ]);
+  const callers = starting
+    .flatMap(({ report, machine }) => [report?.address, table.descriptionOf(machine ?? "")?.primaryIp])
+    .filter(isRoutable);
+  if (starting.some(({ version }) => plan.version(version)?.network === "host")) callers.push("127.0.0.1");
   return {
     routes: Object.fromEntries(routes.map((route) => [routeId(route), route.holdMs ?? holdMs.default])),
-    callers: [...new Set([...starting.filter(isRoutable), ...heldAddresses(plan)])],
+    callers: [...new Set([...callers, ...heldAddresses(plan)])],
   };
 }
 

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
@@ -89,7 +90,29 @@ test("a route that has replicas waits only for the first part of a hold, and its
   const caller = connect(80, "127.0.0.1");
   caller.write("PROXY TCP4 192.0.2.7 127.0.0.1 1000 80\r\nGET / HTTP/1.0\r\nhost: a.test\r\n\r\n");
   t.match((await caller.toArray()).join(""), /^HTTP\S+ 200/);
-  await world.serve([site([next]), other], { settings: {} });
+  await world.serve([site([next], { ...long, callers: ["127.0.0.1"] }), other], { settings: {} });
+  t.equal((await request("http://a.test/", { localAddress: "127.0.5.1" })).status, 200, "the host itself");
+  await change(site([next]));
+});
+
+test("requests that a rate limit would have let through are not rejected at their release", async (t) => {
+  const limited = (targets, hold = undefined) => ({
+    ...to(targets, { http: "allow", rateLimit: { requests: 10, periodMs: 1000, burst: 1 } }),
+    hold,
+  });
+  await world.serve([limited([], long), other]);
+  const replies = [];
+  for (let count = 1; count <= 5; count++) {
+    replies.push(request("http://a.test/"));
+    await waiting(count);
+    await pause(200);
+  }
+  await change(limited([next]));
+  t.same(
+    (await Promise.all(replies)).map(({ status }) => status),
+    Array(5).fill(200),
+  );
+  await world.serve([site([next]), other]);
 });
 
 test("the number of held requests is limited", async (t) => {

@@ -79,7 +79,7 @@ test("compress keeps conditional requests and streamed pages working", async (t)
     const { headers } = await send(path);
     t.equal(headers["content-encoding"], "gzip");
     const again = await send(path, { "if-none-match": headers.etag });
-    t.same([again.status, again.headers.etag.replace("W/", "")], [304, headers.etag.replace("W/", "")], path);
+    t.same([again.status, again.headers.etag], [304, headers.etag], path);
     await send(path, { "if-match": `"other", ${headers.etag}` }, "PUT");
     t.equal(seen.at(-1), `"other", ${own}`);
   }

@@ -164,3 +164,14 @@ test("a new window does not open in the past, and leaves out a host that cannot 
   await world.pass(180_000, 500);
   t.same(world.last().request.machines, ["h2"]);
 });
+
+test("a service that fits on no other host is announced too", async (t) => {
+  const world = await rebootWorld(t);
+  world.describe("h3", { metadata: { disk: "ssd" } });
+  await world.deploy(
+    spec("web", "good", { unit: [{ section: "X-Fleet", name: "MachineMetadata", value: "disk=ssd" }] }),
+  );
+  t.match((await world.run("reboot", names, true)).outages, [
+    /while h3 reboots; web cannot move, because no other host is eligible/,
+  ]);
+});

@@ -1,6 +1,7 @@
 /** When the controller has the proxies hold requests. test/unit/apps/ingress/hold-scenarios.ts has the proxy's part. */
 import { test } from "tap";
 import { RouteTable } from "../../../../../src/apps/ingress/core/table.ts";
+import { routeCheckFeature } from "../../../../../src/apps/spec/route-check.ts";
 import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
@@ -211,4 +212,19 @@ test("a proxy of an earlier release keeps its open requests", async (t) => {
   // It reports only the requests to replicas that are no longer listed.
   const requests = () => (world.endpoints("web").replicas.length > 0 ? [] : addresses);
   t.equal((await watch(world, 5000, requests)).at(-1), "[a.test] web@1");
+});
+
+test("the hold lasts until the new replica accepts connections on the port of its route", async (t) => {
+  const checking = { offer: { features: [...offer.features, routeCheckFeature] } };
+  const world = await servicesWorld(t, { h1: checking, h2: checking });
+  const patient = { volumes, rollout: { deadlineMs: 60_000 } };
+  const open = () => [...world.running.values()][0].set({ health: "stable", openPorts: "80" });
+  await world.deploy(web("good", patient));
+  open();
+  await watch(world, 500);
+  begin(world, web("good 2", patient));
+  t.equal((await watch(world, 3000)).at(-1), "[a.test] web@2");
+  t.equal(world.endpoints("web").replicas.length, 1);
+  open();
+  t.equal((await watch(world, 500)).at(-1), "web@2");
 });
