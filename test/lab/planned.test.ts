@@ -30,7 +30,7 @@ test("planned work", { skip: await plannedSkipReason() }, async (t) => {
     for (let number = 1; number <= 10; number++)
       t.match(await failsNothing(t, () => blog.release(number)), {
         code: 0,
-        stdout: /its requests wait while it restarts/,
+        stdout: /requests wait while it restarts/,
       });
   });
 

@@ -37,14 +37,13 @@ export function portsToReach(target: RoutedVersion, stable: RoutedVersion | unde
 export function routesToReach(target: RoutedVersion, stable: RoutedVersion | undefined): Route[] {
   const before = new Set(stable?.spec.routes?.map((route) => JSON.stringify(withoutHold(route))));
   if (target.spec.pod && !sharesUnits(target, stable)) return [];
-  return (target.spec.routes ?? [])
-    .map(withoutHold)
-    .filter(
-      (route) =>
-        !isBlock(route) &&
-        !before.has(JSON.stringify(route)) &&
-        (!route.port || target.checkedPorts?.includes(route.port)),
-    );
+  const routes = target.spec.routes?.map(withoutHold) ?? [];
+  return routes.filter(
+    (route) =>
+      !isBlock(route) &&
+      !before.has(JSON.stringify(route)) &&
+      (!route.port || target.checkedPorts?.includes(route.port)),
+  );
 }
 
 interface StoredState {

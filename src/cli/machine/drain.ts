@@ -70,7 +70,7 @@ export const handleDrain: Handler = async (given, terminal) => {
       result.staying = occupants.filter(({ staysBecause }) => staysBecause !== null);
       for (const { unit, staysBecause } of result.staying)
         steps.out(escaping`${unit} stays on ${result.name || id.slice(0, 8)}: ${staysBecause!}\n`);
-      const named = volumes.filter(({ machineId, type }) => machineId === id && type === "named");
+      const named = volumes.filter((each) => each.machineId === id && each.type === "named" && !each.standby);
       if (named.length > 0)
         steps.out(
           escaping`To move ${named.map((volume) => volume.id).join(", ")} too, run agent machine drain ${label} --move-volumes\n`,

@@ -10,7 +10,7 @@ import { findMachine } from "./find.ts";
 
 export const handleReboot: Handler = async (given, terminal) => {
   const names = given.list("machine");
-  if (given.flag("all") === names.length > 0) throw usageError("name the machines to reboot, or pass --all");
+  if (given.flag("all") === names.length > 0) throw usageError("pass either machines or --all");
   const client = await connect(given, terminal);
   const machines = given.flag("all")
     ? [...(await new FleetApi(client).names()).keys()]

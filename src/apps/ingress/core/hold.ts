@@ -32,10 +32,11 @@ export function holdRules(directory: string): string[] {
 /**
  * HAProxy ends the action of a client that leaves, so no count could be decremented. Instead, each waiting request counts itself once in
  * every second. Threads share nothing, so each has its part of the limits. A worker that is replaced passes its requests to the next.
+ * Requests go on 10 ms apart, because a burst would overflow a short listen queue.
  */
 export function holdScript(directory: string, connections: number): string {
   return `local holds = Map.new("${directory}/${holdsFile}", Map._str)
-local second, counts, earlier, route_max = 0, {}, {}, nil
+local second, counts, earlier, released, route_max = 0, {}, {}, {}, nil
 local function is_true(sample) return sample == 1 or sample == true end
 local function waiting(key) return math.max(counts[key] or 0, earlier[key] or 0) end
 
@@ -55,6 +56,10 @@ core.register_action("hold", { "http-req" }, function(txn)
     if counted ~= second then counted, counts[route], counts[""] = second, (counts[route] or 0) + 1, (counts[""] or 0) + 1 end
     txn:set_var("txn.held_ms", now + 25 - tonumber(last) + tonumber(ms))
     core.msleep(25)
+  end
+  if counted then
+    released[route] = math.min(math.max(released[route] or 0, txn.f:date(0, "ms")) + 10, txn.f:date(0, "ms") + 5000)
+    core.msleep(math.max(1, released[route] - txn.f:date(0, "ms")))
   end
   txn:unset_var("txn.held")
 end)

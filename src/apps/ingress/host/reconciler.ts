@@ -173,14 +173,11 @@ export class Reconciler {
     const earlier = [...busy.old, ...busy.replaced].filter(
       (use) => isRemoved(use) || this.#wanted.get(use.backend)?.hold,
     );
-    const removed = [...busy.current.filter(isRemoved), ...earlier];
+    const removed = [...busy.current.filter(isRemoved), ...earlier].map(({ server }) => server);
     const held = [...this.#wanted].flatMap(([backend, { hold }]) => (hold ? backend : []));
     const open = await this.#exclusive(() => this.#haproxy.busyBackends(held)).catch(() => []);
-    const servers = [
-      ...removed.map(({ server }) => server),
-      ...open.flatMap((backend) => this.#wanted.get(backend)?.names ?? []),
-    ];
-    return [...new Set(servers.map(addressOfServer))];
+    const waitedFor = open.flatMap((backend) => this.#wanted.get(backend)?.names ?? []);
+    return [...new Set([...removed, ...waitedFor].map(addressOfServer))];
   }
 
   async counts(): Promise<Map<string, TimedCounts>> {

@@ -3,6 +3,7 @@ import type { RecordKey } from "../../../records/core/record.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import { operationsIn } from "../../operations/core/records.ts";
 import { replicasOn, summaryOf } from "../../services/core/describe.ts";
+import { isDrainedHost } from "../../services/core/member-stops.ts";
 import { type Cluster, eligibleHosts, hostName, replicasOf } from "../../services/core/observe.ts";
 import { awaitedMember } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -73,7 +74,7 @@ export function standbyObstacle(machine: string, { catalog }: Cluster): string |
 
 /** What has yet to leave the drained host or to serve on its next one, or a member that must be up before one on this host stops. */
 export function drainObstacle(machine: string, cluster: Cluster): string | undefined {
-  const { catalog } = cluster;
+  const { catalog, table } = cluster;
   for (const { service, slot, unit, tiedBy } of replicasOn(machine, cluster)) {
     if (tiedBy === null) return `${unit} has not moved`;
     const member = slot && awaitedMember(catalog.state(service)!, slot, cluster);
@@ -83,6 +84,15 @@ export function drainObstacle(machine: string, cluster: Cluster): string | undef
     .allVolumes()
     .find((each) => each.machine === machine && (each.subvolume || isRunning(each.task)));
   if (volume) return `${projectOf(volume.owner)} has not moved its data`;
+  const ready = [...table.machines].filter(
+    ([, { report }]) => report.machine.ingressAddress?.state === "ready",
+  );
+  const isHolder = table.descriptionOf(machine)?.ingressAddress?.isHeld;
+  if (
+    isHolder &&
+    ready.some(([id]) => id !== machine && isReporting(id, cluster) && !isDrainedHost(id, catalog))
+  )
+    return "the ingress address has not moved";
   const held = [...catalog.names].find((name) => catalog.endpoints(name)?.hold);
   return held && `${held} is starting`;
 }
@@ -94,20 +104,14 @@ export function unhealthyServices(cluster: Cluster): string[] {
     .flatMap(({ name, mode, healthy, wanted }) => (mode === "service" && healthy < wanted ? name : []));
 }
 
-/** A line for each project with a service that cannot leave the host. */
+/** A line for each service that cannot leave the host. */
 export function outagesOf(machine: string, cluster: Cluster): string[] {
-  const tied = replicasOn(machine, cluster).flatMap(({ service, tiedBy }) => {
+  return replicasOn(machine, cluster).flatMap(({ service, tiedBy }) => {
     const state = cluster.catalog.state(service)!;
     if (summaryOf(state, cluster).status !== "healthy") return [];
     const others = eligibleHosts(cluster.catalog.goalVersion(state)!, cluster).filter((id) => id !== machine);
     const cause = tiedBy ?? (others.length === 0 && "no other host is eligible");
-    return cause && replicasOf(service, cluster).every((each) => each.machine === machine)
-      ? { service, cause }
-      : [];
+    if (!cause || replicasOf(service, cluster).some((each) => each.machine !== machine)) return [];
+    return `${projectOf(service)} will be down while ${hostName(machine, cluster)} reboots; ${service} cannot move, because ${cause}`;
   });
-  return Array.from(
-    Map.groupBy(tied, ({ service }) => projectOf(service)),
-    ([project, [first]]) =>
-      `${project} will be down while ${hostName(machine, cluster)} reboots; ${first!.service} cannot move, because ${first!.cause}`,
-  );
 }

@@ -55,11 +55,9 @@ export class Reboots {
   ): Promise<{ operation: number | null; outages: string[] }> {
     await this.#controller.ready;
     return this.#controller.change((cluster, write) => {
-      const problem = machines
-        .map((id) => hostObstacle(id, this.#modules.serverNames(), cluster))
-        .find(Boolean);
+      const problem = machines.map((id) => this.#obstacle(id)).find(Boolean);
       if (problem) throw conflict(`cannot reboot: ${problem}; see agent status`);
-      const outages = machines.flatMap((id) => outagesOf(id, cluster));
+      const outages = [...new Set(machines.flatMap((id) => outagesOf(id, cluster)))];
       return { operation: dryRun ? null : this.#begin(write, { machines }, user), outages };
     });
   }
@@ -71,13 +69,14 @@ export class Reboots {
       const schedule = (change ?? stored.value?.schedule) || null;
       const next = schedule === null ? null : nextTick(schedule, wallMs);
       if (change && next === null)
-        throw new ServiceError(
-          "services.invalid",
-          'the window must be a future calendar expression such as "Sun 03:00", or a cron schedule',
-        );
+        throw new ServiceError("services.invalid", 'expected a calendar expression such as "Sun 03:00"');
       if (change !== null) write.set(stored, change ? { schedule: change, setAt: wallMs } : null);
       return { schedule, next };
     });
+  }
+
+  #obstacle(machine: string): string | undefined {
+    return hostObstacle(machine, this.#modules.serverNames(), this.#controller.cluster);
   }
 
   #begin(write: Write, request: RebootRequest, user?: string): number {
@@ -100,9 +99,7 @@ export class Reboots {
       if (opened === null || opened > wallMs || table.lost(now).length > 0) return;
       const last = this.#controller.operations.all().findLast(({ kind }) => kind === "reboot");
       const machines = [...table.machines.keys()].filter(
-        (id) =>
-          offers(id, rebootRequiredFeature, cluster) &&
-          !hostObstacle(id, this.#modules.serverNames(), cluster),
+        (id) => offers(id, rebootRequiredFeature, cluster) && !this.#obstacle(id),
       );
       if (machines.length > 0 && (!last || (last.finishedAt ?? wallMs) < opened))
         this.#begin(write, { machines, until: opened + windowMs });
@@ -121,23 +118,21 @@ export class Reboots {
   async #order(machine: string, operation: Reboot): Promise<void> {
     const controller = this.#controller;
     const name = hostName(machine, controller.cluster);
-    const obstacle = (): string | undefined =>
-      hostObstacle(machine, this.#modules.serverNames(), controller.cluster);
     try {
       if (!operation.record.result.current) {
-        await this.#await(operation, () => obstacle() ?? standbyObstacle(machine, controller.cluster));
+        await this.#await(
+          operation,
+          () => this.#obstacle(machine) ?? standbyObstacle(machine, controller.cluster),
+        );
         await controller.change((cluster, write) => {
-          const current = {
-            machine,
-            wasDrained: isDrainedHost(machine, cluster.catalog),
-            unhealthy: unhealthyServices(cluster),
-          };
+          const wasDrained = isDrainedHost(machine, cluster.catalog);
+          const current = { machine, wasDrained, unhealthy: unhealthyServices(cluster) };
           write.add([put(registryKeys.metadata(machine, drainingKey), "true")]);
           operation.save(write, { current }, `${name}: draining`);
         });
       }
       const isDrained = (): Promise<void> =>
-        this.#await(operation, () => obstacle() ?? drainObstacle(machine, controller.cluster));
+        this.#await(operation, () => this.#obstacle(machine) ?? drainObstacle(machine, controller.cluster));
       await isDrained();
       await sleep(this.#modules.clock, releasedRequestsMs, operation.signal);
       await isDrained();
@@ -153,18 +148,16 @@ export class Reboots {
   async #awaitReturn(machine: string, operation: Reboot): Promise<void> {
     const controller = this.#controller;
     const { done, current, ends } = operation.record.result;
+    const before = current!.unhealthy;
     const name = hostName(machine, controller.cluster);
     await this.#await(operation, () => {
       const { incarnation = ends } = controller.cluster.table.machines.get(machine)?.report ?? {};
-      return incarnation !== ends && isReporting(machine, controller.cluster)
-        ? undefined
-        : `${name} has not come back from its reboot`;
+      const isBack = incarnation !== ends && isReporting(machine, controller.cluster);
+      return isBack ? undefined : `${name} has not come back from its reboot`;
     });
     await this.#undrain(operation);
     await this.#await(operation, () => {
-      const service = unhealthyServices(controller.cluster).find(
-        (each) => !current!.unhealthy.includes(each),
-      );
+      const service = unhealthyServices(controller.cluster).find((each) => !before.includes(each));
       return service && `${service} is not healthy`;
     });
     await operation.update({ done: [...done, machine], current: null, ends: null }, `${name}: rebooted`);

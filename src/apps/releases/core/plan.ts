@@ -222,7 +222,7 @@ function outages({ before, after, order }: Transition): Change[] {
     before?.spec.replicas === 1 &&
     after?.spec.mode === "service" &&
     after.spec.replicas !== 0;
-  const text = after?.spec.routes ? "its requests wait while it restarts" : "is down while it restarts";
+  const text = after?.spec.routes ? "requests wait while it restarts" : "is down while it restarts";
   return isDown ? [{ kind: "outage", text }] : [];
 }
 

@@ -175,3 +175,16 @@ test("a service that fits on no other host is announced too", async (t) => {
     /while h3 reboots; web cannot move, because no other host is eligible/,
   ]);
 });
+
+test("the holder of the ingress address waits until that has moved", async (t) => {
+  const world = await rebootWorld(t);
+  const holds = (name, isHeld) =>
+    world.describe(name, { ingressAddress: { address: "192.0.2.9", state: "ready", isHeld } });
+  for (const name of names) holds(name, name === "h2");
+  await world.run("reboot", ["h2"], false);
+  await world.pass(20_000);
+  t.equal(world.ordered(), null);
+  holds("h2", false);
+  await world.pass(5000);
+  t.equal(world.ordered(), "h2");
+});
