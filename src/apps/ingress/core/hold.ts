@@ -70,7 +70,8 @@ end)
 export function holdChanges(
   wanted: WantedServers,
   shown: string,
-  { directory, wallMs }: { readonly directory: string; readonly wallMs: number },
+  directory: string,
+  wallMs: number,
 ): { text: string; commands: string[] } {
   const map = `${directory}/${holdsFile}`;
   const present = new Map(

@@ -202,11 +202,12 @@ export class Haproxy {
 
   /** Ends the running process, if there is one. */
   async start(program: ProxyProgram, config: ProxyConfig, wanted: WantedServers): Promise<void> {
-    const { files, unit, logger } = this.#modules;
+    const { files, unit, logger, clock } = this.#modules;
     await unit.remove();
     this.#outgoing = null;
     await assertPortsFree();
     await this.#install(config, wanted);
+    await files.write(holdsFile, holdChanges(wanted, "", files.path, clock.wallMs()).text);
     await this.#save({ program, unit: ingressUnit, other: null, counts: [] });
     await unit.start(renderUnit(program, { directory: files.path, openFiles: await openFilesLimit() }));
     await waitFor("start", startMs, this.#modules, async () => {
@@ -346,7 +347,7 @@ export class Haproxy {
   async #setHolds(wanted: WantedServers): Promise<void> {
     const { files, clock } = this.#modules;
     const shown = await this.#api.worker(`show map ${files.path}/${holdsFile}`);
-    const { text, commands } = holdChanges(wanted, shown, { directory: files.path, wallMs: clock.wallMs() });
+    const { text, commands } = holdChanges(wanted, shown, files.path, clock.wallMs());
     for (const command of commands) await this.#api.worker(command);
     if (text !== "" || commands.length > 0) await files.write(holdsFile, text);
   }

@@ -163,6 +163,9 @@ export class Reconciler {
     busy.current = await this.#exclusive(() => this.#haproxy.busyServers()).catch((error) =>
       isDown(error) ? [] : busy.current,
     );
+    // The current worker comes first, because a reload turns its requests into those of an earlier one.
+    const held = [...this.#wanted].flatMap(([backend, { hold }]) => (hold ? backend : []));
+    const open = await this.#exclusive(() => this.#haproxy.busyBackends(held)).catch(() => []);
     busy.old = await this.#haproxy.master.oldSessions().catch((error) => (isDown(error) ? [] : busy.old));
     busy.replaced =
       (await this.#haproxy.previousMaster
@@ -174,8 +177,6 @@ export class Reconciler {
       (use) => isRemoved(use) || this.#wanted.get(use.backend)?.hold,
     );
     const removed = [...busy.current.filter(isRemoved), ...earlier].map(({ server }) => server);
-    const held = [...this.#wanted].flatMap(([backend, { hold }]) => (hold ? backend : []));
-    const open = await this.#exclusive(() => this.#haproxy.busyBackends(held)).catch(() => []);
     const waitedFor = open.flatMap((backend) => this.#wanted.get(backend)?.names ?? []);
     return [...new Set([...removed, ...waitedFor].map(addressOfServer))];
   }
@@ -298,7 +299,6 @@ export class Reconciler {
     if (needsStart) {
       await this.#exclusive(() => haproxy.start(program, config, this.#usable));
       this.#needsRestart = false;
-      await this.#targets.run();
     } else if (config.text !== haproxy.config || haproxy.saved.needsReload)
       await this.#reload(config, this.#modules.clock.now() - checkedFrom);
     await this.#exclusive(() => this.#secrets.keepOnly([...refs, ...served.certificates]));

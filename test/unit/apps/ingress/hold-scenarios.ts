@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
+import { holdsFile } from "../../../../src/apps/ingress/core/hold.ts";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
 import { until } from "../../../support/until.ts";
 import { connectH2, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
@@ -152,6 +153,19 @@ test("a held route is busy while it has open requests, but not for a WebSocket",
   next.held.pop().end();
   t.equal((await open).status, 200);
   await until("the route is idle", async () => (await world.proxy.busyAddresses()).length === 0);
+});
+
+test("a proxy that starts during a hold has it from its first request", async (t) => {
+  const { state } = world;
+  await world.proxy.apply(null);
+  const loads = world.loads;
+  await world.apply({ ...state, routes: [site([next], long), other] });
+  await until("the proxy has started", () => world.loads > loads);
+  t.match(readFileSync(`${runDirectory}/${holdsFile}`, "utf8"), /^a.test \d+\/300000\//);
+  const reply = request("http://a.test/");
+  await waiting(1);
+  await change(site([next]));
+  t.equal((await reply).status, 200);
 });
 
 tap.teardown(async () => {
