@@ -160,9 +160,9 @@ export const serviceMutants: readonly Mutant[] = [
     name: "volume-replaced-data-deleted",
     what: "starting empty deletes the old data",
     file: "src/apps/volumes/shell/leader.ts",
-    find: "await this.settle(machine, volumes);",
+    find: "await this.settle(to, volumes);",
     replace:
-      'for (const volume of volumes) await this.#tidy(machine, (limit) => hosts.delete({ ...volume, machine }, "any", limit));',
+      'for (const volume of volumes) for (const machine of [to, volume.machine]) await this.#tidy(machine, (limit) => hosts.delete({ ...volume, machine }, "any", limit));',
   },
   {
     name: "volume-task-never-ends",
