@@ -96,7 +96,8 @@ const routes = [
     /^\/argosy\/v1\/(rebalance|events|projects\/:name\/drills|machines\/:id\/(replicas|stop-members|drain))$/,
   ],
   ["AOVD", "AOD", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
-  ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups)$/],
+  ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups|reboots)$/],
+  ["", "AO", "", /^\/argosy\/v1\/(reboots|reboot-window)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|promote|import|restore))?)?$/],
   [
     "AO",

@@ -243,6 +243,8 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`GET ${v1}/projects/shop`);
   for (const verb of ["stop", "start"]) await call(`POST ${v1}/projects/shop/${verb}`);
   await call(`POST ${v1}/projects/shop/drills`, { everyMs: 0 });
+  await call(`POST ${v1}/reboots`, { machines: [], dryRun: true });
+  await call(`POST ${v1}/reboot-window`, {});
   await call(`PUT ${v1}/projects/shop/state`, { stopped: true });
   await call(`DELETE ${v1}/projects/shop`);
   await call(`POST ${v1}/machines/${machine}/stop-members`, undefined, 409);
