@@ -18,6 +18,7 @@ const filesOf = ({ manifest, config, layer }) => [manifest, config, layer];
 function recordsOf(...digests: string[]) {
   const catalog = {
     registry: { records: new Map() },
+    namesUnder: () => [],
     states: () =>
       digests.map((name) => ({
         name,
