@@ -23,6 +23,7 @@ import {
   parseChallenge,
 } from "../../../../src/apps/images/core/registry-settings.ts";
 import { HostSettings } from "../../../../src/apps/images/shell/host-settings.ts";
+import { Catalog } from "../../../../src/apps/services/core/catalog.ts";
 import {
   familiarName,
   imageText,
@@ -197,6 +198,7 @@ function catalogOf(history: string, stable: number, { tags = {}, ...more } = {})
   const records = Object.entries(tags).map(([name, tag]) => [`images/tags/${name}`, { value: json(tag) }]);
   return {
     ...{ registry: { records: new Map(records) }, names: ["web"], states: () => [state], state: () => state },
+    namesUnder: Catalog.prototype.namesUnder,
     version: (_name, number) => versions[number - 1],
     goalVersion: () => versions[stable - 1],
   };
