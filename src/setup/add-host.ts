@@ -3,7 +3,7 @@ import type { Clock } from "../base/ports.ts";
 import { capacityText } from "../base/size-text.ts";
 import { sleep } from "../base/sleep.ts";
 import type { HostView } from "../trust/core/messages.ts";
-import type { HostRole } from "../trust/core/records.ts";
+import { type RoleName, roleNameOf } from "../trust/core/records.ts";
 import { contentOf, type ExecutableFile } from "../upgrade/host/executable-file.ts";
 import { isLocked, packageManagers } from "./core/package-managers.ts";
 import { factsScript, installScript, parseFacts, quoted, type RemoteFacts } from "./core/remote-scripts.ts";
@@ -21,13 +21,13 @@ export interface InstallOptions {
   /** One per architecture. Without any, `findExecutable` is called. */
   readonly executables: readonly ExecutableFile[];
   readonly installsPodman: boolean;
+  /** Default: a worker, or the role that the host already has. */
+  readonly role?: RoleName | undefined;
   /** The release that the cluster runs. */
   readonly version?: string | undefined;
 }
 
 export interface AddOptions extends InstallOptions {
-  /** Default: a worker, or the role that the host already has. */
-  readonly role: HostRole | undefined;
   /** For `agent join`. */
   readonly joinFlags: readonly string[];
 }
@@ -41,17 +41,18 @@ export interface InstallPorts extends Pick<SetupPorts, "progress"> {
 export interface AddPorts extends InstallPorts {
   hosts(): Promise<readonly HostView[]>;
   /** Creates a join token, and revokes it when `use` has settled. */
-  withToken<Result>(role: HostRole, use: (token: string) => Promise<Result>): Promise<Result>;
+  withToken<Result>(role: RoleName, use: (token: string) => Promise<Result>): Promise<Result>;
 }
 
-export interface Added extends Pick<HostView, "name" | "role" | "address" | "version" | "state"> {
+export interface Added
+  extends Pick<HostView, "name" | "role" | "isWitness" | "address" | "version" | "state"> {
   /** False if the host was already in the cluster. */
   readonly changed: boolean;
 }
 
 /** Throws AgentError. */
 export async function addHost(options: AddOptions, ports: AddPorts): Promise<Added> {
-  const { destination, role } = options;
+  const { destination } = options;
   const { progress } = ports;
   const facts = await checkHost(destination, ports);
   const before = await ports.hosts();
@@ -59,15 +60,16 @@ export async function addHost(options: AddOptions, ports: AddPorts): Promise<Add
     ({ machineId, state }) =>
       machineId === facts.machineId && state !== "joining" && facts.serviceExecutable !== "",
   );
-  if (member && role && member.role !== role)
+  const role = options.role ?? (member && roleNameOf(member));
+  if (member && roleNameOf(member) !== role)
     throw failure(
-      `${destination} is already ${member.role} ${member.name}; to change its role, run agent reset on it first`,
+      `${destination} is already ${roleNameOf(member)} ${member.name}; to change its role, run agent reset on it first`,
     );
   const version = before.find((host) => host.role === "server" && host.version)?.version ?? undefined;
-  const executable = await prepareHost({ ...options, version }, facts, ports);
+  const executable = await prepareHost({ ...options, role, version }, facts, ports);
   if (member?.state === "up") return resultOf(member, false);
 
-  const { name, changed } = await join(executable, { ...options, role: role ?? member?.role }, ports);
+  const { name, changed } = await join(executable, { ...options, role }, ports);
   const host = (await ports.hosts()).find((each) => each.name === name);
   if (!host) throw failure(`${name} joined, but the cluster does not list it; check agent status`);
   if (!before.some(({ version }) => version === host.version))
@@ -98,6 +100,7 @@ export async function prepareHost(
 ): Promise<string> {
   // Replacing the executable of a running agent is an upgrade, and it may belong to another cluster.
   const executable = facts.serviceExecutable || (await install(options, facts, ports));
+  if (options.role === "witness") return executable;
   if (options.installsPodman && !(facts.hasPodman && facts.hasNft))
     await installPodman(options.destination, facts, ports);
   else if (!facts.hasPodman)
@@ -125,8 +128,8 @@ export function relayedError(
   return error?.replace(/^agent: /, "");
 }
 
-function resultOf({ name, role, address, version, state }: HostView, changed: boolean): Added {
-  return { name, role, address, version, state, changed };
+function resultOf({ name, role, isWitness, address, version, state }: HostView, changed: boolean): Added {
+  return { name, role, ...(isWitness && { isWitness }), address, version, state, changed };
 }
 
 function assertSupported(destination: string, facts: RemoteFacts): void {

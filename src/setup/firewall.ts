@@ -69,8 +69,8 @@ async function droppingChains(nft: Nft): Promise<Firewall[]> {
 }
 
 /** Throws SetupError. */
-export function hostTraffic({ role }: HostSettings, networkConfig: string | null): Traffic {
-  const parsed = networkConfig === null ? null : parseNetworkConfig(networkConfig);
+export function hostTraffic({ role, isWitness }: HostSettings, networkConfig: string | null): Traffic {
+  const parsed = networkConfig === null || isWitness ? null : parseNetworkConfig(networkConfig);
   if (parsed?.ok === false)
     throw failure(
       `the network configuration is invalid (${parsed.problem}); correct it with agent net config set JSON`,

@@ -15,7 +15,7 @@ import type { Setup } from "./steps.ts";
 /** Needs the host's identity. `networkConfig` is read from the servers unless it is given. A failure is only a warning. */
 export async function checkHost(setup: Setup, networkConfig?: string | null): Promise<void> {
   setup.progress.working("Checking this host");
-  await checkPrograms(setup);
+  if (!setup.files.settings()?.isWitness) await checkPrograms(setup);
   await checkAddress(setup, networkConfig).catch((error: unknown) => {
     if (!(error instanceof AgentError)) throw error;
     setup.progress.note(
@@ -44,8 +44,8 @@ async function checkPrograms({ progress, withService }: Setup): Promise<void> {
 }
 
 async function checkAddress({ files, progress }: Setup, given: string | null | undefined): Promise<void> {
-  const { address, role } = files.settings()!;
-  if (!isPublicAddress(address)) return;
+  const { address, role, isWitness } = files.settings()!;
+  if (!isPublicAddress(address) || isWitness) return;
   const networkConfig = given === undefined ? await fetchNetworkConfig(files) : given;
   const exposure = exposureOf({ address, role, interfaces: readInterfaces(), cluster: { networkConfig } });
   if (!exposure) return;
@@ -77,5 +77,5 @@ async function checkFirewalls(setup: Setup, networkConfig: string | null | undef
     for (const step of rules.manualSteps)
       progress.note(`warning: ${rules.firewall} drops traffic by default; ${step}`);
   }
-  if (firewalls.some(({ type }) => type !== "custom")) progress.note(ingressAdvice);
+  if (!host.isWitness) progress.note(ingressAdvice);
 }

@@ -6,7 +6,7 @@ import { agentVersion } from "../base/version.ts";
 import { encryptionProblem } from "../network/host/wireguard/support.ts";
 import { machineIdOf } from "../server/identity.ts";
 import { TrustError } from "../trust/core/errors.ts";
-import { votersMax } from "../trust/core/records.ts";
+import { type RoleFields, votersMax } from "../trust/core/records.ts";
 import type { JoinToken } from "../trust/core/token.ts";
 import { newKeyPair, signRejoin } from "../trust/host/ca.ts";
 import { callHost, isCertificateRejected } from "../trust/host/call.ts";
@@ -26,9 +26,8 @@ import {
   startAndWait,
 } from "./steps.ts";
 
-export interface Joined {
+export interface Joined extends RoleFields {
   readonly name: string;
-  readonly role: HostSettings["role"];
   readonly dataDir: string;
   /** False if the host was already in the cluster. */
   readonly changed: boolean;
@@ -48,9 +47,10 @@ export async function joinCluster(
   const existing = files.settings();
   progress.working("Contacting the cluster");
   const found = await findCluster(token);
-  const result = ({ name, role }: HostSettings, changed: boolean): Joined => ({
+  const result = ({ name, role, isWitness }: HostSettings, changed: boolean): Joined => ({
     name,
     role,
+    ...(isWitness && { isWitness }),
     dataDir: files.dataDir,
     changed,
     started: changed && setup.withService,
@@ -70,7 +70,7 @@ export async function joinCluster(
       );
     return result(existing, false);
   }
-  const problem = found.isEncrypted ? await encryptionProblem() : null;
+  const problem = found.isEncrypted && !token.isWitness ? await encryptionProblem() : null;
   if (problem !== null)
     throw failure(
       `the cluster's overlay is encrypted, but ${problem}; then repeat agent join with the same token`,
@@ -180,6 +180,7 @@ async function obtainIdentity({
     cluster: joined.cluster,
     name,
     role: joined.role,
+    isWitness: token.isWitness,
     address,
     servers: joined.servers,
   };

@@ -9,6 +9,7 @@ import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import { MemberId } from "../base/ids.ts";
 import { repeatAligned } from "../base/repeat.ts";
+import { TaskLoop } from "../base/task-loop.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { isEncrypted } from "../network/core/config.ts";
@@ -49,6 +50,7 @@ import { areUpgraded, RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
 import { ServiceAccounts } from "./shell/service-accounts.ts";
 import { limitServices } from "./shell/service-kv.ts";
+import { passOnLeadership } from "./shell/witness.ts";
 
 export interface SecuredServerModules extends SecurityModules {
   readonly server: Server;
@@ -131,6 +133,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     onAudit: (log) => void auditLogs.push(log),
     onRemoval: (check) => void removalChecks.push(check),
     clusterKey,
+    isWitness: settings.isWitness,
     callLeader,
     checkIns: roster,
     useHostStates(states) {
@@ -151,6 +154,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         machineId: host.machineId,
         url: clientUrlOf(host.address),
         tls: dialingTo(host, modules.tls),
+        isWitness: host.isWitness,
       })),
     tls: {
       admit: (socket, certificate) => connections.admit("client", socket, certificate),
@@ -209,7 +213,17 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     start() {
       scope.defer(() => link.close());
       link.start();
-      watchRecords(roster, clusterKey, modules);
+      const readRecords = async (): Promise<number> => {
+        const witnesses = (await records.list("hosts", "local")).filter(({ isWitness }) => isWitness);
+        authority.witnesses = new Set(witnesses.map(({ address }) => address));
+        return Number.POSITIVE_INFINITY;
+      };
+      const reader = new TaskLoop(
+        { action: "apply the records of hosts and credentials", step: readRecords },
+        { signal: scope.signal, clock, logger },
+      );
+      watchRecords({ roster, clusterKey, reader }, modules);
+      if (settings.isWitness) passOnLeadership(records, modules);
       stretchElections(modules);
       keepTending(roster, clusterKey, modules);
     },
@@ -336,12 +350,12 @@ function announcer({
 }
 
 function watchRecords(
-  roster: Roster,
-  clusterKey: ClusterKey,
+  { roster, clusterKey, reader }: { roster: Roster; clusterKey: ClusterKey; reader: TaskLoop },
   { server, connections, scope, clock, logger }: SecuredServerModules,
 ): void {
   const changed = (): void => {
     roster.recordsChanged();
+    reader.wake();
     void connections.closeRevoked();
     clusterKey.save().catch((error: unknown) => {
       if (!(error instanceof AgentError)) throw error;

@@ -36,6 +36,7 @@ export interface HostAddress {
   readonly machineId: string;
   readonly url: string;
   readonly tls: Dialing;
+  readonly isWitness?: boolean | undefined;
 }
 
 /** Returns why the removal of a host would lose data, or null. A forced removal skips it. */
@@ -44,6 +45,7 @@ export type RemovalCheck = (host: string) => Promise<string | null>;
 export interface Security {
   /** Null on a worker. */
   readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation"> | null;
+  readonly isWitness?: boolean | undefined;
   readonly callLeader: CallLeader;
   readonly checkIns: CheckIns;
   readonly link: Pick<HostLink, "servers" | "onRenewal">;

@@ -15,7 +15,7 @@ import type { AppsContext } from "../runtime/open.ts";
 import type { ImageLookup } from "../services/core/image-choice.ts";
 import type { Version } from "../services/core/records.ts";
 import type { DeployExtensions } from "../services/open.ts";
-import { conflict } from "../spec/errors.ts";
+import { conflict, unavailable } from "../spec/errors.ts";
 import type { HostBuild, LocalBuild } from "../spec/image.ts";
 import { hostImageRoutes, hostImageUploadRoutes } from "./api/host-routes.ts";
 import { distributionRoutes, imageRoutes } from "./api/routes.ts";
@@ -46,18 +46,21 @@ export function openImages(context: Context): { images: OpenImages } {
     findBackup: (digest) => findBackup.get()(digest),
     chosenImages: (tool) => tools.get(tool)?.() ?? [],
   };
+  const keepsImages = context.server !== null && !security?.isWitness;
   let loaded: Images | undefined;
   const images = lazy(async () => {
     loaded = await load(directory, context, serverModules);
     return loaded;
   });
   const server = async (): Promise<ImageServer> => {
-    if (context.server) return (await images()).server!;
+    if (keepsImages) return (await images()).server!;
+    if (context.server)
+      throw unavailable("this host is a witness, which stores no images; run the command on another server");
     throw conflict("this host is not a server; run the command on one, or pass --credentials or --endpoint");
   };
   if (existsSync(directory)) void images();
   // Every server keeps copies, and any may have to pin a version.
-  if (context.server)
+  if (keepsImages)
     units.view.onChange(({ records }) => {
       if (
         !images.opened &&
@@ -66,7 +69,7 @@ export function openImages(context: Context): { images: OpenImages } {
         void images();
     });
   security?.onRemoval?.(async (host) =>
-    images.opened ? (await server()).commands.removalProblem(host) : null,
+    images.opened && keepsImages ? (await server()).commands.removalProblem(host) : null,
   );
   const workerOf = async (request: FastifyRequest): Promise<string | null> => {
     if (security?.roleOf(request) !== "worker") return null;
@@ -148,13 +151,14 @@ async function load(directory: string, context: Context, serverModules: ServerMo
     settings: new HostSettings(),
     peers: new Peers(context.storePass),
     hosts: () => listing.run(),
-    joinedCount: async () => (await context.security?.hostAddresses())?.length ?? 0,
+    joinedCount: async () =>
+      (await context.security?.hostAddresses())?.filter(({ isWitness }) => !isWitness).length ?? 0,
     leader: () => context.leader.leader(),
     commands: new Commands(),
     imageChecker: context.runtime.imageChecker,
     logger: context.logger.child({ module: "images" }),
   };
-  return startImages(host, context.server && serverModules);
+  return startImages(host, context.server && !context.security?.isWitness ? serverModules : null);
 }
 
 /** On a secured cluster, the leader has replaced the address and the role in each report with those of the host's record. */

@@ -37,10 +37,10 @@ export const token: Group = {
       options: {
         role: {
           type: "string",
-          choices: ["server", "worker"],
+          choices: ["server", "worker", "witness"],
           default: "worker",
           describe:
-            "Role of the joining host. A server token works once; a worker token works for any number of hosts",
+            "Role of the joining host; a witness is a server that only votes. A worker token works for any number of hosts, and the others once",
         },
         ttl: { type: "string", default: "1h", describe: "Time until the token expires" },
       },

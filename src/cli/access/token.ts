@@ -1,6 +1,6 @@
 /** `agent token`. */
 
-import type { HostRole } from "../../trust/core/records.ts";
+import { type RoleName, roleNameOf } from "../../trust/core/records.ts";
 import { parseToken } from "../../trust/core/token.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
@@ -12,13 +12,13 @@ import { showEach } from "../unit/each.ts";
 
 export async function createToken(
   client: ApiClient,
-  body: { role: HostRole; ttlMs?: number },
+  body: { role: RoleName; ttlMs?: number },
 ): Promise<string> {
   return (await client.call("POST /argosy/v1/tokens", { body })).token;
 }
 
 export const handleCreate: Handler = async (given, terminal) => {
-  const body = { role: given.text("role") as HostRole, ttlMs: durationMs("ttl", given.text("ttl")) };
+  const body = { role: given.text("role") as RoleName, ttlMs: durationMs("ttl", given.text("ttl")) };
   const token = await createToken(await connect(given, terminal), body);
   return show(given, terminal, { token, role: body.role }, () => `${token}\n`);
 };
@@ -30,7 +30,7 @@ export const handleList: Handler = async (given, terminal) => {
   );
   return showList(given, terminal, tokens, {
     ID: ({ id }) => id,
-    ROLE: ({ role }) => role,
+    ROLE: roleNameOf,
     STATE: ({ usedBy, expires, caRetired }) => {
       if (usedBy) return `used by ${usedBy}`;
       if (expires <= Date.now()) return "expired";

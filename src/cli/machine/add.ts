@@ -1,7 +1,7 @@
 /** `agent machine add`. */
 import { messageOf } from "../../base/errors.ts";
 import { type Added, type AddPorts, addHost } from "../../setup/add-host.ts";
-import type { HostRole } from "../../trust/core/records.ts";
+import { type RoleName, roleNameOf } from "../../trust/core/records.ts";
 import { parseToken } from "../../trust/core/token.ts";
 import { createToken } from "../access/token.ts";
 import type { ApiClient } from "../client.ts";
@@ -25,7 +25,7 @@ export const handleAdd: Handler = async (given, terminal) => {
   await client.call("GET /argosy/v1/tokens");
 
   await using shell = await openShell(destination, given, terminal);
-  const role = given.maybe("role") as HostRole | undefined;
+  const role = given.maybe("role") as RoleName | undefined;
   const added = await addHost(
     { destination, role, executables, installsPodman: given.flag("install-podman"), joinFlags },
     {
@@ -54,7 +54,9 @@ function tokenLender(client: ApiClient, terminal: Terminal): AddPorts["withToken
   };
 }
 
-function resultText({ name, role, address, state, changed }: Added): string {
+function resultText(added: Added): string {
+  const { name, address, state, changed } = added;
+  const role = roleNameOf(added);
   if (changed) return `${name} (${address}) joined the cluster as a ${role}\n`;
   const advice = state === "down" ? "; it is down, so check journalctl -u argosy on it" : "";
   return `${name} is already in the cluster, as a ${role}${advice}\n`;

@@ -35,8 +35,8 @@ const add: Action = {
     role: {
       type: "string",
       noVariable: true,
-      choices: ["worker", "server"],
-      describe: "Role of the host",
+      choices: ["worker", "server", "witness"],
+      describe: "Role of the host. A witness is a server that only votes",
       defaultDescription: "worker",
     },
     ...installOptions,

@@ -6,7 +6,7 @@ import { projectOfVolume } from "../../apps/spec/grant.ts";
 import { handoverMs } from "../../apps/spec/standby.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
-import { checkedName } from "../../trust/core/records.ts";
+import { checkedName, isServerBefore06 } from "../../trust/core/records.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -25,7 +25,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   const { hosts = [] } = (await client.optional("GET /argosy/v1/hosts")) ?? {};
   const data = await readData(name, client, terminal);
   // Servers before 0.6.0 remove a host without a handover.
-  const handsOver = !hosts.some(({ role, version }) => role === "server" && /^0\.[0-5]\./.test(version));
+  const handsOver = !hosts.some(isServerBefore06);
   const known = handsOver ? withoutHandovers(name, data, given, terminal) : data;
   const volumes = known.volumes.filter(({ host }) => host === name);
   await announceData(name, known, given, terminal);

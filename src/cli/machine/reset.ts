@@ -1,6 +1,7 @@
 /** `agent machine remove --reset`. */
 import { checkHost, relayedError } from "../../setup/add-host.ts";
 import { quoted } from "../../setup/core/remote-scripts.ts";
+import { roleNameOf } from "../../trust/core/records.ts";
 import { clusterText } from "../context/contexts.ts";
 import { credentialsInUse, recordLogin, routeOf } from "../context/credentials-file.ts";
 import { loginOf } from "../context/ssh-route.ts";
@@ -16,7 +17,7 @@ export async function resetOverSsh(name: string, { client, given, terminal }: Co
   const host = hosts.find((each) => each.name === name);
   const cluster = clusterText(given, terminal.environment);
   if (!host) throw failure(`${cluster} has no host named ${name}; if it was removed, run agent reset on it`);
-  if (!hosts.some((each) => each !== host && each.role === "server" && each.state !== "joining"))
+  if (!hosts.some((each) => each !== host && roleNameOf(each) === "server" && each.state !== "joining"))
     throw failure(
       `${name} is the only server of ${cluster}; to delete the cluster, run agent reset --force on it`,
     );

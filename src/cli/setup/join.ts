@@ -1,6 +1,7 @@
 /** `agent join`. */
 import { existsSync } from "node:fs";
 import { type Joined, joinCluster } from "../../setup/join.ts";
+import { roleNameOf } from "../../trust/core/records.ts";
 import { parseToken } from "../../trust/core/token.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { usageError } from "../errors.ts";
@@ -15,11 +16,13 @@ export const handleJoin: Handler = async (given, terminal) => {
   return show(given, terminal, json, () => resultText(joined));
 };
 
-function resultText({ name, role, dataDir, changed, started, isStandby }: Joined): string {
+function resultText(joined: Joined): string {
+  const { name, dataDir, changed, started, isStandby } = joined;
+  const role = roleNameOf(joined);
   if (!changed) return `This host is already in the cluster, as ${role} ${name}. Nothing was changed.\n`;
   if (!started) return `Finish joining by starting the agent:\n\n  agent run --data-dir ${dataDir}\n`;
   const server = isStandby ? "a standby server (five servers already vote)" : "a voting server";
-  return `${name} joined the cluster as ${role === "server" ? server : "a worker"}\n`;
+  return `${name} joined the cluster as ${role === "server" ? server : `a ${role}`}\n`;
 }
 
 async function tokenText(given: Arguments, terminal: Terminal): Promise<string> {

@@ -60,9 +60,9 @@ function memoryLine({ memory }: AgentStatus): string[] {
 
 /** An agent of an older release sends no hosts. */
 function hosts({ hosts: list = [] }: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  const rows = list.map(({ name, role, address, state, version }) => [
+  const rows = list.map(({ name, role, isWitness, address, state, version }) => [
     name,
-    role,
+    isWitness ? "witness" : role,
     address,
     hostState({ name, state }, found),
     version,

@@ -86,7 +86,7 @@ export function summary(
   const hosts = status.hosts.map((host) => ({ ...host, used: usage.find(({ name }) => name === host.name) }));
   const hostTable = columns(hosts, {
     HOST: ({ name }) => name,
-    ROLE: ({ name, role }) => (name === leader ? `${role}, leader` : role),
+    ROLE: ({ name, role, isWitness }) => (isWitness ? "witness" : role) + (name === leader ? ", leader" : ""),
     ADDRESS: ({ address }) => address,
     STATE: (host) => hostState(host, found),
     CPU: ({ used }) => percent(used?.cpuMillis, used?.cpuLimitMillis),

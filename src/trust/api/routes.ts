@@ -42,7 +42,7 @@ export const credentialRoutes = {
     route("POST /argosy/v1/tokens", {
       summary: "Create a join token",
       ...forAdmins,
-      body: object({ role: schemas.hostRole, ttlMs: schemas.ttl(tokenTtlMs, 365) }),
+      body: object({ role: schemas.roleName, ttlMs: schemas.ttl(tokenTtlMs, 365) }),
       response: schemas.newToken,
       errors: { 409: "There are too many tokens" },
       event: () => ({ adminsOnly: true, message: "join token created" }),

@@ -52,7 +52,11 @@ function roleField<const Role extends string>(...roles: Role[]): Schema<Role> {
 const pem = (label: string) => text(`-----BEGIN ${label}-----\n...\n-----END ${label}-----\n`, "PEM");
 const certificate = pem("CERTIFICATE");
 const publicKey = where(pem("PUBLIC KEY"), { minLength: 1, maxLength: 1000 });
-export const hostRole = roleField("server", "worker");
+const hostRole = roleField("server", "worker");
+export const roleName = roleField("server", "worker", "witness");
+export const isWitness = optional(flag(true, "Present for a server that only votes")) as Schema<
+  true | undefined
+>;
 export const credentialRole = roleField(
   "admin",
   "operator",
@@ -77,6 +81,7 @@ const tokenFields: PropertiesOf<TokenView> = {
   caRetired,
   id: text("4be0643f1d98"),
   role: hostRole,
+  isWitness,
   expires: time,
   createdBy: text("root"),
   usedBy: nullable(text("h2", "The host that used a server token")),
@@ -118,6 +123,7 @@ export const host: Schema<HostView> = object(
   {
     name: text("h1"),
     role: choice("server", "worker"),
+    isWitness,
     address: text("192.0.2.1"),
     machineId,
     version: text("0.2.0"),

@@ -1,6 +1,6 @@
 /** The JSON bodies of the routes of a secured cluster. Certificates and keys are PEM. */
 import { hostTimings } from "../../units/core/host-timings.ts";
-import type { CredentialRecord, HostRole, TokenRecord } from "./records.ts";
+import type { CredentialRecord, HostRole, RoleFields, TokenRecord } from "./records.ts";
 
 export const checkInMs: number = hostTimings.checkIn;
 export const hostDownMs: number = hostTimings.down;
@@ -58,9 +58,8 @@ export interface Enrolled {
   readonly members: readonly { id: string; name: string; peerUrls: readonly string[]; isLearner: boolean }[];
 }
 
-export interface HostView {
+export interface HostView extends RoleFields {
   readonly name: string;
-  readonly role: HostRole;
   readonly address: string;
   readonly machineId: string;
   readonly version: string;
@@ -71,7 +70,7 @@ export interface HostView {
 }
 
 export type TokenView = Retired &
-  Pick<TokenRecord, "id" | "role" | "expires" | "createdBy"> & {
+  Pick<TokenRecord, "id" | "role" | "isWitness" | "expires" | "createdBy"> & {
     readonly usedBy: string | null;
   };
 export type CredentialView = Omit<CredentialRecord, "id" | "issuer" | "earlier" | "lifetimeMs"> & Retired;

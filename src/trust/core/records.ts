@@ -20,6 +20,27 @@ export const revokedServersMax = 1000;
 
 export type HostRole = "server" | "worker";
 
+/** A witness is a server that only votes. */
+export interface RoleFields {
+  readonly role: HostRole;
+  readonly isWitness?: true | undefined;
+}
+
+/** As users write it. */
+export type RoleName = HostRole | "witness";
+
+export function roleNameOf({ role, isWitness }: RoleFields): RoleName {
+  return isWitness ? "witness" : role;
+}
+
+export function roleFieldsOf(name: RoleName): RoleFields {
+  return name === "witness" ? { role: "server", isWitness: true } : { role: name };
+}
+
+export function isServerBefore06({ role, version }: Pick<HostRecord, "role" | "version">): boolean {
+  return role === "server" && /^0\.[0-5]\./.test(version);
+}
+
 export interface AuthorityRecord {
   readonly format: 1;
   /** Random. Unlike the raft cluster ID, it survives a restore. */
@@ -35,11 +56,10 @@ export interface AuthorityRecord {
   readonly previousKey?: string;
 }
 
-export interface HostRecord {
+export interface HostRecord extends RoleFields {
   readonly name: string;
   /** Random, and part of the host's certificates, so that those of an earlier host of this name stay invalid. */
   readonly id: string;
-  readonly role: HostRole;
   readonly address: string;
   readonly machineId: string;
   readonly version: string;
@@ -88,9 +108,8 @@ export interface ServiceRecord {
   readonly volumes: readonly string[];
 }
 
-export interface TokenRecord {
+export interface TokenRecord extends RoleFields {
   readonly id: string;
-  readonly role: HostRole;
   readonly secretHash: string;
   readonly issuer: string;
   readonly expires: number;

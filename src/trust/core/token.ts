@@ -5,10 +5,9 @@
  */
 import { crc32c } from "../../base/crc32c.ts";
 import { TrustError } from "./errors.ts";
-import type { HostRole } from "./records.ts";
+import { type RoleFields, type RoleName, roleFieldsOf, roleNameOf } from "./records.ts";
 
-export interface JoinToken {
-  readonly role: HostRole;
+export interface JoinToken extends RoleFields {
   /** IPv4 addresses. */
   readonly servers: readonly string[];
   /** SHA-256 of the CA's public key. This field, `id` and `secret` are hexadecimal. */
@@ -22,13 +21,13 @@ export const tokenSecretBytes = 16;
 const pinBytes = 32;
 const serversMax = 5;
 const prefix = "argosy1_";
-const roles: readonly HostRole[] = ["server", "worker"];
+const roles: readonly RoleName[] = ["server", "worker", "witness"];
 
 export function formatToken(token: JoinToken): string {
   const servers = token.servers.slice(0, serversMax);
   const octets = servers.flatMap((address) => address.split(".").map(Number));
   const body = Buffer.concat([
-    Buffer.of(roles.indexOf(token.role), servers.length, ...octets),
+    Buffer.of(roles.indexOf(roleNameOf(token)), servers.length, ...octets),
     Buffer.from(token.pin + token.id + token.secret, "hex"),
   ]);
   const checksum = Buffer.alloc(4);
@@ -59,7 +58,7 @@ export function parseToken(given: string): JoinToken {
       "the token is mistyped or incomplete (checksum mismatch); copy it again",
     );
   return {
-    role: roles[role],
+    ...roleFieldsOf(roles[role]),
     servers: Array.from({ length: count }, (_, at) => bytes.subarray(2 + 4 * at, 6 + 4 * at).join(".")),
     pin: bytes.toString("hex", pinAt, pinAt + pinBytes),
     id: bytes.toString("hex", pinAt + pinBytes, end - tokenSecretBytes),

@@ -10,15 +10,14 @@ import { replaceFile, UnsafePathError } from "../../host/replace-file.ts";
 import { type Dialing, dialing } from "../../host/tls/dialing.ts";
 import { certificateBlocks } from "../../host/tls/trust.ts";
 import { TrustError } from "../core/errors.ts";
-import type { HostRole } from "../core/records.ts";
+import type { RoleFields } from "../core/records.ts";
 
 const parsedMax = 16;
 
-export interface HostSettings {
+export interface HostSettings extends RoleFields {
   readonly format: 1;
   readonly cluster: string;
   readonly name: string;
-  readonly role: HostRole;
   readonly address: string;
   /** Client URLs of the servers, as last known. */
   readonly servers: readonly string[];

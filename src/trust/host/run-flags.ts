@@ -52,6 +52,7 @@ export function securedFlags(
           // The source address of a host with several interfaces need not be the one in its certificate.
           ...{ "peer-client-cert-auth": "true", "peer-skip-client-san-verification": "true" },
         }),
+    ...(settings.isWitness && { units: "off", network: "off" }),
   };
   const set = Object.entries(given).filter(([, value]) => value !== undefined);
   for (const [flag, value] of set) {

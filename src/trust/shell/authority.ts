@@ -4,7 +4,14 @@ import type { Server } from "../../server/server-types.ts";
 import { TrustError } from "../core/errors.ts";
 import { usersOfOldCa } from "../core/housekeeping.ts";
 import type { AuthorityView, Hello, Issued, TokenView } from "../core/messages.ts";
-import { type AuthorityRecord, clientUrlOf, type HostRole, tokensMax } from "../core/records.ts";
+import {
+  type AuthorityRecord,
+  clientUrlOf,
+  isServerBefore06,
+  type RoleName,
+  roleFieldsOf,
+  tokensMax,
+} from "../core/records.ts";
 import { formatToken, tokenIdBytes, tokenSecretBytes } from "../core/token.ts";
 import {
   expiryOf,
@@ -28,6 +35,8 @@ export interface AuthorityModules {
 }
 
 export class Authority {
+  /** The addresses of the witnesses. */
+  witnesses: ReadonlySet<string> = new Set();
   readonly #address: string;
   readonly #modules: AuthorityModules;
 
@@ -36,10 +45,14 @@ export class Authority {
     this.#modules = modules;
   }
 
-  /** Addresses of this server and of the others that have started. */
+  /** Addresses of this server and of the others that have started. Clients and workers need no witness, which may be far away. */
   get serverAddresses(): string[] {
     const started = this.#modules.server.store.members.list().filter(({ name }) => name !== "");
-    return [...new Set([this.#address, ...started.map(({ peerURLs }) => new URL(peerURLs[0]!).hostname)])];
+    const all = [
+      ...new Set([this.#address, ...started.map(({ peerURLs }) => new URL(peerURLs[0]!).hostname)]),
+    ];
+    const serving = all.filter((address) => !this.witnesses.has(address));
+    return serving.length > 0 ? serving : all;
   }
 
   get serverUrls(): string[] {
@@ -118,32 +131,39 @@ export class Authority {
   }
 
   async createToken(
-    role: HostRole,
+    roleName: RoleName,
     ttlMs: number,
     createdBy: string,
   ): Promise<TokenView & { token: string }> {
     const [id, secret] = [randomHex(tokenIdBytes), randomHex(tokenSecretBytes)];
     const expires = Math.round(this.#modules.clock.wallMs() + ttlMs);
+    const role = roleFieldsOf(roleName);
     let pin = "";
-    await this.#modules.records.change(({ authority, tokens }) => {
+    await this.#modules.records.change(({ authority, tokens, hosts }) => {
+      if (role.isWitness && hosts.some(isServerBefore06))
+        throw new TrustError(
+          "trust.conflict",
+          "a server runs a release without witnesses; upgrade all servers",
+        );
       if (tokens.length >= tokensMax)
         throw new TrustError(
           "trust.conflict",
           `there are already ${tokensMax} tokens; revoke some with agent token revoke ID`,
         );
       pin = pinOf(authority.certificate);
-      return [["tokens", id, { id, role, secretHash: sha256(secret), issuer: pin, expires, createdBy }]];
+      return [["tokens", id, { id, ...role, secretHash: sha256(secret), issuer: pin, expires, createdBy }]];
     });
-    const token = formatToken({ role, servers: this.serverAddresses, pin, id, secret });
-    return { id, role, expires, createdBy, usedBy: null, token };
+    const token = formatToken({ ...role, servers: this.serverAddresses, pin, id, secret });
+    return { id, ...role, expires, createdBy, usedBy: null, token };
   }
 
   async tokens(): Promise<TokenView[]> {
     const { tokens, authority } = await this.#modules.records.state("linearizable");
     const trusted = trustedPins(authority);
-    return tokens.map(({ id, role, expires, createdBy, used, issuer }) => ({
+    return tokens.map(({ id, role, isWitness, expires, createdBy, used, issuer }) => ({
       id,
       role,
+      ...(isWitness && { isWitness }),
       expires,
       createdBy,
       usedBy: used?.name ?? null,

@@ -53,7 +53,12 @@ export class HostIdentities implements WatchedHosts {
   async find(machineId: string): Promise<HostIdentity | null> {
     this.#loaded ??= Promise.all([
       this.#follow(hostsPrefix, {
-        put: (pair) => this.#joined.set(utf8.decode(pair.key), this.#putHost(pair).machineId),
+        put: (pair) => {
+          const { machineId, isWitness } = this.#putHost(pair);
+          // The engine must not wait for a report from a witness.
+          if (isWitness) this.#joined.delete(utf8.decode(pair.key));
+          else this.#joined.set(utf8.decode(pair.key), machineId);
+        },
         delete: ({ key }) => this.#joined.delete(utf8.decode(key)),
         clear: () => this.#joined.clear(),
       }),

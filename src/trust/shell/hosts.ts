@@ -66,10 +66,20 @@ export class Hosts {
       clock.wallMs(),
     );
     const state = await records.state("linearizable");
-    const { role } = token;
+    const { role, isWitness } = token;
     const joining = { token: token.id, since: clock.wallMs(), attemptHash: hashes.attempt };
     const issuer = pinOf(state.authority.certificate);
-    const host: HostRecord = { name, id: randomHex(8), role, address, machineId, version, issuer, joining };
+    const host: HostRecord = {
+      name,
+      id: randomHex(8),
+      role,
+      isWitness,
+      address,
+      machineId,
+      version,
+      issuer,
+      joining,
+    };
     const issued = this.certify(state.authority, host, request.publicKey);
 
     const isNameInUse = state.hosts.some((each) => each.name === name) && (await isUp(name));

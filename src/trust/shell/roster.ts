@@ -119,10 +119,19 @@ export class Roster {
       !host.joining && this.contacts.awaitsCheckIn(this.#withRaftContact(host), clock.now());
     while (this.isLeader && hosts.some(isAwaited)) await sleep(clock, 100);
     return hosts.map((host) => {
-      const { name, role, address, machineId, version } = host;
+      const { name, role, isWitness, address, machineId, version } = host;
       const seenAt = this.isLeader ? this.#reportedContact(host) : undefined;
       const lastContactMs = seenAt === undefined ? null : Math.round(clock.now() - seenAt);
-      return { name, role, address, machineId, version, state: this.#stateOf(host), lastContactMs };
+      return {
+        name,
+        role,
+        ...(isWitness && { isWitness }),
+        address,
+        machineId,
+        version,
+        state: this.#stateOf(host),
+        lastContactMs,
+      };
     });
   }
 

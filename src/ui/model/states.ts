@@ -95,14 +95,14 @@ export function hostsOf({ hosts, machines }: AgentStatus): Host[] {
     if (state === "down" || machine === undefined) return state;
     return machine.state !== "live" ? "suspect" : machine.draining ? "draining" : "up";
   };
-  const listed = hosts.map(({ machineId, name, address, role, version, state }) => {
+  const listed = hosts.map(({ machineId, name, address, role, isWitness, version, state }) => {
     const machine = unlisted.get(machineId);
     unlisted.delete(machineId);
     return {
       id: machineId || name,
       name,
       address,
-      role,
+      role: isWitness ? "witness" : role,
       version,
       machine,
       state: stateOf(label(machine, state)),

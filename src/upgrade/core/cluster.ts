@@ -3,7 +3,7 @@ import type { HostView } from "../../trust/core/messages.ts";
 import type { Executable } from "./executable.ts";
 import type { HostReport } from "./records.ts";
 
-export interface HostFacts extends Pick<HostView, "name" | "role" | "state" | "lastContactMs"> {
+export interface HostFacts extends Pick<HostView, "name" | "role" | "isWitness" | "state" | "lastContactMs"> {
   readonly isVoter: boolean;
   /** Since the host last reported its units; null if the leader has no such report. */
   readonly lastReportMs: number | null;

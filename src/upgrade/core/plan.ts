@@ -128,7 +128,8 @@ function beginSwitch(upgrade: Upgrade, { name }: UpgradeHost, facts: Facts): Ste
     return write(withHost(upgrade, name, { state: "restored", isChanged: false }), `${name} is unchanged`);
   if (!upgrade.isCancelling && upgrade.snapshot === null) return { type: "snapshot" };
   const successor = facts.hosts.find(
-    (host) => host.isVoter && host.name !== name && stateOf(upgrade, host.name) !== "skipped",
+    (host) =>
+      host.isVoter && !host.isWitness && host.name !== name && stateOf(upgrade, host.name) !== "skipped",
   );
   if (name === facts.leader && successor)
     return blocked(upgrade, facts, `${successor.name} has not become the leader`, {

@@ -35,10 +35,10 @@ export function offers(machine: string, feature: string, { table }: Cluster): bo
   return table.machines.get(machine)?.report.machine.offer?.features.includes(feature) === true;
 }
 
-/** Why the cluster cannot do without the host now. */
+/** Why the cluster cannot do without the host now. `connected` are the servers that the leader has contact with. */
 export function hostObstacle(
   machine: string,
-  servers: readonly string[],
+  { servers, connected }: Record<"servers" | "connected", readonly string[]>,
   cluster: Cluster,
 ): string | undefined {
   const nameOf = (id: string): string => cluster.table.joined?.nameOf(id) ?? hostName(id, cluster);
@@ -56,8 +56,11 @@ export function hostObstacle(
   const unable = [machine, ...liveServers].find((id) => !offers(id, rebootFeature, cluster));
   if (unable)
     return `${hostName(unable, cluster)} runs an earlier release, or its agent does not run under systemd`;
-  return servers.includes(name) && liveServers.filter((id) => id !== machine).length <= servers.length / 2
-    ? `${liveServers.length} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`
+  // A witness runs no units, and so sends no reports.
+  const reporters = [...(table.joined?.ids ?? table.machines.keys())].map(nameOf);
+  const up = liveServers.length + connected.filter((each) => !reporters.includes(each)).length;
+  return servers.includes(name) && up - Number(liveServers.includes(machine)) <= servers.length / 2
+    ? `${up} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`
     : undefined;
 }
 

@@ -29,7 +29,9 @@ import {
 } from "../core/reboot.ts";
 
 type Reboot = RunningOperation<RebootRequest, RebootResult>;
-type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames">;
+type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames"> & {
+  readonly connectedServers?: () => readonly string[];
+};
 
 /** For the requests that the host's proxy has held until the end of the drain. */
 const releasedRequestsMs = 3000;
@@ -76,7 +78,12 @@ export class Reboots {
   }
 
   #obstacle(machine: string): string | undefined {
-    return hostObstacle(machine, this.#modules.serverNames(), this.#controller.cluster);
+    const { serverNames, connectedServers = () => [] } = this.#modules;
+    return hostObstacle(
+      machine,
+      { servers: serverNames(), connected: connectedServers() },
+      this.#controller.cluster,
+    );
   }
 
   #begin(write: Write, request: RebootRequest, user?: string): number {
