@@ -76,8 +76,8 @@ export async function startAgent(config: AgentConfig, modules: AgentModules): Pr
   assertTlsUsable(config);
   if (!config.adminSocket) new HostFiles(config.dataDir).assertUnclaimed();
   else {
-    const { assertOwnAddress, makeSocketDirectory } = await import("./secured.ts");
-    await assertOwnAddress(config.dataDir);
+    const { prepareOwnAddress, makeSocketDirectory } = await import("./secured.ts");
+    await prepareOwnAddress(config.dataDir);
     makeSocketDirectory(config.adminSocket);
   }
   await assertPortsFree(config);

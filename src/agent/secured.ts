@@ -7,7 +7,7 @@ import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
 import { ConfigError } from "../config/values.ts";
-import { assertListenable } from "../host/port-probe.ts";
+import { isLocalAddress } from "../host/port-probe.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { Server } from "../server/server-types.ts";
@@ -36,15 +36,16 @@ export interface SecuredStart {
   ): Promise<Security>;
 }
 
-/** Throws TrustError if the host lacks the address in its certificate. The check of the ports would blame a flag for that. */
-export async function assertOwnAddress(dataDir: string): Promise<void> {
-  const { address, servers } = new HostFiles(dataDir).settings()!;
-  const isMissing = await assertListenable("data-dir", { host: address, port: 0 }).then(
-    () => false,
-    ({ cause }: Error) => errnoOf(cause) === "EADDRNOTAVAIL",
-  );
-  if (!isMissing) return;
-  const remedy = servers.some((url) => url !== clientUrlOf(address))
+/** Throws TrustError if the host lacks the address that it was set up with. The check of the ports would blame a flag for that. */
+export async function prepareOwnAddress(dataDir: string): Promise<void> {
+  const settings = new HostFiles(dataDir).settings()!;
+  const address = settings.localAddress ?? settings.address;
+  if (await isLocalAddress(address)) {
+    if (settings.localAddress)
+      await (await import("../network/host/nat-address.ts")).setNatAddress(settings.address);
+    return;
+  }
+  const remedy = settings.servers.some((url) => url !== clientUrlOf(settings.address))
     ? "run agent reset and then agent join with a new token, which keeps its volumes"
     : `run ip address add ${address}/32 dev lo to start this server, and then move the cluster to the new address`;
   throw new TrustError(

@@ -65,3 +65,10 @@ async function removeStale(path: string): Promise<void> {
   });
   if (refused) rmSync(path, { force: true });
 }
+
+export function isLocalAddress(host: string): Promise<boolean> {
+  return assertListenable("address", { host, port: 0 }).then(
+    () => true,
+    ({ cause }: Error) => errnoOf(cause) !== "EADDRNOTAVAIL",
+  );
+}

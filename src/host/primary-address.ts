@@ -5,6 +5,8 @@ import { readOrEmpty } from "./read-file.ts";
 
 /** Marks the address that moves between hosts. Node lists it as an interface of this name. */
 export const ingressLabel = "argosy:ingress";
+/** Marks the public address of a host behind 1:1 NAT. */
+export const natLabel = "lo:argosy";
 
 /** By what others reach this host, whose clients are told `advertised`: a name, or loopback where only this host's clients are served, will not do. */
 export function addressForOthers(advertised: string): string {
@@ -42,6 +44,10 @@ function defaultInterface(table: string): string | undefined {
 export function readInterfaces(): ReturnType<typeof networkInterfaces> {
   const { [ingressLabel]: _moving, ...own } = allInterfaces();
   return own;
+}
+
+export function natAddress(): string | null {
+  return allInterfaces()[natLabel]?.[0]?.address ?? null;
 }
 
 export function hasIngressAddress(): boolean {

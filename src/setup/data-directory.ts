@@ -6,7 +6,10 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { listenOn } from "../base/listen.ts";
+import { isLocalAddress } from "../host/port-probe.ts";
+import { natAddress } from "../host/primary-address.ts";
 import { syncPath } from "../host/sync-directory.ts";
+import { isWithin } from "../network/core/address.ts";
 import { Ipv4, type Prefix, parseIpv4, parsePrefix } from "../network/core/ipv4.ts";
 import { inspect } from "../storage/data-dir/data-directory.ts";
 import { TrustError } from "../trust/core/errors.ts";
@@ -55,6 +58,23 @@ export async function assertHostFree(files: HostFiles, role: HostRole, address: 
     );
   for (const port of role === "server" ? [clientPort, peerPort] : [clientPort])
     await assertPortFree(address, port);
+}
+
+/**
+ * The address of the interface that gets the traffic for an advertised address behind 1:1 NAT, or undefined without NAT. No provider
+ * translates an address of the host's own subnets, so that is a typing error, which `assertHostFree` reports.
+ */
+export async function addressBehind(
+  advertised: string,
+  detect: () => string | Promise<string>,
+): Promise<string | undefined> {
+  const isUnicast = parseIpv4(advertised) !== null && Number.parseInt(advertised, 10) < 224;
+  if (!isUnicast || process.geteuid?.() !== 0) return undefined;
+  if (natAddress() === advertised) return detect();
+  const isNeighbour = Object.values(networkInterfaces()).some((list = []) =>
+    list.some(({ cidr }) => cidr !== null && isWithin(advertised, cidr)),
+  );
+  return isNeighbour || (await isLocalAddress(advertised)) ? undefined : detect();
 }
 
 async function assertPortFree(host: string, port: number): Promise<void> {

@@ -22,8 +22,9 @@ const timeoutMs = 60_000;
 /** The exit code of firewall-cmd for a policy that already exists. */
 const nameConflict = 26;
 
-/** `address` is the one that other hosts use. Requires root. Throws AgentError. */
-export async function detectFirewalls(address: string): Promise<Firewall[]> {
+/** Requires root. Throws AgentError. */
+export async function detectFirewalls(host: HostSettings): Promise<Firewall[]> {
+  const address = host.localAddress ?? host.address;
   const commands = new Commands();
   const query = async (program: string, ...words: string[]): Promise<string | null> => {
     if (commands.find(program) === null) return null;

@@ -15,7 +15,12 @@ import type { Setup } from "./steps.ts";
 /** Needs the host's identity. `networkConfig` is read from the servers unless it is given. A failure is only a warning. */
 export async function checkHost(setup: Setup, networkConfig?: string | null): Promise<void> {
   setup.progress.working("Checking this host");
-  if (!setup.files.settings()?.isWitness) await checkPrograms(setup);
+  const { address, localAddress, isWitness } = setup.files.settings()!;
+  if (localAddress)
+    setup.progress.note(
+      `${address} is on no interface of this host, so a 1:1 NAT must forward it to ${localAddress}`,
+    );
+  if (!isWitness) await checkPrograms(setup);
   await checkAddress(setup, networkConfig).catch((error: unknown) => {
     if (!(error instanceof AgentError)) throw error;
     setup.progress.note(
@@ -56,7 +61,7 @@ async function checkAddress({ files, progress }: Setup, given: string | null | u
 async function checkFirewalls(setup: Setup, networkConfig: string | null | undefined): Promise<void> {
   const { files, progress, opensFirewall } = setup;
   const host = files.settings()!;
-  const firewalls = await detectFirewalls(host.address);
+  const firewalls = await detectFirewalls(host);
   if (opensFirewall && firewalls.every(({ type }) => type === "custom"))
     progress.note("Neither ufw nor firewalld is active, so --open-firewall changed nothing");
   if (firewalls.length === 0) return;

@@ -9,7 +9,14 @@ import { parseClusterKey } from "../trust/host/ca.ts";
 import type { Founding, RestoredAccess } from "../trust/shell/found-cluster.ts";
 import { collidingRoute, freeRange } from "./core/overlay-range.ts";
 import { createCluster } from "./create-cluster.ts";
-import { assertHostFree, beginAttempt, deleteHostFiles, endAttempt, hostRoutes } from "./data-directory.ts";
+import {
+  addressBehind,
+  assertHostFree,
+  beginAttempt,
+  deleteHostFiles,
+  endAttempt,
+  hostRoutes,
+} from "./data-directory.ts";
 import { failure, usageError } from "./errors.ts";
 import type { BackupSource } from "./fetch-backup.ts";
 import { checkHost } from "./host-checks.ts";
@@ -112,7 +119,8 @@ async function prepare(
     throw failure(
       "this host has no IPv4 address that others could reach; configure one, or pass --advertise 127.0.0.1",
     );
-  await assertHostFree(files, "server", address);
+  const localAddress = await addressBehind(address, primaryAddress);
+  await assertHostFree(files, "server", localAddress ?? address);
 
   await beginAttempt(files);
   try {
@@ -134,6 +142,7 @@ async function prepare(
     const { settings, restored } = await createCluster(files, founding, snapshot);
     await files.writeSettings({
       ...settings,
+      localAddress,
       isFounder: true,
       ...(options.encrypt && { isEncrypted: true }),
     });

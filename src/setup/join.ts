@@ -11,7 +11,13 @@ import type { JoinToken } from "../trust/core/token.ts";
 import { newKeyPair, signRejoin } from "../trust/host/ca.ts";
 import { callHost, isCertificateRejected } from "../trust/host/call.ts";
 import type { HostSettings } from "../trust/host/host-files.ts";
-import { assertHostFree, beginAttempt, deleteHostFiles, endAttempt } from "./data-directory.ts";
+import {
+  addressBehind,
+  assertHostFree,
+  beginAttempt,
+  deleteHostFiles,
+  endAttempt,
+} from "./data-directory.ts";
 import { failure } from "./errors.ts";
 import { checkHost } from "./host-checks.ts";
 import { addressTowards, type FoundCluster, findCluster, isRevokedBy, requestJoin } from "./join-client.ts";
@@ -145,7 +151,8 @@ async function obtainIdentity({
   }
   const name = options.name ?? existing?.name ?? setup.name;
   const address = options.advertise ?? existing?.address ?? (await addressTowards(found));
-  if (address !== existing?.address) await assertHostFree(files, token.role, address);
+  const localAddress = await addressBehind(address, () => addressTowards(found));
+  if (address !== existing?.address) await assertHostFree(files, token.role, localAddress ?? address);
 
   const attempt = await beginAttempt(files);
   const { privateKey, publicKey } = newKeyPair();
@@ -182,6 +189,7 @@ async function obtainIdentity({
     role: joined.role,
     isWitness: token.isWitness,
     address,
+    localAddress,
     servers: joined.servers,
   };
   if (joined.clusterKey) await files.writeClusterKey(joined.clusterKey);

@@ -11,6 +11,7 @@ import { sleep } from "../base/sleep.ts";
 import { read } from "../config/flags.ts";
 import { systemClock as clock } from "../host/clock.ts";
 import { hasIngressAddress } from "../host/primary-address.ts";
+import { setNatAddress } from "../network/host/nat-address.ts";
 import { removeOverlay } from "../network/shell/remove.ts";
 import type { AgentStatus } from "../status/document.ts";
 import { memberDirectory } from "../storage/data-dir/data-directory.ts";
@@ -221,6 +222,9 @@ async function cleanHost({ dataDir, socket, isForced, progress, report }: Reset)
       (error: unknown) => failed("remove the ingress address", asProblem(error).problem),
     );
   }
+  await setNatAddress(null).catch((error: unknown) =>
+    failed("remove the public address", asProblem(error).problem),
+  );
   const units = await removeUnits(dataDir, modules).catch(asProblem);
   if ("problem" in units) failed("unload the cluster's units", units.problem);
   else if (units.units.length > 0) report(`Stopped and unloaded ${units.units.join(", ")}`);

@@ -25,7 +25,7 @@ export const handleFirewall: Handler = async (given, terminal) => {
     );
   const needed = hostTraffic(host, await fetchNetworkConfig(files));
   const traffic = given.flag("ingress") ? withIngress(needed) : needed;
-  const firewalls = (await detectFirewalls(host.address)).map((firewall) => rulesFor(firewall, traffic));
+  const firewalls = (await detectFirewalls(host)).map((firewall) => rulesFor(firewall, traffic));
   const applied = given.flag("apply");
   if (applied) for (const rules of firewalls) await applyRules(rules, (line) => terminal.complain(line));
   const lines = [

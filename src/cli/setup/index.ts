@@ -16,7 +16,7 @@ const hostOptions = (address: string): Readonly<Record<string, Options>> => ({
   name: { type: "string", describe: "Name of this host in the cluster", defaultDescription: "the host name" },
   advertise: {
     type: "string",
-    describe: "IPv4 address that other hosts use to reach this one",
+    describe: "IPv4 address that other hosts use to reach this one; behind 1:1 NAT, the public one",
     defaultDescription: address,
   },
   ...dataDirOption,

@@ -19,6 +19,8 @@ export interface HostSettings extends RoleFields {
   readonly cluster: string;
   readonly name: string;
   readonly address: string;
+  /** Behind 1:1 NAT: the address of the interface that receives the traffic for `address`. */
+  readonly localAddress?: string | undefined;
   /** Client URLs of the servers, as last known. */
   readonly servers: readonly string[];
   /** Set on the host where `agent init` ran. */

@@ -33,11 +33,15 @@ export function securedFlags(
   files: HostFiles,
   settings: Omit<HostSettings, "cluster" | "format">,
 ): RunFlags {
-  const { name, role, address } = settings;
+  const { name, role, address, localAddress = address } = settings;
+  const listened = [...new Set([address, localAddress])];
   const { identityPath: identity, authoritiesPath: authorities } = files;
   const own: RunFlags = {
     ...{ name, role, "public-ip": address, "enable-v2": "false" },
-    ...{ "listen-client-urls": clientUrlOf(address), "advertise-client-urls": clientUrlOf(address) },
+    ...{
+      "listen-client-urls": listened.map(clientUrlOf).join(),
+      "advertise-client-urls": clientUrlOf(address),
+    },
     ...{
       "cert-file": identity,
       "key-file": identity,
@@ -48,6 +52,7 @@ export function securedFlags(
       ? { servers: settings.servers.join(), "fleet-socket": "off", "enable-grpc-gateway": "false" }
       : {
           ...{ "initial-advertise-peer-urls": peerUrlOf(address), voters: String(votersMax) },
+          ...(settings.localAddress && { "listen-peer-urls": listened.map(peerUrlOf).join() }),
           ...{ "peer-cert-file": identity, "peer-key-file": identity, "peer-trusted-ca-file": authorities },
           // The source address of a host with several interfaces need not be the one in its certificate.
           ...{ "peer-client-cert-auth": "true", "peer-skip-client-san-verification": "true" },
@@ -72,7 +77,7 @@ export function securedFlags(
     "auto-compaction-retention": "1h",
     // Heartbeats are most of an idle server's work. This is the longest interval that the default election timeout permits.
     ...(role === "server" && given["election-timeout"] === undefined && { "heartbeat-interval": "200" }),
-    ...(!choosesInterface && { iface: address }),
+    ...(!choosesInterface && { iface: localAddress }),
   };
   return { ...defaults, ...Object.fromEntries(set), ...own };
 }
