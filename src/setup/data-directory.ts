@@ -13,7 +13,7 @@ import { isWithin } from "../network/core/address.ts";
 import { Ipv4, type Prefix, parseIpv4, parsePrefix } from "../network/core/ipv4.ts";
 import { inspect } from "../storage/data-dir/data-directory.ts";
 import { TrustError } from "../trust/core/errors.ts";
-import { clientPort, type HostRole, peerPort } from "../trust/core/records.ts";
+import { type HostRole, portsOf } from "../trust/core/records.ts";
 import { randomHex, sha256 } from "../trust/host/ca.ts";
 import { type HostFiles, writePrivateFile } from "../trust/host/host-files.ts";
 
@@ -56,8 +56,7 @@ export async function assertHostFree(files: HostFiles, role: HostRole, address: 
       "trust.invalid",
       `--advertise: ${JSON.stringify(address)} is not an IPv4 address of this host`,
     );
-  for (const port of role === "server" ? [clientPort, peerPort] : [clientPort])
-    await assertPortFree(address, port);
+  for (const port of portsOf(role)) await assertPortFree(address, port);
 }
 
 /**

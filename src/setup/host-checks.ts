@@ -12,8 +12,11 @@ import { commandLine, ingressAdvice, rulesFor } from "./core/firewall-rules.ts";
 import { applyRules, detectFirewalls, hostTraffic } from "./firewall.ts";
 import type { Setup } from "./steps.ts";
 
-/** Needs the host's identity. `networkConfig` is read from the servers unless it is given. A failure is only a warning. */
-export async function checkHost(setup: Setup, networkConfig?: string | null): Promise<void> {
+/**
+ * Needs the host's identity. `networkConfig` is read from the servers unless it is given. A failure is only a warning. True if the user
+ * has been given firewall rules to add.
+ */
+export async function checkHost(setup: Setup, networkConfig?: string | null): Promise<boolean> {
   setup.progress.working("Checking this host");
   const { address, localAddress, isWitness } = setup.files.settings()!;
   if (localAddress)
@@ -27,11 +30,12 @@ export async function checkHost(setup: Setup, networkConfig?: string | null): Pr
       `warning: failed to check what the public address exposes: ${error.message}; see agent doctor`,
     );
   });
-  if (process.geteuid?.() !== 0) return;
-  await checkFirewalls(setup, networkConfig).catch((error: unknown) => {
+  if (process.geteuid?.() !== 0) return false;
+  return checkFirewalls(setup, networkConfig).catch((error: unknown) => {
     if (!(error instanceof AgentError)) throw error;
     const task = setup.opensFirewall ? "open" : "check";
     setup.progress.note(`warning: failed to ${task} the firewall: ${error.message}; see agent net firewall`);
+    return false;
   });
 }
 
@@ -58,13 +62,13 @@ async function checkAddress({ files, progress }: Setup, given: string | null | u
   for (const remedy of exposure.remedies) progress.note(`  ${remedy}`);
 }
 
-async function checkFirewalls(setup: Setup, networkConfig: string | null | undefined): Promise<void> {
+async function checkFirewalls(setup: Setup, networkConfig: string | null | undefined): Promise<boolean> {
   const { files, progress, opensFirewall } = setup;
   const host = files.settings()!;
   const firewalls = await detectFirewalls(host);
   if (opensFirewall && firewalls.every(({ type }) => type === "custom"))
     progress.note("Neither ufw nor firewalld is active, so --open-firewall changed nothing");
-  if (firewalls.length === 0) return;
+  if (firewalls.length === 0) return false;
   const traffic = hostTraffic(
     host,
     networkConfig === undefined ? await fetchNetworkConfig(files) : networkConfig,
@@ -83,4 +87,5 @@ async function checkFirewalls(setup: Setup, networkConfig: string | null | undef
       progress.note(`warning: ${rules.firewall} drops traffic by default; ${step}`);
   }
   if (!host.isWitness) progress.note(ingressAdvice);
+  return !opensFirewall || firewalls.some(({ type }) => type === "custom");
 }

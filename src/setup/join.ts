@@ -3,8 +3,10 @@
 import { AgentError } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { agentVersion } from "../base/version.ts";
+import { defaultAdminSocket } from "../config/admin-socket.ts";
 import { encryptionProblem } from "../network/host/wireguard/support.ts";
 import { machineIdOf } from "../server/identity.ts";
+import type { AgentStatus } from "../status/document.ts";
 import { TrustError } from "../trust/core/errors.ts";
 import { type RoleFields, votersMax } from "../trust/core/records.ts";
 import type { JoinToken } from "../trust/core/token.ts";
@@ -22,6 +24,8 @@ import { failure } from "./errors.ts";
 import { checkHost } from "./host-checks.ts";
 import { addressTowards, type FoundCluster, findCluster, isRevokedBy, requestJoin } from "./join-client.ts";
 import type { SetupPorts } from "./ports.ts";
+import { overlayProblem, tcpProblem } from "./reachability.ts";
+import { cleanHost, tryLeave } from "./reset.ts";
 import { removeService } from "./service.ts";
 import {
   beginSetup,
@@ -45,7 +49,7 @@ export interface Joined extends RoleFields {
 /** Throws AgentError. */
 export async function joinCluster(
   token: JoinToken,
-  options: SetupOptions,
+  options: SetupOptions & { readonly checksNetwork: boolean },
   ports: SetupPorts,
 ): Promise<Joined> {
   const setup = await beginSetup(options, ports);
@@ -84,17 +88,37 @@ export async function joinCluster(
   const isNew = existing === null || isUnfinished(setup);
   const settings = isAccepted ? existing : await obtainIdentity({ setup, options, token, found, existing });
   progress.note(`Received a ${settings.role} certificate for ${settings.name} at ${settings.address}`);
-  await checkHost(setup);
+  const needsRules = await checkHost(setup);
   if (!setup.withService) {
     await endAttempt(files);
     return result(settings, true);
   }
-  const status = await startAndWait({ ...setup, name: settings.name }).catch(async (error: unknown) => {
-    if (isNew) await withdraw(setup, found);
+  const notChecked = (error: unknown): null => {
+    if (!(error instanceof AgentError)) throw error;
+    progress.note(
+      `warning: failed to check that the cluster reaches this host: ${error.message}; run agent doctor`,
+    );
+    return null;
+  };
+  // The command that adds the rules needs a host that has joined, and a returning worker may have data.
+  const check = async (find: () => Promise<string | null>): Promise<void> => {
+    const problem = options.checksNetwork ? await find().catch(notChecked) : null;
+    if (problem !== null && isNew && !needsRules)
+      throw failure(`${problem}. To join anyway, pass --skip-network-check`);
+    if (problem !== null) progress.note(`warning: ${problem}`);
+  };
+  let hasOverlay = false;
+  let status: AgentStatus;
+  try {
+    await check(() => tcpProblem(setup, found.servers));
+    status = await startAndWait({ ...setup, name: settings.name });
+    hasOverlay = await reportOverlay(setup);
+    if (hasOverlay) await check(() => overlayProblem(setup, status));
+  } catch (error) {
+    if (isNew) await withdraw(setup, found, hasOverlay);
     throw error;
-  });
+  }
   await endAttempt(files);
-  await reportOverlay(setup);
   // This server may not have applied its own promotion yet, so the other voters are counted.
   const voters = status.members.filter(({ name, isLearner }) => name !== settings.name && !isLearner);
   return { ...result(settings, true), isStandby: settings.role === "server" && voters.length >= votersMax };
@@ -151,8 +175,11 @@ async function obtainIdentity({
   }
   const name = options.name ?? existing?.name ?? setup.name;
   const address = options.advertise ?? existing?.address ?? (await addressTowards(found));
-  const localAddress = await addressBehind(address, () => addressTowards(found));
-  if (address !== existing?.address) await assertHostFree(files, token.role, localAddress ?? address);
+  const isSame = address === existing?.address;
+  const localAddress = isSame
+    ? existing.localAddress
+    : await addressBehind(address, () => addressTowards(found));
+  if (!isSame) await assertHostFree(files, token.role, localAddress ?? address);
 
   const attempt = await beginAttempt(files);
   const { privateKey, publicKey } = newKeyPair();
@@ -201,8 +228,9 @@ async function obtainIdentity({
 }
 
 /** The attempt's secret stays, so that the same server token can be used again from this host. */
-async function withdraw(setup: Setup, found: FoundCluster): Promise<void> {
-  const { progress } = setup;
+async function withdraw(setup: Setup, found: FoundCluster, hasOverlay: boolean): Promise<void> {
+  const { progress, files } = setup;
+  if (hasOverlay) await tryLeave(setup.agent, { keepsRunning: true });
   // First, while this host can still vote if it was promoted at the last moment.
   if ((await callAsHost(setup, found, "DELETE")) instanceof TrustError) {
     progress.note(
@@ -210,7 +238,15 @@ async function withdraw(setup: Setup, found: FoundCluster): Promise<void> {
     );
     return;
   }
-  await removeService(setup.files.dataDir);
-  await deleteHostFiles(setup.files);
+  await removeService(files.dataDir);
+  if (hasOverlay)
+    await cleanHost({
+      ...setup,
+      dataDir: files.dataDir,
+      socket: defaultAdminSocket,
+      isForced: true,
+      report() {},
+    });
+  await deleteHostFiles(files);
   progress.note("Undid the join; you can repeat it with the same token");
 }

@@ -1,4 +1,5 @@
 /** What init, join and reset need from their caller. */
+import type { LeaseReport, PeerCheck } from "../network/api/network.ts";
 import type { AgentStatus } from "../status/document.ts";
 
 export interface Progress {
@@ -19,6 +20,9 @@ export interface LocalAgent {
     readonly subnet: string | null;
     readonly backend: string | null;
   }>;
+  /** These two reject with AgentError. */
+  leases(): Promise<readonly LeaseReport[]>;
+  check(subnets: string[]): Promise<readonly PeerCheck[]>;
   /** Resolves when the agent has handed over its units. It then stops, unless `keepsRunning`. Rejects with AgentError. */
   leave(options: { readonly keepsRunning: boolean }): Promise<void>;
 }

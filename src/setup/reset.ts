@@ -148,7 +148,7 @@ async function assertRemovable(server: string, files: HostFiles): Promise<void> 
 }
 
 /** False if the agent is gone or fails; the units that remain are stopped later. */
-function tryLeave(agent: LocalAgent, options: { keepsRunning: boolean }): Promise<boolean> {
+export function tryLeave(agent: LocalAgent, options: { keepsRunning: boolean }): Promise<boolean> {
   return agent.leave(options).then(
     () => true,
     (error: unknown) => {
@@ -204,7 +204,14 @@ async function stopAgent({ files, socket, agent, report }: Reset): Promise<void>
   report("Stopped the agent");
 }
 
-async function cleanHost({ dataDir, socket, isForced, progress, report }: Reset): Promise<void> {
+/** Removes what a stopped agent has left on the host. */
+export async function cleanHost({
+  dataDir,
+  socket,
+  isForced,
+  progress,
+  report,
+}: ResetOptions & ResetPorts): Promise<void> {
   const failed = (task: string, problem: string): void => {
     if (!isForced)
       throw failure(`failed to ${task}: ${problem}; repeat agent reset, or pass --force to skip this`);

@@ -92,17 +92,19 @@ export async function startAndWait({ files, name, timeoutMs, progress, agent }: 
   }
 }
 
-/** Reports the host's subnet once it has one, and whatever does not work. */
-export async function reportOverlay({ progress, agent }: SetupPorts): Promise<void> {
+/** Reports the host's subnet once it has one, and whatever does not work. True if the overlay is up. */
+export async function reportOverlay({ progress, agent }: SetupPorts): Promise<boolean> {
   progress.working("Waiting for the overlay");
   for (const end = clock.now() + subnetMs; ; await sleep(clock, pollMs)) {
     const network = await agent.network();
     const encryption = network.backend === "wireguard" ? " (encrypted with WireGuard)" : "";
-    if (network.subnet && network.problem === null)
-      return progress.note(`Overlay subnet of this host: ${network.subnet}${encryption}`);
+    if (network.subnet && network.problem === null) {
+      progress.note(`Overlay subnet of this host: ${network.subnet}${encryption}`);
+      return true;
+    }
     if (clock.now() < end && network.isWanted) continue;
     if (network.isWanted)
       progress.note(`warning: the overlay is not up (${network.problem}); see agent net status`);
-    return;
+    return false;
   }
 }

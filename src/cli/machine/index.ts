@@ -7,7 +7,7 @@ import {
   forceOption,
   outputOption,
 } from "../common-options.ts";
-import { installOptions } from "../setup/index.ts";
+import { installOptions, networkCheckOption } from "../setup/index.ts";
 import { sshAction } from "../unit/actions.ts";
 import { ofAgent } from "../unit/index.ts";
 
@@ -40,6 +40,7 @@ const add: Action = {
       defaultDescription: "worker",
     },
     ...installOptions,
+    ...networkCheckOption,
     name: explicitValue("Name of the host in the cluster", "its host name"),
     advertise: explicitValue(
       "IPv4 address that other hosts use to reach it",

@@ -39,6 +39,8 @@ export function setupPorts(terminal: Terminal, socket?: string): SetupPorts {
             return error.code === "cli.unreachable" ? "unreachable" : "failed";
           }),
       network: () => localClient(socket).call("GET /argosy/v1/network"),
+      leases: () => localClient(socket).call("GET /argosy/v1/network/leases"),
+      check: (subnets) => localClient(socket).call("POST /argosy/v1/network/check", { body: { subnets } }),
       leave: (options) => requestLeave(localClient(socket), options),
     },
   };

@@ -52,6 +52,13 @@ export const installOptions: Readonly<Record<"install-podman" | "executable" | "
   },
 };
 
+export const networkCheckOption: Readonly<Record<string, Option>> = {
+  "skip-network-check": {
+    type: "boolean",
+    describe: "Join even if the other hosts cannot reach the new one",
+  },
+};
+
 export const init: Action = {
   name: "init",
   summary: "Create a secured cluster with this host, or the one of --host, as its first server",
@@ -124,6 +131,7 @@ export const join: Action = {
       describe: "Read the token from this file, or from standard input if it is -",
     },
     ...hostOptions("the one that reaches the servers"),
+    ...networkCheckOption,
   },
   examples: [
     ["join argosy1_AAEK...", "Join as a server or a worker, depending on the token"],

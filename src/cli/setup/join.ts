@@ -11,7 +11,11 @@ import { readSecret, setupOptions, setupPorts } from "./host.ts";
 
 export const handleJoin: Handler = async (given, terminal) => {
   const token = parseToken(await tokenText(given, terminal));
-  const joined = await joinCluster(token, setupOptions(given), setupPorts(terminal));
+  const joined = await joinCluster(
+    token,
+    { ...setupOptions(given), checksNetwork: !given.flag("skip-network-check") },
+    setupPorts(terminal),
+  );
   const { isStandby: _isStandby, ...json } = joined;
   return show(given, terminal, json, () => resultText(joined));
 };

@@ -26,7 +26,9 @@ export function hostFlagsOf(given: Arguments): string[] {
   );
   return [
     ...values,
-    ...["open-firewall", "encrypt"].flatMap((flag) => (given.flag(flag) ? `--${flag}` : [])),
+    ...["open-firewall", "encrypt", "skip-network-check"].flatMap((flag) =>
+      given.flag(flag) ? `--${flag}` : [],
+    ),
   ];
 }
 

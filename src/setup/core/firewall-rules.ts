@@ -3,7 +3,7 @@ import { ingressPorts } from "../../apps/spec/route.ts";
 import type { NetworkConfig } from "../../network/core/config.ts";
 import { formatPrefix } from "../../network/core/ipv4.ts";
 import { formatPrefix6 } from "../../network/core/ipv6.ts";
-import { clientPort, peerPort } from "../../trust/core/records.ts";
+import { portsOf } from "../../trust/core/records.ts";
 
 export interface Traffic {
   /** Such as 2379/tcp. */
@@ -29,7 +29,7 @@ export interface FirewallRules {
 }
 
 export function trafficOf(role: "server" | "worker", config: NetworkConfig | null): Traffic {
-  const tcp = (role === "server" ? [clientPort, peerPort] : [clientPort]).map((port) => `${port}/tcp`);
+  const tcp = portsOf(role).map((port) => `${port}/tcp`);
   if (config === null) return { ports: tcp, ranges: [], usesIpip: false, hasOutsideSources: false };
   const { backend, network, ipv6, allowFrom } = config;
   const udp = tunnelPorts(config).map((port) => `${port}/udp`);

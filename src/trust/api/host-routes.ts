@@ -1,4 +1,6 @@
 /** The routes by which hosts join, check in and are removed. Those below /self act on the host that the caller's certificate names. */
+import { once } from "node:events";
+import { connect } from "node:net";
 import type { FastifyRequest, RouteShorthandOptions } from "fastify";
 import { admins, hosts as anyHost, nobody, unlessFromHost, viewers } from "../../api/core/access.ts";
 import { pageOf } from "../../api/openapi/pages.ts";
@@ -10,7 +12,7 @@ import { hostNameOf } from "../core/identity.ts";
 import { fieldOf } from "../core/join.ts";
 import type { CheckIn, Hello, HostView, Joined } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
-import { checkedName, hostsMax } from "../core/records.ts";
+import { checkedName, hostsMax, portsOf } from "../core/records.ts";
 import type { HostLink } from "../shell/host-link.ts";
 import type { Hosts } from "../shell/hosts.ts";
 import type { Roster } from "../shell/roster.ts";
@@ -32,6 +34,8 @@ interface Modules {
 /** Per host. A host checks in 40 times a minute, and more often while it joins or retries. */
 const checkInsPerMinute = 600;
 const renewalsPerMinute = 30;
+/** Time for three SYN packets. */
+const connectMs = 4000;
 
 const route = routesWith<Modules>();
 const betweenHosts = {
@@ -82,9 +86,12 @@ export const hostRoutes = {
       summary: "Get the calling host's record",
       ...betweenHosts,
       async handle(request, { hosts, assertRemovable }) {
-        const { name, role, joining } = await hosts.find(ownName(request), "linearizable");
+        const { name, role, address, joining } = await hosts.find(ownName(request), "linearizable");
         if ("removable" in request.query) await assertRemovable(name);
-        return { name, role, joined: !joining };
+        // The host sees for itself whether the connections arrive, so the response does not reveal what is at its address.
+        const hasTried = "connect" in request.query && joining !== undefined;
+        if (hasTried) await Promise.all(portsOf(role).map((port) => tryConnecting(address, port)));
+        return { name, role, joined: !joining, ...(hasTried && { hasTried }) };
       },
     }),
     route("DELETE /argosy/v1/self", {
@@ -208,6 +215,12 @@ function limitedTo(perMinute: number, clock: Clock): RouteShorthandOptions {
       throw new TrustError("trust.too-many-requests", `${problem}; wait a minute`);
     },
   };
+}
+
+async function tryConnecting(host: string, port: number): Promise<void> {
+  const socket = connect({ host, port });
+  await once(socket, "connect", { signal: AbortSignal.timeout(connectMs) }).catch(() => {});
+  socket.destroy();
 }
 
 function ownName(request: FastifyRequest): string {

@@ -137,6 +137,8 @@ export type TrustState = { readonly [Kind in keyof RecordKinds]: readonly Record
   readonly authority: AuthorityRecord;
 };
 
+export const portsOf = (role: HostRole): number[] =>
+  role === "server" ? [clientPort, peerPort] : [clientPort];
 export const clientUrlOf = (address: string): string => `https://${address}:${clientPort}`;
 export const peerUrlOf = (address: string): string => `https://${address}:${peerPort}`;
 
