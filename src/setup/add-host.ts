@@ -101,19 +101,9 @@ export async function prepareHost(
   // Replacing the executable of a running agent is an upgrade, and it may belong to another cluster.
   const executable = facts.serviceExecutable || (await install(options, facts, ports));
   if (options.role === "witness") return executable;
-  if (options.installsPodman && !(facts.hasPodman && facts.hasNft))
-    await installPodman(options.destination, facts, ports);
+  if (options.installsPodman) await installPrograms(options.destination, facts, ports);
   else if (!facts.hasPodman)
     ports.progress.note("To run containers on this host, repeat this with --install-podman");
-  if (options.installsPodman && !facts.hasBtrfs && facts.packageManager) {
-    ports.progress.working("Installing btrfs-progs");
-    const { code } = await ports.shell.run(`${facts.packageManager.installBtrfs} && sync -f /usr /etc /var`);
-    ports.progress.note(
-      code === 0
-        ? "Installed btrfs-progs"
-        : "Could not install btrfs-progs, so this host cannot take part in a standby",
-    );
-  }
   return executable;
 }
 
@@ -174,12 +164,14 @@ async function install(
   return copyPath;
 }
 
-async function installPodman(
+async function installPrograms(
   destination: string,
-  { packageManager }: RemoteFacts,
+  { packageManager, hasPodman, hasNft, hasBtrfs }: RemoteFacts,
   { shell, progress, clock }: InstallPorts,
 ): Promise<void> {
-  const problem = `cannot install podman on ${destination}`;
+  const needsPodman = !(hasPodman && hasNft);
+  if (!needsPodman && (hasBtrfs || !packageManager)) return;
+  const problem = `cannot install ${needsPodman ? "podman" : "btrfs-progs"} on ${destination}`;
   if (!packageManager)
     throw failure(
       `${problem}: found none of ${Object.keys(packageManagers).join(", ")}; install podman and nftables yourself`,
@@ -199,15 +191,28 @@ async function installPodman(
         );
     }
   };
-  progress.working("Installing podman and nftables");
-  const refreshed = packageManager.refresh ? await runWhenUnlocked(packageManager.refresh) : undefined;
   // Package managers do not sync all that they and the packages' scripts write.
-  const outcome = await runWhenUnlocked(`${packageManager.install} && sync -f /usr /etc /var`);
-  if (outcome.code === 0) return progress.note("Installed podman and nftables");
-  // The cause often precedes the last lines: an unreachable source, a conflict, or a package's own script.
-  for (const text of [refreshed?.stderr ?? "", outcome.stdout, outcome.stderr])
-    for (const line of lastLines(text, 20)) progress.note(`${destination}: ${line}`);
-  throw failure(`${problem} (${errorOf(outcome)}); fix that on the host, or omit --install-podman`);
+  const install = (script: string): Promise<Outcome> =>
+    runWhenUnlocked(`${script} && sync -f /usr /etc /var`);
+  progress.working(`Installing ${needsPodman ? "podman and nftables" : "btrfs-progs"}`);
+  const refreshed = packageManager.refresh ? await runWhenUnlocked(packageManager.refresh) : undefined;
+  const outcome = needsPodman ? await install(packageManager.install) : null;
+  if (outcome?.code === 0) progress.note("Installed podman and nftables");
+  else if (outcome) {
+    // The cause often precedes the last lines: an unreachable source, a conflict, or a package's own script.
+    for (const text of [refreshed?.stderr ?? "", outcome.stdout, outcome.stderr])
+      for (const line of lastLines(text, 20)) progress.note(`${destination}: ${line}`);
+    throw failure(`${problem} (${errorOf(outcome)}); fix that on the host, or omit --install-podman`);
+  }
+  if (hasBtrfs) return;
+  progress.working("Installing btrfs-progs");
+  const btrfs = await install(packageManager.installBtrfs);
+  const cause = [...lastLines(refreshed?.stderr ?? "", 2), errorOf(btrfs)].join("; ");
+  progress.note(
+    btrfs.code === 0
+      ? "Installed btrfs-progs"
+      : `Could not install btrfs-progs (${cause}), so this host cannot take part in a standby`,
+  );
 }
 
 /** A package manager's standard output is mostly progress. */

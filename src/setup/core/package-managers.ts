@@ -22,7 +22,7 @@ export const packageManagers: Readonly<Record<string, PackageManager>> = {
     refresh: `${apt} update`,
     // apt's own timeout covers neither the lock of the lists nor that of the archives.
     install: `${apt} -y -o DPkg::Lock::Timeout=0 ${keepConfiguration} install ${packages}`,
-    installBtrfs: `${apt} -y -o DPkg::Lock::Timeout=60 ${keepConfiguration} install btrfs-progs`,
+    installBtrfs: `${apt} -y -o DPkg::Lock::Timeout=0 ${keepConfiguration} install btrfs-progs`,
     lockedMessage: /Could not get lock|locked by another process/,
   },
   dnf: {
