@@ -1,5 +1,6 @@
 /** Collects the facts about this host and its links to the others, and diagnoses them with core/checks.ts. */
 import { hostPrograms } from "../apps/runtime/programs.ts";
+import { lacksRsyslogRule, rsyslogPath, rsyslogRule } from "../apps/runtime/rsyslog.ts";
 import { AgentError, errnoOf, isUsageError, messageOf } from "../base/errors.ts";
 import { certificateFiles, readValidity } from "../config/certificate-files.ts";
 import { clusterFacts } from "./cluster-facts.ts";
@@ -57,6 +58,8 @@ export async function runChecks(
     ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
     diskFault,
     rebootsItself: await rebootsItself(),
+    ...(config.units !== "off" &&
+      lacksRsyslogRule() && { missingRsyslogRule: { rule: rsyslogRule, path: rsyslogPath } }),
     ...{ ...cluster, fsync, disks, ports, certificates, kernel, firewall, programs, replica },
   });
 }

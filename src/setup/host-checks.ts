@@ -3,13 +3,16 @@
 import { existsSync } from "node:fs";
 import { programProblem } from "../apps/runtime/core/programs.ts";
 import { hostPrograms } from "../apps/runtime/programs.ts";
-import { AgentError } from "../base/errors.ts";
+import { lacksRsyslogRule, rsyslogPath, rsyslogRule } from "../apps/runtime/rsyslog.ts";
+import { AgentError, messageOf } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
 import { readInterfaces } from "../host/primary-address.ts";
+import { replaceFile } from "../host/replace-file.ts";
 import { exposureOf, isPublicAddress } from "../network/core/exposure.ts";
 import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
 import { commandLine, ingressAdvice, rulesFor } from "./core/firewall-rules.ts";
 import { applyRules, detectFirewalls, hostTraffic } from "./firewall.ts";
+import { systemctl } from "./service.ts";
 import type { Setup } from "./steps.ts";
 
 /**
@@ -31,6 +34,7 @@ export async function checkHost(setup: Setup, networkConfig?: string | null): Pr
     );
   });
   if (process.geteuid?.() !== 0) return false;
+  if (setup.withService && !isWitness && lacksRsyslogRule()) await configureRsyslog(setup);
   return checkFirewalls(setup, networkConfig).catch((error: unknown) => {
     if (!(error instanceof AgentError)) throw error;
     const task = setup.opensFirewall ? "open" : "check";
@@ -50,6 +54,17 @@ async function checkPrograms({ progress, withService }: Setup): Promise<void> {
   // On RHEL, sudo's secure_path lacks /usr/local/bin.
   if (withService && SUDO_USER && !PATH.split(":").some((directory) => existsSync(`${directory}/agent`)))
     progress.note(`warning: agent is not on sudo's path; run it as sudo ${process.execPath}`);
+}
+
+async function configureRsyslog({ progress }: Setup): Promise<void> {
+  const text = `# Written by Argosy. The output of replicas stays in the journal, which has a size limit.\n${rsyslogRule}\n`;
+  try {
+    await replaceFile(rsyslogPath, text, { mode: 0o644, directoryMode: 0o755 });
+    await systemctl("try-restart", "--no-block", "rsyslog.service");
+    progress.note(`Wrote ${rsyslogPath}, so that the output of replicas cannot fill /var/log/syslog`);
+  } catch (error) {
+    progress.note(`warning: failed to configure rsyslog: ${messageOf(error)}`);
+  }
 }
 
 async function checkAddress({ files, progress }: Setup, given: string | null | undefined): Promise<void> {

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { rsyslogPath } from "../apps/runtime/rsyslog.ts";
 import { virtualRange } from "../apps/spec/endpoints.ts";
 import { handoverMs } from "../apps/spec/standby.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
@@ -232,6 +233,7 @@ export async function cleanHost({
   await setNatAddress(null).catch((error: unknown) =>
     failed("remove the public address", asProblem(error).problem),
   );
+  await rm(rsyslogPath, { force: true }).catch(() => {});
   const units = await removeUnits(dataDir, modules).catch(asProblem);
   if ("problem" in units) failed("unload the cluster's units", units.problem);
   else if (units.units.length > 0) report(`Stopped and unloaded ${units.units.join(", ")}`);

@@ -326,7 +326,12 @@ const authentication: Check = ({ open, isSecured, publicAddress }, report) => {
 };
 
 /** A missing program is not a failure, because a cluster may have no use for it. */
-const programs: Check = ({ programs, rebootsItself }, report) => {
+const programs: Check = ({ programs, rebootsItself, missingRsyslogRule: missing }, report) => {
+  if (missing)
+    report.warnings.push({
+      problem: "rsyslog copies the output of replicas to files without a size limit, such as /var/log/syslog",
+      fix: `run echo '${missing.rule}' > ${missing.path} && systemctl restart rsyslog`,
+    });
   if (rebootsItself)
     report.warnings.push({
       problem: "unattended-upgrades reboots this host without regard to the others",

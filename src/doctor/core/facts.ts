@@ -30,6 +30,8 @@ export interface Facts {
   readonly programs: readonly HostProgram[];
   /** unattended-upgrades is set to reboot this host. */
   readonly rebootsItself?: boolean;
+  /** The rule that rsyslog lacks, and its file. */
+  readonly missingRsyslogRule?: { readonly rule: string; readonly path: string };
   /** Null if no replica on this host has an overlay address. */
   readonly replica: Maybe<ReplicaFacts | null>;
   readonly disks: readonly DiskFacts[];

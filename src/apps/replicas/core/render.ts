@@ -18,6 +18,8 @@ import {
 
 /** Added to a memory limit that is set on the unit, whose cgroup also holds podman and conmon. */
 const podmanMemoryBytes = 48 * 2 ** 20;
+/** No current program uses this syslog facility, so one rule of rsyslog can match all replicas and nothing else. */
+export const replicaFacility = "uucp";
 /** systemd's default. */
 const startTimeoutMsMin = 90_000;
 
@@ -52,6 +54,7 @@ function defaultLines(settings: ReplicaSettings, { driver }: RenderHost): Line[]
   if (settings.slot && !container) lines.push(["Environment", `ARGOSY_SLOT=${settings.slot}`]);
   if (memoryBytes) lines.push(["MemorySwapMax", "0"]);
   if (driver !== "systemd") return lines;
+  lines.push(["SyslogFacility", replicaFacility]);
   const [interval, burst] = logRateOf(settings);
   lines.push(["LogRateLimitIntervalSec", interval], ["LogRateLimitBurst", `${burst}`]);
   // journald reads these with a unit's first line, and uses the host's limit if the unit has ended by then.
