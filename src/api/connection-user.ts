@@ -4,6 +4,7 @@ import type { Grant } from "./core/access.ts";
 
 const grant = Symbol("grant");
 const user = Symbol("user");
+const hiding = Symbol("hiding");
 
 /** The stand-in socket of an HTTP/2 stream names its connection in `carriedBy` (transport/http-bridge.ts). */
 type Connection = Duplex & { [user]?: string; carriedBy?: Connection };
@@ -15,6 +16,15 @@ export function setGrant(request: object, value: Grant): void {
 /** Of a fastify request. Undefined unless its caller is a deployer. */
 export function grantOf(request: object): Grant | undefined {
   return Reflect.get(request, grant);
+}
+
+export function hideValuesFrom(request: object): void {
+  Reflect.set(request, hiding, true);
+}
+
+/** True if the response to this fastify request must not hold the value of a variable. */
+export function hidesValues(request: object): boolean {
+  return Reflect.has(request, hiding);
 }
 
 export function setConnectionUser(socket: Connection, name: string): void {

@@ -1,7 +1,7 @@
 /** Puts together the security of a server of a cluster created by `agent init`. */
 
 import type { FastifyRequest } from "fastify";
-import { grantOf, setGrant } from "../api/connection-user.ts";
+import { grantOf, hidesValues, hideValuesFrom, setGrant } from "../api/connection-user.ts";
 import { grantIn, type Roles } from "../api/core/access.ts";
 import { type Caller, callerRoutes } from "../api/dashboard.ts";
 import { serveRoutes } from "../api/serve-routes.ts";
@@ -26,7 +26,14 @@ import { hostNameOf, serviceNameOf, userOf, workerServerName } from "./core/iden
 import { serversTooOld } from "./core/key-rotation.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
-import { type CallerKind, callerKindOf, clusterPrefixes, roleOfHost } from "./core/roles.ts";
+import {
+  type CallerKind,
+  callerKindOf,
+  clusterPrefixes,
+  isMaskedViewer,
+  maskedViewerPrefixes,
+  roleOfHost,
+} from "./core/roles.ts";
 import { callAny, callHost } from "./host/call.ts";
 import {
   type CallLeader,
@@ -180,7 +187,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           reply.raw.setHeader("argosy-servers", authority.serverUrls.join());
         done();
       });
-      guardRoutes(app, { accessOf, check: routeCheck(kindOf, records), audit });
+      guardRoutes(app, { accessOf, check: routeCheck(kindOf, server, records), audit });
       const describeCaller = (request: FastifyRequest): Caller => {
         const user = callerOf(request);
         const role = kindOf(user) as Caller["role"];
@@ -193,7 +200,8 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
             deleteData: grant.deleteData === true,
             keyPrefixes: [],
           };
-        return { user, role, keyPrefixes: role === "admin" ? [""] : clusterPrefixes };
+        const readable = hidesValues(request) ? maskedViewerPrefixes : clusterPrefixes;
+        return { user, role, keyPrefixes: role === "admin" ? [""] : readable };
       };
       const removeHost = (removed: string, force: boolean): Promise<void> =>
         remove({ name: removed, force }, { hosts, authority }, modules);
@@ -249,12 +257,17 @@ async function hasEncryptedOverlay({ kv }: Server): Promise<boolean> {
   return kvs.some(({ value }) => isEncrypted(utf8.decode(value)));
 }
 
-function routeCheck(kindOf: (user: string) => CallerKind | null, records: RecordStore): RouteCheck {
+function routeCheck(
+  kindOf: (user: string) => CallerKind | null,
+  { store }: Server,
+  records: RecordStore,
+): RouteCheck {
   return async (user, request, { roles, ownMachine }) => {
     const kind = kindOf(user);
     if (kind === null) return `the user ${user} of the client certificate does not exist`;
     if (!roles.includes(kind))
       return `permission denied: ${user} (${kind}) may not ${request.method} ${request.routeOptions.url}${rolesHint(roles)}`;
+    if (isMaskedViewer(store.auth.table.user(user)?.roles ?? [])) hideValuesFrom(request);
     if (kind === "deployer")
       setGrant(request, grantIn((await records.get("credentials", user, "local")) ?? {}));
     if (kind !== "worker" || ownMachine === undefined) return null;

@@ -50,6 +50,10 @@ export const handleCreate: Handler = async (given, terminal) => {
       await client.call("DELETE /argosy/v1/credentials/:name", { params: { name } });
       throw failure("the server runs a release without domains, budgets and priorities; upgrade all servers");
     }
+    if (readsValues(issued))
+      terminal.complain(
+        "agent: note: this server's release lets viewers read the values of variables; create the credentials again after the upgrade",
+      );
     if (blocksLinkLocal && !issued.blocksLinkLocal)
       terminal.complain(
         "agent: note: this server's release cannot block link-local addresses; create the credentials again after the upgrade",
@@ -94,7 +98,10 @@ export const handleList: Handler = async (given, terminal) => {
   const { credentials } = await client.call("GET /argosy/v1/credentials");
   return showList(given, terminal, credentials, {
     NAME: ({ name }) => name,
-    ROLE: (each) => (each.projects ? `${each.role} (${grantText(each)})` : each.role),
+    ROLE: (each) => {
+      const detail = readsValues(each) ? "reads variables" : each.projects && grantText(each);
+      return detail ? `${each.role} (${detail})` : each.role;
+    },
     PREFIX: ({ prefix }) => prefix ?? "",
     EXPIRES: ({ expires, caRetired }) => (caRetired ? "invalid (CA retired)" : timeText(expires)),
   });
@@ -108,6 +115,7 @@ export const handleRevoke: Handler = async (given, terminal) => {
   });
 };
 
+const readsValues = ({ role, hidesValues }: CredentialView): boolean => role === "viewer" && !hidesValues;
 const isForApplication = (role: string): boolean => role === "application" || role === "existing";
 
 function filesOf(out: string, role: string): string[] {

@@ -86,7 +86,13 @@ export const credentialRoutes = {
         const { role, name, prefix, publicKey, ttlMs = certificateLifetimeMs } = body;
         const keys = role === "application" ? { prefix: checkedApplicationPrefix(prefix) } : {};
         return credentials.create(
-          { name: checkedName(name), role, ...keys, ...checkedGrant(role, body) },
+          {
+            name: checkedName(name),
+            role,
+            ...keys,
+            ...checkedGrant(role, body),
+            ...(role === "viewer" && { hidesValues: true }),
+          },
           { publicKey, lifetimeMs: ttlMs },
         );
       },

@@ -91,6 +91,9 @@ const credentialFields: PropertiesOf<CredentialView> = {
   name: text("alice"),
   role: credentialRole,
   prefix,
+  hidesValues: optional(
+    flag(true, "Absent for a viewer from before 0.6.0, which can read the values of variables"),
+  ),
   ...grantFields,
   expires: time,
 };

@@ -23,6 +23,8 @@ const serviceUserPrefix = "argosy:service:";
 export const limitedIdPrefix = "limited-";
 /** Likewise for a grant with limits that release 0.4.0 would ignore. */
 export const restrictedIdPrefix = "restricted-";
+/** Likewise for a viewer that gets no values of variables. */
+export const maskedIdPrefix = "masked-";
 
 /** The store's user, which is also the certificate's common name. */
 export function userOf({ kind, name }: Pick<Identity, "kind" | "name">): string {
@@ -51,7 +53,9 @@ export function identityOf(subject: string): Identity | null {
   const service = /^O=argosy:service:([0-9a-f]+):([0-9a-f]+)\nCN=argosy:service:(.+)$/.exec(subject);
   if (service) return { kind: "service", name: service[3]!, id: service[1]!, host: service[2]! };
   const [, kind, id, user] =
-    /^O=argosy:(server|worker|credential):((?:limited-|restricted-)?[0-9a-f]+)\nCN=(.+)$/.exec(subject) ?? [];
+    /^O=argosy:(server|worker|credential):((?:limited-|restricted-|masked-)?[0-9a-f]+)\nCN=(.+)$/.exec(
+      subject,
+    ) ?? [];
   const name = kind === "credential" ? user : hostNameOf(user);
   return id && name ? { kind: kind as Identity["kind"], name, id } : null;
 }

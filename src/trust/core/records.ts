@@ -88,6 +88,8 @@ export interface CredentialRecord extends Partial<Grant> {
   readonly role: CredentialRole;
   /** The keys of an application. */
   readonly prefix?: string;
+  /** Set on viewers since 0.6.0, which get no value of a variable. */
+  readonly hidesValues?: boolean | undefined;
   /** These two describe the latest certificate. */
   readonly issuer: string;
   readonly expires: number;

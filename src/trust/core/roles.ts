@@ -20,10 +20,18 @@ const roleNames = {
 export const readerRoles: readonly string[] = [roleNames.operator, roleNames.viewer, roleNames.worker];
 export const clusterPrefixes: readonly string[] = [registryPrefix, `${networkPrefix}/`];
 
+/** The role of viewers since 0.6.0. It cannot read the registry, whose keys hold the values of variables. */
+export const maskedViewerRole = "argosy:masked-viewer";
+export const maskedViewerPrefixes: readonly string[] = [`${networkPrefix}/`];
+
+export function isMaskedViewer(roles: readonly string[]): boolean {
+  return callerKindOf(roles) === "viewer" && !roles.includes(roleNames.viewer);
+}
+
 export function callerKindOf(roles: readonly string[]): CallerKind {
   for (const kind in roleNames)
     if (roles.includes(roleNames[kind as keyof typeof roleNames])) return kind as CallerKind;
-  return "application";
+  return roles.includes(maskedViewerRole) ? "viewer" : "application";
 }
 
 export function roleOfHost(role: HostRole): string {
@@ -31,7 +39,12 @@ export function roleOfHost(role: HostRole): string {
 }
 
 /** Null for an existing user, whose roles the administrator manages. */
-export function roleOfCredential({ name, role }: Pick<CredentialRecord, "name" | "role">): string | null {
+export function roleOfCredential({
+  name,
+  role,
+  hidesValues,
+}: Pick<CredentialRecord, "name" | "role" | "hidesValues">): string | null {
+  if (hidesValues) return maskedViewerRole;
   if (role === "existing") return null;
   return role === "application" ? `argosy:application:${name}` : roleNames[role];
 }

@@ -5,7 +5,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { TrustError } from "../core/errors.ts";
 import { lastExpiry } from "../core/housekeeping.ts";
-import { limitedIdPrefix, restrictedIdPrefix } from "../core/identity.ts";
+import { limitedIdPrefix, maskedIdPrefix, restrictedIdPrefix } from "../core/identity.ts";
 import type { CredentialView, Issued } from "../core/messages.ts";
 import {
   type AuthorityRecord,
@@ -13,7 +13,7 @@ import {
   credentialsMax,
   type TrustState,
 } from "../core/records.ts";
-import { roleOfCredential } from "../core/roles.ts";
+import { maskedViewerPrefixes, roleOfCredential } from "../core/roles.ts";
 import { pinOf, randomHex, trustedPins } from "../host/ca.ts";
 import { addRole, addUser, deleteRole, deleteUser, hasUser } from "./accounts.ts";
 import type { Authority } from "./authority.ts";
@@ -54,7 +54,6 @@ export class Credentials {
     const { admin } = this.#modules;
     const { name, prefix } = wanted;
     const role = roleOfCredential(wanted);
-    const isLimited = wanted.role === "deployer" || wanted.role === "metrics";
     const userExists = await hasUser(admin, name);
     const issued = await this.#sign(signing, ({ credentials }) => {
       const conflict = (message: string): TrustError => new TrustError("trust.conflict", message);
@@ -72,15 +71,15 @@ export class Credentials {
         throw new TrustError("trust.not-found", `the store has no user ${name}; see agent user list`);
       if (credentials.length >= credentialsMax)
         throw conflict(`there are already ${credentialsMax} credentials; revoke some`);
-      const idPrefix = hasNewerLimits(wanted) ? restrictedIdPrefix : isLimited ? limitedIdPrefix : "";
-      return { ...wanted, id: idPrefix + randomHex(8) };
+      return { ...wanted, id: idPrefixOf(wanted) + randomHex(8) };
     });
     if (role === null) return issued;
     if (prefix !== undefined) {
       await deleteRole(admin, role);
       await addRole(admin, role, "READWRITE", [prefix]);
     }
-    if (isLimited) await addRole(admin, role, "READ", []);
+    if (idPrefixOf(wanted) !== "")
+      await addRole(admin, role, "READ", wanted.hidesValues ? maskedViewerPrefixes : []);
     await addUser(admin, name, role);
     return issued;
   }
@@ -127,6 +126,13 @@ export class Credentials {
     await records.change((state) => sign(choose(state), state.authority));
     return result!;
   }
+}
+
+/** Not empty for the roles that `agent init` does not create. */
+function idPrefixOf(wanted: Omit<Unsigned, "id">): string {
+  if (wanted.hidesValues) return maskedIdPrefix;
+  if (hasNewerLimits(wanted)) return restrictedIdPrefix;
+  return wanted.role === "deployer" || wanted.role === "metrics" ? limitedIdPrefix : "";
 }
 
 function find({ credentials }: TrustState, name: string): CredentialRecord {

@@ -1,7 +1,6 @@
-/** Masks what looks like a password, so that a shared screen does not show it. It is no protection: the API returns the values. */
+/** Masks what looks like a password, so that a shared screen does not show it. It is no protection: the API gives operators the values. */
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
-
-export const hidden = "(hidden)";
+import { hidden } from "../../units/core/hidden-values.ts";
 
 const secretWord =
   /pass(?!ive|through)|(?<![a-z])pwd?(?![a-z])|secret|token|salt|credential|keys?(?![a-z])|dsn|webhook|auth(?![a-z])|authorization/i;

@@ -3,8 +3,9 @@
 import { printSpec } from "../../apps/formats/print.ts";
 import type { VersionView } from "../../apps/services/core/views.ts";
 import type { ServiceSpec } from "../../apps/spec/spec.ts";
+import { hidden } from "../../units/core/hidden-values.ts";
 import { lineDiff } from "./line-diff.ts";
-import { hidden, withoutPasswords } from "./passwords.ts";
+import { withoutPasswords } from "./passwords.ts";
 
 type Version = Pick<VersionView, "spec" | "compose">;
 

@@ -3,6 +3,7 @@
  * in units/ and units/shell.
  */
 import type { FastifyInstance, FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
+import { hidesValues } from "../../api/connection-user.ts";
 import type { UnitsService, UnitView } from "../core/service.ts";
 import { discoveryDocument } from "./discovery.ts";
 import { replyError, replyJson, replyThrown } from "./errors.ts";
@@ -98,7 +99,8 @@ function unitRoutes(api: FastifyInstance, modules: RouteModules): void {
       replyPage(listings, request, reply, {
         name: "units",
         read: () => units.unitNames(),
-        shown: async (names) => (await units.unitsNamed(names)).map(unitResource),
+        shown: async (names) =>
+          (await units.unitsNamed(names)).map((unit) => unitResource(unit, hidesValues(request))),
       }),
   });
   resource(api, "/units/:name", "only GET, PUT and DELETE supported against this resource", {
@@ -114,7 +116,8 @@ function unitRoutes(api: FastifyInstance, modules: RouteModules): void {
       }
       if (!unit) return replyError(reply, 404, "unit does not exist");
       const isShownLaunched = endRequest !== null && unit.currentState === "loaded";
-      return replyJson(reply, unitResource(isShownLaunched ? { ...unit, currentState: "launched" } : unit));
+      const currentState = isShownLaunched ? "launched" : unit.currentState;
+      return replyJson(reply, unitResource({ ...unit, currentState }, hidesValues(request)));
     },
     PUT: (request, reply) => putUnit(modules, request, reply, nameOf(request)),
     DELETE: async (request, reply) => {

@@ -1,11 +1,13 @@
 /** Units, machines and states in fleet's JSON (fleet.md 1.3): empty strings, lists and maps are left out. */
+import { withHiddenValues } from "../core/hidden-values.ts";
 import type { MachineView, UnitStateView, UnitView } from "../core/service.ts";
 import { historyOf } from "../core/state.ts";
 
-export function unitResource(unit: UnitView): object {
+export function unitResource(unit: UnitView, hidesValues = false): object {
+  const options = hidesValues ? withHiddenValues(unit.options) : unit.options;
   return present({
     name: unit.name,
-    options: unit.options.map(({ section, name, value }) => ({ section, name, value })),
+    options: options.map(({ section, name, value }) => ({ section, name, value })),
     desiredState: unit.desiredState,
     currentState: unit.currentState,
     machineID: unit.machineId,

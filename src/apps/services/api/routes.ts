@@ -1,6 +1,7 @@
 /** The routes of services and their events. */
 
 import type { FastifyRequest } from "fastify";
+import { hidesValues } from "../../../api/connection-user.ts";
 import {
   deployers,
   type Grant,
@@ -32,6 +33,7 @@ import {
   needsProjects,
   readApplication,
 } from "../../spec/application.ts";
+import { specWithHiddenValues } from "../../spec/hidden-values.ts";
 import { serviceLimits } from "../../spec/spec.ts";
 import { withoutSurplusSpares } from "../core/earlier-releases.ts";
 import type { EventFeed } from "../shell/event-feed.ts";
@@ -159,7 +161,14 @@ export const serviceRoutes = {
       dashboard: {},
       ...pageOf("versions", schemas.versionView, ({ version }) => String(9e15 - version)),
       errors: missing,
-      handle: ({ params }, { leader }) => leader.call("history", params.name),
+      async handle(request, { leader }) {
+        const history = await leader.call("history", request.params.name);
+        if (!hidesValues(request)) return history;
+        return {
+          ...history,
+          versions: history.versions.map((each) => ({ ...each, spec: specWithHiddenValues(each.spec) })),
+        };
+      },
     }),
     route("GET /argosy/v1/services/:name/explain", {
       summary: "Explain the placement of a service's replicas",
