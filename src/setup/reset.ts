@@ -20,6 +20,7 @@ import { isListening } from "../storage/data-dir/lock.ts";
 import { identityOf } from "../trust/core/identity.ts";
 import { callHost } from "../trust/host/call.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
+import { removeSshUser } from "../trust/host/ssh-user.ts";
 import { beginAttempt, deleteHostFiles, endAttempt, lockSetup } from "./data-directory.ts";
 import { failure } from "./errors.ts";
 import { isRevokedBy } from "./join-client.ts";
@@ -85,6 +86,7 @@ export async function resetHost(
   }
   if (local && (!hasService || (await isListening(socket)))) await stopAgent(reset);
   if (hasRun) await cleanHost(reset);
+  await removeSshUser(clusterOf(files));
   await beginAttempt(files);
   await deleteHostFiles(files);
   await endAttempt(files);
@@ -124,6 +126,14 @@ async function ownAgent({ files, socket, agent }: Reset): Promise<{ status: Agen
   if (typeof status === "string") return { status: null };
   const name = certifiedName(files);
   return name !== null && status.self.name !== name ? null : { status };
+}
+
+function clusterOf(files: HostFiles): string {
+  try {
+    return files.settings()?.cluster ?? "";
+  } catch {
+    return "";
+  }
 }
 
 function certifiedName(files: HostFiles): string | null {

@@ -34,7 +34,9 @@ import {
   maskedViewerPrefixes,
   roleOfHost,
 } from "./core/roles.ts";
+import { authorizedKeys } from "./core/ssh-access.ts";
 import { callAny, callHost } from "./host/call.ts";
+import { writeSshKeys } from "./host/ssh-user.ts";
 import {
   type CallLeader,
   localUser,
@@ -128,6 +130,22 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     return serviceNameOf(user) === null ? callerKindOf(roles) : "service";
   };
   connections.attach({ records, hasUser: (user) => kindOf(user) !== null });
+  let sshProblem: string | null = null;
+  const applyRecords = async (): Promise<number> => {
+    // A joining server has no records at first.
+    if (!(await records.findAuthority("local"))) return Number.POSITIVE_INFINITY;
+    const state = await records.state("local");
+    authority.witnesses = new Set(
+      state.hosts.flatMap(({ isWitness, address }) => (isWitness ? address : [])),
+    );
+    if (!settings.isWitness)
+      await writeSshKeys(settings.cluster, authorizedKeys(state)).catch((error: Error) => {
+        sshProblem = `${error.message}; run the agent as root on a host with useradd`;
+        throw error;
+      });
+    sshProblem = null;
+    return Number.POSITIVE_INFINITY;
+  };
   const removalChecks: RemovalCheck[] = [];
   const assertRemovable = async (host: string): Promise<void> => {
     for (const check of removalChecks) {
@@ -221,13 +239,8 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     start() {
       scope.defer(() => link.close());
       link.start();
-      const readRecords = async (): Promise<number> => {
-        const witnesses = (await records.list("hosts", "local")).filter(({ isWitness }) => isWitness);
-        authority.witnesses = new Set(witnesses.map(({ address }) => address));
-        return Number.POSITIVE_INFINITY;
-      };
       const reader = new TaskLoop(
-        { action: "apply the records of hosts and credentials", step: readRecords },
+        { action: "apply the records of hosts and credentials", step: applyRecords },
         { signal: scope.signal, clock, logger },
       );
       watchRecords({ roster, clusterKey, reader }, modules);
@@ -242,7 +255,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         const verb = expires < clock.wallMs() ? "expired" : "expire";
         return `credentials ${name} ${verb} at ${new Date(expires).toISOString()}; run agent credentials renew ${name}, or revoke them`;
       });
-      return { hosts: await listHosts(), problems: [...(link.problem ? [link.problem] : []), ...expiring] };
+      return { hosts: await listHosts(), problems: [link.problem ?? [], sshProblem ?? [], expiring].flat() };
     },
   };
 }

@@ -1,6 +1,6 @@
 /** `agent credentials`. The private key is created here and never sent. */
 
-import { X509Certificate } from "node:crypto";
+import { hash, X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { hasNewerLimits } from "../../api/core/access.ts";
@@ -10,6 +10,7 @@ import { checkedGrant } from "../../trust/core/grant.ts";
 import { identityOf } from "../../trust/core/identity.ts";
 import type { CredentialView, Issued } from "../../trust/core/messages.ts";
 import { type CredentialRole, checkedName } from "../../trust/core/records.ts";
+import { checkedSshKey, sshKeyBytesMax, sshUser } from "../../trust/core/ssh-access.ts";
 import { newKeyPair } from "../../trust/host/ca.ts";
 import { writePrivateFile } from "../../trust/host/host-files.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -20,6 +21,7 @@ import { credentialsText } from "../default-connection.ts";
 import { durationMs } from "../duration.ts";
 import { failure, usageError } from "../errors.ts";
 import { show, showList, timeText } from "../output.ts";
+import { readSecret } from "../setup/host.ts";
 import type { Terminal } from "../terminal.ts";
 import { showEach } from "../unit/each.ts";
 import { grantRequestOf, grantText } from "./grant.ts";
@@ -85,12 +87,11 @@ function ownFile(name: string, given: Arguments): string | undefined {
 }
 
 /** A file that is replaced keeps its route. A new one gets the caller's. */
-function routeFor(out: string, given: Arguments, { environment }: Terminal): SshRoute | null {
+function knownRoute(out: string, given: Arguments, { environment }: Terminal): SshRoute | null {
   const isReplaced = existsSync(out) && statSync(out).isFile();
-  const known = isReplaced
+  return isReplaced
     ? parseRoute(fieldOf(readOrEmpty(out), "ssh"), out)
     : routeOf(credentialsInUse(given, environment));
-  return chosenRoute(given.maybe("ssh"), known);
 }
 
 export const handleList: Handler = async (given, terminal) => {
@@ -104,6 +105,9 @@ export const handleList: Handler = async (given, terminal) => {
     },
     PREFIX: ({ prefix }) => prefix ?? "",
     EXPIRES: ({ expires, caRetired }) => (caRetired ? "invalid (CA retired)" : timeText(expires)),
+    ...(credentials.some(({ sshKey }) => sshKey) && {
+      "SSH KEY": ({ sshKey }: CredentialView) => fingerprintOf(sshKey),
+    }),
   });
 };
 
@@ -114,6 +118,13 @@ export const handleRevoke: Handler = async (given, terminal) => {
     return { text: `Revoked the credentials of ${name}`, json: { name } };
   });
 };
+
+/** As `ssh-keygen -l` prints it. */
+function fingerprintOf(key: string | undefined): string {
+  return key
+    ? `SHA256:${hash("sha256", Buffer.from(key.split(" ")[1]!, "base64"), "base64").replace("=", "")}`
+    : "";
+}
 
 const readsValues = ({ role, hidesValues }: CredentialView): boolean => role === "viewer" && !hidesValues;
 const isForApplication = (role: string): boolean => role === "application" || role === "existing";
@@ -142,18 +153,32 @@ async function outputOf(given: Arguments, name: string, role: string): Promise<s
 
 async function obtain(
   { given, terminal, out }: { given: Arguments; terminal: Terminal; out: string },
-  sign: (request: { publicKey: string; ttlMs: number }) => Promise<Issued & CredentialView>,
+  sign: (request: { publicKey: string; sshKey?: string; ttlMs: number }) => Promise<Issued & CredentialView>,
 ): Promise<void> {
   const { privateKey, publicKey } = newKeyPair();
   const ttlMs = durationMs("ttl", given.text("ttl"));
-  const route = routeFor(out, given, terminal);
-  const issued = await sign({ publicKey, ttlMs });
+  const isNew = !existsSync(out);
+  const known = knownRoute(out, given, terminal);
+  const chosen = chosenRoute(given.maybe("ssh"), known);
+  const keyFile = given.maybe("ssh-key");
+  const sshKey = keyFile && checkedSshKey(await readSecret("ssh-key", keyFile, terminal, 4 * sshKeyBytesMax));
+  const issued = await sign({ publicKey, ttlMs, ...(sshKey && { sshKey }) });
+  const usesOwnKey = issued.sshKey && !given.maybe("ssh") && (isNew || sshKey);
+  const route = usesOwnKey ? chosenRoute(sshUser, known) : chosen;
   const { name, role, certificate, authorities, servers, expires } = issued;
   const paths = filesOf(out, role);
   const texts = isForApplication(role)
     ? [authorities.join(""), certificate, privateKey]
     : [withRoute(credentialsText(issued, privateKey), route)];
   for (const [at, file] of paths.entries()) await writePrivateFile(file, texts[at]!);
+  if (sshKey && issued.sshKey !== sshKey)
+    throw failure(
+      `wrote ${out}, but the server's release ignores --ssh-key; upgrade all servers, and renew the credentials with it`,
+    );
+  if (isNew && known && route === known && !isForApplication(role))
+    terminal.complain(
+      `agent: note: ${out} uses your own ssh login; to give its holder one that reaches only the API, run agent credentials renew ${name} --ssh-key FILE`,
+    );
   const [ca, cert, key] = paths;
   const usage = isForApplication(role)
     ? `etcdctl --endpoints ${servers.join()} --cacert ${ca} --cert ${cert} --key ${key} endpoint status`

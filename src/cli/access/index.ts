@@ -71,7 +71,10 @@ const fileOptions: Readonly<Record<string, Options>> = {
       "NAME.credentials, or NAME/ for an application; renewing your own replaces their file",
   },
   ttl: { type: "string", default: "2160h", describe: "Time until the certificate expires" },
-  ...sshOption("as with your own credentials"),
+  "ssh-key": explicitValue(
+    "File with the holder's public ssh key, which every server then lets reach the API and nothing else",
+  ),
+  ...sshOption("as with your own credentials, but with --ssh-key as the user argosy-api"),
 };
 
 const budgetOption = (describe: string): Option => explicitValue(describe, "no limit");

@@ -83,7 +83,7 @@ export const credentialRoutes = {
         message: `credentials ${name} with the role ${role} created`,
       }),
       handle({ body }, { credentials }) {
-        const { role, name, prefix, publicKey, ttlMs = certificateLifetimeMs } = body;
+        const { role, name, prefix, publicKey, sshKey, ttlMs = certificateLifetimeMs } = body;
         const keys = role === "application" ? { prefix: checkedApplicationPrefix(prefix) } : {};
         return credentials.create(
           {
@@ -93,7 +93,7 @@ export const credentialRoutes = {
             ...checkedGrant(role, body),
             ...(role === "viewer" && { hidesValues: true }),
           },
-          { publicKey, lifetimeMs: ttlMs },
+          { publicKey, sshKey, lifetimeMs: ttlMs },
         );
       },
     }),
@@ -104,8 +104,8 @@ export const credentialRoutes = {
       response: schemas.issuedCredential,
       errors: missing,
       event: ({ params }) => ({ adminsOnly: true, message: `credentials ${params.name} renewed` }),
-      handle: ({ params, body: { publicKey, ttlMs = certificateLifetimeMs } }, { credentials }) =>
-        credentials.renew(checkedName(params.name), { publicKey, lifetimeMs: ttlMs }),
+      handle: ({ params, body: { publicKey, sshKey, ttlMs = certificateLifetimeMs } }, { credentials }) =>
+        credentials.renew(checkedName(params.name), { publicKey, sshKey, lifetimeMs: ttlMs }),
     }),
     route("DELETE /argosy/v1/credentials/:name", {
       summary: "Revoke a credential",

@@ -28,6 +28,7 @@ import type {
   Joined,
   TokenView,
 } from "../core/messages.ts";
+import { sshKeyBytesMax } from "../core/ssh-access.ts";
 import type { IssuedCredential } from "../shell/credentials.ts";
 
 export const hourMs = 3_600_000;
@@ -72,7 +73,11 @@ export const grantRequest = {
   allowLinkLocal: optional(flag(false, "Let the deployer's containers connect to link-local addresses")),
 };
 export const prefix = optional(text("/shop/", "The keys that an application may use"));
-export const signing = { publicKey, ttlMs: ttl(certificateLifetimeMs, 3650) };
+const sshKey = where(
+  optional(text("ssh-ed25519 AAAA...", "May reach the API over ssh, as the user argosy-api")),
+  { maxLength: sshKeyBytesMax },
+);
+export const signing = { publicKey, sshKey, ttlMs: ttl(certificateLifetimeMs, 3650) };
 const cluster = text("3f9a1c0b7d2e4f68", "Cluster ID");
 const hex32 = "0123456789abcdef".repeat(2);
 
@@ -91,6 +96,7 @@ const credentialFields: PropertiesOf<CredentialView> = {
   name: text("alice"),
   role: credentialRole,
   prefix,
+  sshKey,
   hidesValues: optional(
     flag(true, "Absent for a viewer from before 0.6.0, which can read the values of variables"),
   ),

@@ -90,6 +90,8 @@ export interface CredentialRecord extends Partial<Grant> {
   readonly prefix?: string;
   /** Set on viewers since 0.6.0, which get no value of a variable. */
   readonly hidesValues?: boolean | undefined;
+  /** The type and data of a public key that may reach the API over ssh. */
+  readonly sshKey?: string | undefined;
   /** These two describe the latest certificate. */
   readonly issuer: string;
   readonly expires: number;

@@ -14,6 +14,7 @@ import {
   type TrustState,
 } from "../core/records.ts";
 import { maskedViewerPrefixes, roleOfCredential } from "../core/roles.ts";
+import { checkedSshKey } from "../core/ssh-access.ts";
 import { pinOf, randomHex, trustedPins } from "../host/ca.ts";
 import { addRole, addUser, deleteRole, deleteUser, hasUser } from "./accounts.ts";
 import type { Authority } from "./authority.ts";
@@ -28,6 +29,8 @@ export interface CredentialsModules {
 
 interface Signing {
   readonly publicKey: string;
+  /** Replaces the one that the credentials have. */
+  readonly sshKey?: string | undefined;
   readonly lifetimeMs: number;
 }
 
@@ -104,7 +107,7 @@ export class Credentials {
   }
 
   async #sign(
-    { publicKey, lifetimeMs }: Signing,
+    { publicKey, sshKey, lifetimeMs }: Signing,
     choose: (state: TrustState) => Unsigned,
   ): Promise<IssuedCredential> {
     const { records, authority, clock } = this.#modules;
@@ -113,6 +116,7 @@ export class Credentials {
       const { name, id } = unsigned;
       const record = {
         ...unsigned,
+        ...(sshKey !== undefined && { sshKey: checkedSshKey(sshKey) }),
         issuer: pinOf(ca.certificate),
         expires: Math.round(clock.wallMs() + lifetimeMs),
         lifetimeMs,
