@@ -1,13 +1,17 @@
 /** `agent init --host`. Repeating it finishes an interrupted run. */
+import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { readOrEmpty } from "../../host/read-file.ts";
+import { certificateBlocks } from "../../host/tls/trust.ts";
 import { checkHost, prepareHost, relayedError } from "../../setup/add-host.ts";
 import { quoted } from "../../setup/core/remote-scripts.ts";
 import { type RemoteShell, reasonOf } from "../../setup/remote-shell.ts";
+import { identityOf } from "../../trust/core/identity.ts";
+import { randomHex } from "../../trust/host/ca.ts";
 import { Arguments, type Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { contextPath, selectContext } from "../context/contexts.ts";
@@ -42,17 +46,18 @@ export const handleRemoteInit: Handler = async (given, terminal) => {
   const error = relayedError(await shell.run([agent, "init", ...flags].map(quoted).join(" ")), ports);
   if (error && !facts.serviceExecutable)
     throw failure(`${destination} failed to create the cluster: ${error}`);
-  const user = userName(environment);
-  const issued = await shell.run(credentialsScript(agent, user));
-  if (issued.code !== 0)
-    throw failure(`cannot get credentials from ${destination}: ${error ?? reasonOf(issued)}`);
-
+  const ca = await shell.run(`cat ${quoted(facts.dataDir || given.text("data-dir"))}/tls/ca.pem`);
   const context = freeContext(
     named ?? given.maybe("name") ?? (slug(facts.hostName) || "cluster"),
-    issued.stdout,
+    ca.stdout,
     environment,
   );
   const file = contextPath(context, environment);
+  const issued = await shell.run(credentialsScript(agent, userName(environment), userOf(readOrEmpty(file))));
+  const user = userOf(issued.stdout);
+  if (issued.code !== 0 || user === undefined)
+    throw failure(`cannot get credentials from ${destination}: ${error ?? reasonOf(issued)}`);
+
   const recorded = fieldOf(readOrEmpty(file), "ssh") ?? routeThrough(destination, issued.stdout);
   savePrivate(file, withRoute(issued.stdout, chosenRoute(given.maybe("ssh"), parseRoute(recorded, file))));
   selectContext(context, environment);
@@ -109,25 +114,37 @@ function userName({ USER, USERNAME }: Environment): string {
   return slug(`admin-${USER ?? USERNAME ?? ""}-${hostname().split(".")[0]}`);
 }
 
-/** /run is in memory, so the key never reaches the host's disk. */
-function credentialsScript(agent: string, user: string): string {
-  const command = `${quoted(agent)} credentials`;
+function userOf(credentials: string): string | undefined {
+  const [certificate] = certificateBlocks(Buffer.from(credentials));
+  return certificate && identityOf(new X509Certificate(certificate).subject)?.name;
+}
+
+/**
+ * Only the holder of credentials renews them: another computer can have the same user and host name, and must be revocable alone.
+ * /run is in memory, so the key never reaches the host's disk.
+ */
+function credentialsScript(agent: string, user: string, held: string | undefined): string {
+  const attempts = [
+    ...(held === user || held?.startsWith(`${user}-`) ? [`renew ${quoted(held)}`] : []),
+    `create ${user} --role admin`,
+    `create ${user}-${randomHex(3)} --role admin`,
+  ].map((words) => `${quoted(agent)} credentials ${words} --out $dir/file`);
   return [
     "set -e",
     "dir=$(mktemp -d /run/argosy-credentials.XXXXXX)",
     "trap 'rm -rf $dir' EXIT; trap 'exit 1' HUP INT TERM PIPE",
-    `{ ${command} create ${user} --role admin --out $dir/file || ${command} renew ${user} --out $dir/file; } >/dev/null`,
+    `{ ${attempts.join(" || ")}; } >/dev/null`,
     "cat $dir/file",
   ].join("; ");
 }
 
-/** Never replaces the credentials of another cluster, which end with another CA. */
-function freeContext(wanted: string, credentials: string, environment: Environment): string {
-  const ca = credentials.slice(credentials.lastIndexOf("-----BEGIN"));
+/** Never replaces the credentials of another cluster, which have none of these CAs. */
+function freeContext(wanted: string, authorities: string, environment: Environment): string {
+  const cas = certificateBlocks(Buffer.from(authorities));
   for (let number = 1; ; number++) {
     const name = number === 1 ? wanted : `${wanted}-${number}`;
     const path = contextPath(name, environment);
-    if (!existsSync(path) || readOrEmpty(path).includes(ca)) return name;
+    if (!existsSync(path) || cas.some((ca) => readOrEmpty(path).includes(ca))) return name;
   }
 }
 
