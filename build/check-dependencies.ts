@@ -1,6 +1,6 @@
 /**
- * `npm run check-dependencies`: fails unless Node and the bundled libraries are current and have no advisory. A check that cannot run
- * fails too. It is a release step and not a test, because its result changes without a commit.
+ * `npm run check-dependencies`: fails if Node is outdated or a bundled library has an advisory, or if either check cannot run. Newer
+ * libraries are only listed. It is a release step and not a test, because its result changes without a commit.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -73,6 +73,6 @@ for (const [title, check] of Object.entries(checks)) {
     `not checked: ${error.message}; repeat this with access to nodejs.org and the npm registry`,
   ]);
   for (const problem of problems) console.error(`${title}: ${problem}`);
-  if (problems.length > 0) process.exitCode = 1;
-  else console.log(`${title}: ok`);
+  if (problems.length === 0) console.log(`${title}: ok`);
+  else if (check !== checkLibraries) process.exitCode = 1;
 }

@@ -24,6 +24,8 @@ jobs:
         uses: actions/setup-node@v5
         with:
           node-version: 24
+          # Otherwise it fails in a repository whose package.json names pnpm, which is not installed.
+          package-manager-cache: false
       - &install
         name: Install the client
         env:
@@ -41,7 +43,7 @@ jobs:
           mkdir -p ~/.ssh
           printf '%s\n' "$SSH_KEY" | tr -d '\r' > ~/.ssh/argosy
           printf '%s\n' "$SSH_KNOWN_HOSTS" | tr -d '\r' >> ~/.ssh/known_hosts
-          printf '%s\n' 'Match user ci' 'IdentityFile ~/.ssh/argosy' 'StrictHostKeyChecking yes' >> ~/.ssh/config
+          printf '%s\n' 'Match user argosy-api' 'IdentityFile ~/.ssh/argosy' 'StrictHostKeyChecking yes' >> ~/.ssh/config
       - env:
           AGENT_CREDENTIALS_DATA: ${{ secrets.ARGOSY_CREDENTIALS }}
           API_KEY: ${{ secrets.API_KEY }}

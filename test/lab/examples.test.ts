@@ -25,12 +25,30 @@ const scriptOf = (name: Example): string => scripts.find((text) => text.includes
 
 const ciSetup = scripts.find((text) => text.includes("--role deployer"))!;
 
+const tunnelSetup = scripts.find((text) => text.includes("tunnel/compose.yaml"))!;
+
+/** Stands for cloudflared and Cloudflare's servers: it needs its token, and forwards port 8443 with the headers of an HTTPS request. */
+const tunnelStandIn = `import http.client, http.server, os
+assert open(os.environ["TUNNEL_TOKEN_FILE"]).read().strip() == "the token"
+class Edge(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        chain = [self.headers["X-Forwarded-For"], self.client_address[0]]
+        headers = {"Host": self.headers["Host"], "X-Forwarded-Proto": "https", "X-Forwarded-For": ",".join(filter(None, chain))}
+        origin = http.client.HTTPConnection("127.0.0.1", 80)
+        origin.request("GET", self.path, headers=headers)
+        response = origin.getresponse()
+        self.send_response(response.status)
+        self.end_headers()
+        self.wfile.write(response.read())
+http.server.HTTPServer(("", 8443), Edge).serve_forever()
+`;
+
 test("every example is covered", async (t) => {
   t.same(
     [...new Set(globSync("*/*", { cwd: dirname(page) }).map(dirname))].sort(),
-    [...examples, ...clustered, "ci", "ship-logs"].sort(),
+    [...examples, ...clustered, "ci", "ship-logs", "tunnel"].sort(),
   );
-  t.same(scripts, [...examples.map(scriptOf), ciSetup]);
+  t.same(scripts, [...examples.map(scriptOf), tunnelSetup, ciSetup]);
 });
 
 const skip = existsSync("/usr/sbin/haproxy")
@@ -105,6 +123,33 @@ test("examples", { skip }, async (t) => {
     t.equal(await shell(`agent exec -n db.blog -- wget -qO- ${second}`), "kept");
   });
 
+  steps.add(
+    "a tunnel serves a route without a loop, and keeps the client's address",
+    { needs: [notes] },
+    async (t) => {
+      const { image } = parse(h1.read("/root/tunnel/compose.yaml")).services.cloudflared;
+      h1.write("/root/edge/edge.py", tunnelStandIn);
+      h1.write(
+        "/root/edge/Dockerfile",
+        'FROM python:3.11-slim\nCOPY edge.py /\nUSER 65532:65532\nSTOPSIGNAL SIGKILL\nENTRYPOINT ["python3", "/edge.py"]\n',
+      );
+      await shell(
+        `podman build -q --pull=never --network=host -t ${image} edge; echo the token >tunnel-token.txt\n${tunnelSetup}`,
+      );
+      const visit = () =>
+        curl(
+          `-i --interface ${h1.ip} -H 'Host: notes.internal' -H 'X-Forwarded-For: 192.0.2.66' 'http://${h1.ip}:8443/'`,
+        );
+      t.match(await visit(), /^HTTP\S+ 200.*hello/s);
+      await until("the access log names the visitor", async () =>
+        (await shell("agent logs argosy-ingress")).includes(`${h1.ip} GET http`),
+      );
+      await shell("agent ingress set --reset");
+      await until("without the setting, the proxy redirects", async () => /^HTTP\S+ 308/.test(await visit()));
+      await shell("agent project remove tunnel");
+    },
+  );
+
   steps.add("the CI workflow deploys, previews and cleans up as a deployer", async (t) => {
     await importImage(h1);
     await shell(`podman tag localhost/box docker.io/library/busybox:1.35\n${ciSetup}
@@ -115,11 +160,7 @@ test("examples", { skip }, async (t) => {
         `export AGENT_CREDENTIALS_DATA="$(cat ${user}.credentials)" PROJECT=pr-7 API_KEY=k; cd ci\n${script}`,
       );
     await allowSsh(h1, h1);
-    const restrictions = /^restrict,\S+/m.exec(
-      readFileSync(`${dirname(page)}/../docs/guide/laptop.md`, "utf8"),
-    )![0];
-    await shell(`useradd --shell /usr/sbin/nologin ci; mv .ssh runner-secrets
-      sed -i 's/^/${restrictions} /' /etc/lab-sshd/authorized_keys`);
+    await shell("mv .ssh runner-secrets");
     // The jobs run with this group, for which the client port is closed.
     const runner = "setpriv --regid 4242 --clear-groups";
     await h1.must("nft -f -", {
@@ -134,7 +175,7 @@ test("examples", { skip }, async (t) => {
           .map((step) => step.run)
           .join(""),
       );
-      const secrets = `SSH_KEY="$(cat ~/runner-secrets/id_ed25519)" SSH_KNOWN_HOSTS="${knownHosts}"`;
+      const secrets = `SSH_KEY="$(cat ~/${user}.key)" SSH_KNOWN_HOSTS="${knownHosts}"`;
       return as(user, `rm -rf ~/.ssh; ${secrets} ${runner} bash -e ~/job.sh`);
     };
     await t.rejects(as("ci", `AGENT_SSH=none ${runner} agent service list`), /refused/i);

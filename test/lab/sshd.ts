@@ -6,7 +6,7 @@ export const sshdSkipReason = existsSync("/usr/sbin/sshd") ? null : "sshd is mis
 
 const directory = "/etc/lab-sshd";
 const config = `HostKey ${directory}/host_key
-AuthorizedKeysFile ${directory}/authorized_keys
+AuthorizedKeysFile ${directory}/authorized_keys .ssh/authorized_keys
 PermitRootLogin prohibit-password
 PasswordAuthentication no
 StrictModes no
