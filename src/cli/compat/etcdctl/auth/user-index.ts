@@ -42,13 +42,13 @@ export const user: Group = {
       summary: "Show a user's roles",
       flags: [yes("detail", "Also show the permissions of each role")],
       examples: [["user get anna --detail", "Show anna's roles and permissions"]],
-      load: async () => (await import("./user-show.ts")).handleUserGet,
+      load: async () => (await import("./user.ts")).handleUserGet,
     },
     {
       name: "list",
       summary: "List all users",
       examples: [["user list", "Print one user per line"]],
-      load: async () => (await import("./user-show.ts")).handleUserList,
+      load: async () => (await import("./user.ts")).handleUserList,
     },
     {
       name: "passwd",

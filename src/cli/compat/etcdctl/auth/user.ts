@@ -1,4 +1,5 @@
-/** `etcdctl user add | delete | passwd | grant-role | revoke-role`. */
+/** The `etcdctl user` commands. */
+import { escaping } from "../../../../base/printable.ts";
 import type { AuthResponse } from "../../../../store/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
@@ -70,4 +71,31 @@ export const handleUserRevoke: Handler = async (call) => {
   return changed(call, `Role ${role} is revoked from user ${name}`, ({ kv, options }) =>
     kv.call("UserRevokeRole", { name, role }, options),
   );
+};
+
+export const handleUserGet: Handler = async (call) => {
+  const name = call.given.onlyWord("user get command requires user name as its argument");
+  const detail = call.given.yes("detail");
+  const found = await withServers(call, async ({ kv, options }) => {
+    const user = await kv.call("UserGet", { name }, options);
+    const roles = [];
+    for (const role of detail ? user.roles : [])
+      roles.push({ ...(await kv.call("RoleGet", { role }, options)), name: role });
+    return { user, roles };
+  });
+  if (!detail) {
+    await show(call, "user", { ...found.user, name });
+    return;
+  }
+  // The name is told in this form whatever the form of the roles.
+  call.terminal.out(escaping`User: ${name}\n`);
+  for (const role of found.roles) {
+    call.terminal.out("\n");
+    await show(call, "role", role);
+  }
+};
+
+export const handleUserList: Handler = async (call) => {
+  if (call.given.words.length > 0) throw badArguments("user list command requires no arguments");
+  await show(call, "users", await withServers(call, ({ kv, options }) => kv.call("UserList", {}, options)));
 };

@@ -1,6 +1,9 @@
 /** Commands that ask every server by itself. */
 import { KvError } from "../../../../store/errors.ts";
-import type { Call } from "../command.ts";
+import type { Call, Handler } from "../command.ts";
+import { badArguments, CtlError, exitCode, Told } from "../exit.ts";
+import type { EndpointHash, EndpointStatus } from "../print/answers.ts";
+import { show } from "../print/show.ts";
 import { refusalOf, sayWhy } from "../refusal.ts";
 import { type Servers, type Target, targetOf, withTarget } from "../servers.ts";
 
@@ -19,7 +22,7 @@ function clientUrls(call: Call, target: Target): Promise<string[]> {
 }
 
 /** Does `work` with one server after the other. A failure is reported as `Failed to WHAT (why)`. Returns the last reason, if any. */
-export async function withEachServer(
+async function withEachServer(
   call: Call,
   what: (endpoint: string) => string,
   work: (servers: Servers, endpoint: string) => Promise<void>,
@@ -38,3 +41,48 @@ export async function withEachServer(
   }
   return refusal;
 }
+
+export const handleStatus: Handler = async (call) => {
+  const all: EndpointStatus[] = [];
+  const refusal = await withEachServer(
+    call,
+    (endpoint) => `get the status of endpoint ${endpoint}`,
+    async ({ kv, options }, endpoint) => {
+      all.push({ endpoint, status: await kv.status({}, options) });
+    },
+  );
+  await show(call, "endpointStatus", all);
+  if (refusal !== undefined) throw new Told();
+};
+
+export const handleHash: Handler = async (call) => {
+  const revision = call.given.whole("rev");
+  const all: EndpointHash[] = [];
+  const refusal = await withEachServer(
+    call,
+    (endpoint) => `get the hash of endpoint ${endpoint}`,
+    async ({ kv, options }, endpoint) => {
+      all.push({ endpoint, hash: await kv.call("HashKV", { revision }, options) });
+    },
+  );
+  await show(call, "endpointHash", all);
+  if (refusal !== undefined) throw new CtlError(exitCode.failed, refusal);
+};
+
+/** `etcdctl defrag`. A server answers nobody else while it is busy with it, so one after the other. */
+export const handleDefrag: Handler = async (call) => {
+  const { given, terminal } = call;
+  if (given.text("data-dir") !== "")
+    throw badArguments(
+      `--data-dir is not supported; to defragment a stopped member, run: etcdutl defrag --data-dir ${given.text("data-dir")}`,
+    );
+  const refusal = await withEachServer(
+    call,
+    (endpoint) => `defragment etcd member[${endpoint}]`,
+    async ({ kv, options }, endpoint) => {
+      await kv.call("Defragment", {}, options);
+      terminal.out(`Finished defragmenting etcd member[${endpoint}]\n`);
+    },
+  );
+  if (refusal !== undefined) throw new Told();
+};

@@ -24,14 +24,14 @@ export const endpoint: Group = {
 The simple format has these comma-separated fields: endpoint, ID, version, size, is leader, is learner,
 raft term, raft index, applied index, errors.`,
       examples: [["endpoint status --cluster -w table", "Show the leader and each member's raft index"]],
-      load: async () => (await import("./status.ts")).handleStatus,
+      load: async () => (await import("./each.ts")).handleStatus,
     },
     {
       name: "hashkv",
       summary: "Print a hash of each endpoint's key history, to compare their data",
       flags: [whole("rev", "Highest revision to hash; 0 means the latest")],
       examples: [["endpoint hashkv --cluster --rev 1234", "Compare all members at revision 1234"]],
-      load: async () => (await import("./hash.ts")).handleHash,
+      load: async () => (await import("./each.ts")).handleHash,
     },
   ],
 };
@@ -49,7 +49,7 @@ export const member: Group = {
       examples: [
         ["member list", "Print ID, status, name, peer URLs, client URLs and is learner, separated by commas"],
       ],
-      load: async () => (await import("./member-list.ts")).handleMemberList,
+      load: async () => (await import("./member.ts")).handleMemberList,
     },
     {
       name: "add",
@@ -57,14 +57,14 @@ export const member: Group = {
       summary: "Add a member, and print the settings to start it with",
       flags: [peerUrls, yes("learner", "Add the member as a non-voting learner")],
       examples: [["member add m4 --peer-urls http://10.0.0.4:2380", "Add m4; do this before starting it"]],
-      load: async () => (await import("./member-add.ts")).handleMemberAdd,
+      load: async () => (await import("./member.ts")).handleMemberAdd,
     },
     {
       name: "remove",
       takes: "ID",
       summary: "Permanently remove a member",
       examples: [["member remove 8211f1d0f64f3269", "Remove a member by its hexadecimal ID"]],
-      load: async () => (await import("./member-change.ts")).handleMemberRemove,
+      load: async () => (await import("./member.ts")).handleMemberRemove,
     },
     {
       name: "update",
@@ -77,14 +77,14 @@ export const member: Group = {
           "Set the new peer URL before moving the member",
         ],
       ],
-      load: async () => (await import("./member-change.ts")).handleMemberUpdate,
+      load: async () => (await import("./member.ts")).handleMemberUpdate,
     },
     {
       name: "promote",
       takes: "ID",
       summary: "Promote a learner to a voting member",
       examples: [["member promote 8211f1d0f64f3269", "Promote a learner that has caught up with the leader"]],
-      load: async () => (await import("./member-change.ts")).handleMemberPromote,
+      load: async () => (await import("./member.ts")).handleMemberPromote,
     },
   ],
 };
@@ -154,5 +154,5 @@ export const defrag: Action = {
   summary: "Release disk space freed by compaction, one endpoint at a time",
   flags: [everyMember, text("data-dir", "Not supported; use etcdutl defrag for a stopped member")],
   examples: [["defrag --cluster", "Defragment every member"]],
-  load: async () => (await import("./defrag.ts")).handleDefrag,
+  load: async () => (await import("./each.ts")).handleDefrag,
 };

@@ -27,7 +27,7 @@ export const get: Action = {
     ["get greeting --rev 7 -w json", "Read a key at revision 7, as JSON"],
     ["get --prefix '' --count-only -w fields", "Count all keys"],
   ],
-  load: async () => (await import("./get.ts")).handleGet,
+  load: async () => (await import("./handlers.ts")).handleGet,
 };
 
 export const put: Action = {
@@ -45,7 +45,7 @@ export const put: Action = {
     ["put -- greeting -5", "Write a value that begins with a dash"],
     ["put banner < banner.txt", "Write the contents of a file"],
   ],
-  load: async () => (await import("./put.ts")).handlePut,
+  load: async () => (await import("./handlers.ts")).handlePut,
 };
 
 export const del: Action = {
@@ -59,5 +59,5 @@ export const del: Action = {
     yes("range", "Confirm a range deletion; optional"),
   ],
   examples: [["del --prefix /config/old/", "Delete all keys under a prefix"]],
-  load: async () => (await import("./del.ts")).handleDel,
+  load: async () => (await import("./handlers.ts")).handleDel,
 };

@@ -11,14 +11,14 @@ export const lease: Group = {
       takes: "TTL",
       summary: "Create a lease with a TTL in seconds",
       examples: [["lease grant 60", "Create a 60-second lease and print its ID"]],
-      load: async () => (await import("./grant.ts")).handleGrant,
+      load: async () => (await import("./handlers.ts")).handleGrant,
     },
     {
       name: "revoke",
       takes: "ID",
       summary: "Revoke a lease and delete its keys",
       examples: [["lease revoke 32695410dcc0ca06", "Revoke a lease by its hexadecimal ID"]],
-      load: async () => (await import("./revoke.ts")).handleRevoke,
+      load: async () => (await import("./handlers.ts")).handleRevoke,
     },
     {
       name: "timetolive",
@@ -26,13 +26,13 @@ export const lease: Group = {
       summary: "Show the remaining TTL of a lease",
       flags: [yes("keys", "Also list the keys attached to the lease")],
       examples: [["lease timetolive 32695410dcc0ca06 --keys", "Show a lease's TTL and keys"]],
-      load: async () => (await import("./time-to-live.ts")).handleTimeToLive,
+      load: async () => (await import("./handlers.ts")).handleTimeToLive,
     },
     {
       name: "list",
       summary: "List all leases",
       examples: [["lease list", "Print one lease ID per line"]],
-      load: async () => (await import("./list.ts")).handleList,
+      load: async () => (await import("./handlers.ts")).handleList,
     },
     {
       name: "keep-alive",
@@ -40,7 +40,7 @@ export const lease: Group = {
       summary: "Renew a lease until interrupted, or until it expires or is revoked",
       flags: [yes("once", "Renew the lease once and exit")],
       examples: [["lease keep-alive --once 32695410dcc0ca06", "Renew a lease once"]],
-      load: async () => (await import("./keep-alive.ts")).handleKeepAlive,
+      load: async () => (await import("./handlers.ts")).handleKeepAlive,
     },
   ],
 };

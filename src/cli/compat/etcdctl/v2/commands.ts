@@ -21,7 +21,7 @@ const keys: readonly Action[] = [
     summary: "Print the value of a key",
     flags: [sort, quorum],
     examples: [["get /message", "Print the value of /message"]],
-    load: async () => (await import("./get.ts")).handleGet,
+    load: async () => (await import("./key-handlers.ts")).handleGet,
   },
   {
     name: "ls",
@@ -29,7 +29,7 @@ const keys: readonly Action[] = [
     summary: "List a directory",
     flags: [recursive, yes("p", "Append a slash to directory names"), sort, quorum],
     examples: [["ls --recursive /", "List all keys except hidden ones"]],
-    load: async () => (await import("./ls.ts")).handleLs,
+    load: async () => (await import("./key-handlers.ts")).handleLs,
   },
   {
     name: "set",
@@ -44,7 +44,7 @@ const keys: readonly Action[] = [
       ["set /message Hello --ttl 60", "Set a key that expires in one minute"],
       ["set -- /temperature -5", "Set a value that begins with a dash"],
     ],
-    load: async () => (await import("./set.ts")).handleSet,
+    load: async () => (await import("./key-handlers.ts")).handleSet,
   },
   {
     name: "mk",
@@ -52,7 +52,7 @@ const keys: readonly Action[] = [
     summary: "Create a key; fails if it exists",
     flags: [yes("in-order", "Create an in-order key in the directory KEY"), ttl],
     examples: [["mk --in-order /queue job", "Append a value to a queue"]],
-    load: async () => (await import("./mk.ts")).handleMk,
+    load: async () => (await import("./key-handlers.ts")).handleMk,
   },
   {
     name: "update",
@@ -60,7 +60,7 @@ const keys: readonly Action[] = [
     summary: "Update the value of an existing key",
     flags: [ttl],
     examples: [["update /message Hi", "Update /message; fails if it does not exist"]],
-    load: async () => (await import("./update.ts")).handleUpdate,
+    load: async () => (await import("./key-handlers.ts")).handleUpdate,
   },
   {
     name: "rm",
@@ -73,7 +73,7 @@ const keys: readonly Action[] = [
       whole("with-index", "Remove the key only if it has this modified index"),
     ],
     examples: [["rm --recursive /old", "Remove a directory and its contents"]],
-    load: async () => (await import("./rm.ts")).handleRm,
+    load: async () => (await import("./key-handlers.ts")).handleRm,
   },
 ];
 
@@ -84,7 +84,7 @@ const directories: readonly Action[] = [
     summary: "Create a directory; fails if it exists",
     flags: [ttl],
     examples: [["mkdir /jobs", "Create the directory /jobs"]],
-    load: async () => (await import("./directory.ts")).handleMkdir,
+    load: async () => (await import("./key-handlers.ts")).handleMkdir,
   },
   {
     name: "setdir",
@@ -92,7 +92,7 @@ const directories: readonly Action[] = [
     summary: "Create a directory, replacing a key of the same name",
     flags: [ttl],
     examples: [["setdir /jobs --ttl 3600", "Create a directory that expires with its contents in one hour"]],
-    load: async () => (await import("./directory.ts")).handleSetdir,
+    load: async () => (await import("./key-handlers.ts")).handleSetdir,
   },
   {
     name: "updatedir",
@@ -100,14 +100,14 @@ const directories: readonly Action[] = [
     summary: "Update the TTL of a directory",
     flags: [ttl],
     examples: [["updatedir /jobs --ttl 3600", "Make the directory expire in one hour"]],
-    load: async () => (await import("./directory.ts")).handleUpdatedir,
+    load: async () => (await import("./key-handlers.ts")).handleUpdatedir,
   },
   {
     name: "rmdir",
     takes: "KEY",
     summary: "Remove an empty directory or a key",
     examples: [["rmdir /jobs", "Remove the directory /jobs"]],
-    load: async () => (await import("./rm.ts")).handleRmdir,
+    load: async () => (await import("./key-handlers.ts")).handleRmdir,
   },
 ];
 

@@ -1,9 +1,10 @@
-/** `etcdctl get`. */
+/** `etcdctl get | put | del`. */
+import { buffer } from "node:stream/consumers";
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";
 import { withServers } from "../servers.ts";
-import { getRequest } from "./requests.ts";
+import { delRequest, getRequest, putRequest } from "./requests.ts";
 
 export const handleGet: Handler = async (call) => {
   const { given } = call;
@@ -16,4 +17,14 @@ export const handleGet: Handler = async (call) => {
     throw badArguments("print-value-only is only for `--write-out=simple`");
   const response = await withServers(call, ({ kv, options }) => kv.range(request, options));
   await show(call, "get", { ...response, valuesOnly });
+};
+
+export const handlePut: Handler = async (call) => {
+  const request = await putRequest(call.given, () => buffer(call.terminal.chunks()));
+  await show(call, "put", await withServers(call, ({ kv, options }) => kv.put(request, options)));
+};
+
+export const handleDel: Handler = async (call) => {
+  const request = delRequest(call.given);
+  await show(call, "del", await withServers(call, ({ kv, options }) => kv.deleteRange(request, options)));
 };
