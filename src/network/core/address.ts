@@ -2,7 +2,7 @@
  * Addresses and prefixes of either family as canonical text, which is how the kernel's state is compared: dotted decimal,
  * or IPv6 as RFC 5952 writes it. Equal text is an equal address. Bytes appear where the kernel is spoken to.
  */
-import { parseIpv4 } from "./ipv4.ts";
+import { formatIpv4, Ipv4, parseIpv4 } from "./ipv4.ts";
 import { formatIpv6, Ipv6, parseIpv6 } from "./ipv6.ts";
 
 /** `10.5.1.0`, or `fc00:5::1`: canonical. */
@@ -16,6 +16,9 @@ export const families: readonly Family[] = ["ipv4", "ipv6"];
 /** One of each. */
 export type PerFamily<Value> = Readonly<Record<Family, Value>>;
 
+/** The bits of an address. */
+export const widths: PerFamily<number> = { ipv4: 32, ipv6: 128 };
+
 export function familyOf(text: AddressText | PrefixText): Family {
   return text.includes(":") ? "ipv6" : "ipv4";
 }
@@ -23,7 +26,16 @@ export function familyOf(text: AddressText | PrefixText): Family {
 /** The text of 4 or 16 bytes in network order. */
 export function addressText(bytes: Uint8Array): AddressText {
   if (bytes.length === 4) return bytes.join(".");
-  return formatIpv6(Ipv6(bytes.reduce((value, byte) => (value << 8n) | BigInt(byte), 0n)));
+  return formatIpv6(Ipv6(addressNumber(bytes)));
+}
+
+/** The number that the bytes of an address stand for. */
+export function addressNumber(bytes: Uint8Array): bigint {
+  return bytes.reduce((value, byte) => (value << 8n) | BigInt(byte), 0n);
+}
+
+export function formatAddress(family: Family, value: bigint): AddressText {
+  return family === "ipv4" ? formatIpv4(Ipv4(Number(value))) : formatIpv6(Ipv6(value));
 }
 
 /** The bytes in network order, or null for what is no address. */
@@ -46,6 +58,15 @@ export function prefixParts(text: string): { address: Uint8Array; length: number
   return Number(length) <= 8 * bytes.length ? { address: bytes, length: Number(length) } : null;
 }
 
+/** The first address of a prefix, and the one after its last. */
+export function boundsOf(prefix: PrefixText): [bigint, bigint] {
+  const { address, length } = prefixParts(prefix)!;
+  const size = 1n << BigInt(8 * address.length - length);
+  const value = addressNumber(address);
+  const first = value - (value % size);
+  return [first, first + size];
+}
+
 /** The address of a prefix, without its length. */
 export function baseOf(prefix: PrefixText): AddressText {
   return prefix.slice(0, prefix.indexOf("/"));
@@ -53,7 +74,7 @@ export function baseOf(prefix: PrefixText): AddressText {
 
 /** The prefix that holds one address alone. */
 export function hostPrefix(address: AddressText): PrefixText {
-  return `${address}/${familyOf(address) === "ipv4" ? 32 : 128}`;
+  return `${address}/${widths[familyOf(address)]}`;
 }
 
 /** Whether all of `inner`, an address or a prefix, lies in `outer`. Of different families none does. */

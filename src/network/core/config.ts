@@ -9,28 +9,15 @@
 import { isObject } from "../../base/json.ts";
 import { addressBytes, addressText, hostPrefix, isAligned, type PrefixText, prefixParts } from "./address.ts";
 import { type BackendConfig, backendNamed, backendTypes } from "./backends/table.ts";
-import {
-  addressCount,
-  contains,
-  formatIpv4,
-  formatPrefix,
-  Ipv4,
-  lastAddress,
-  networkOf,
-  type Prefix,
-  parseIpv4,
-  parsePrefix,
-} from "./ipv4.ts";
-import { type Ipv6Range, readIpv6Range } from "./ipv6-range.ts";
+import { Ipv4 } from "./ipv4.ts";
+import { Ipv6 } from "./ipv6.ts";
+import type { Ipv6Range } from "./ipv6-range.ts";
 import { parseJson } from "./json.ts";
 import { type IgnoredField, Options, Refusal, refuse } from "./options.ts";
+import { readRange, type SubnetRange } from "./subnet-range.ts";
 
-/** A valid configuration. `subnetMin` and `subnetMax` are the first and last subnet that may be leased, both aligned. */
-export interface NetworkConfig {
-  readonly network: Prefix;
-  readonly subnetLength: number;
-  readonly subnetMin: Ipv4;
-  readonly subnetMax: Ipv4;
+/** A valid configuration. */
+export interface NetworkConfig extends SubnetRange<Ipv4> {
   /** Null: IPv4 only. */
   readonly ipv6: Ipv6Range | null;
   readonly backend: BackendConfig;
@@ -68,26 +55,11 @@ function readConfig(options: Options): NetworkConfig {
   const hasIpv6 = options.boolean("EnableIPv6", false);
   // Rules are nftables' anyway.
   options.boolean("EnableNFTables", false);
-  const network = readNetwork(options);
-  const subnetLength = readSubnetLength(options, network);
-  const step = addressCount(subnetLength);
-  const subnetMin = readBound(options, "SubnetMin", network, subnetLength, Ipv4(network.address + step));
-  const subnetMax = readBound(
-    options,
-    "SubnetMax",
-    network,
-    subnetLength,
-    Ipv4(lastAddress(network) - step + 1),
-  );
-  if (subnetMin > subnetMax)
-    refuse("SubnetMin", `${formatIpv4(subnetMin)} is greater than SubnetMax ${formatIpv4(subnetMax)}`);
+  const range = readRange(options, "ipv4", (value) => Ipv4(Number(value)));
   const allowFrom = readAllowFrom(options);
   return {
-    network,
-    subnetLength,
-    subnetMin,
-    subnetMax,
-    ipv6: hasIpv6 ? readIpv6Range(options) : null,
+    ...range,
+    ipv6: hasIpv6 ? readRange(options, "ipv6", Ipv6) : null,
     backend: readBackend(options.object("Backend", { Type: "vxlan" })),
     ...(allowFrom.length > 0 && { allowFrom }),
   };
@@ -110,45 +82,6 @@ function readAllowFrom(options: Options): PrefixText[] {
       );
     return range;
   });
-}
-
-function readNetwork(options: Options): Prefix {
-  const text = options.value("Network");
-  if (text === undefined) refuse("Network", "is required, for example 10.5.0.0/16");
-  const prefix = typeof text === "string" ? parsePrefix(text) : null;
-  if (!prefix) refuse("Network", `${JSON.stringify(text)} is not a valid IPv4 CIDR (example: 10.5.0.0/16)`);
-  return networkOf(prefix);
-}
-
-/** Two bits at least separate a subnet from its network, and a subnet has at least two usable addresses. */
-function readSubnetLength(options: Options, network: Prefix): number {
-  const given = options.integer("SubnetLen", 0, 32);
-  if (!given) {
-    if (network.length > 28)
-      refuse("Network", `${formatPrefix(network)} is too small; use /28 or a larger network`);
-    return network.length <= 22 ? 24 : network.length + 2;
-  }
-  if (given > 30) refuse("SubnetLen", `must be at most 30, got ${given}`);
-  if (given < network.length + 2)
-    refuse(
-      "SubnetLen",
-      `must be at least ${network.length + 2} (the Network prefix length plus 2), got ${given}`,
-    );
-  return given;
-}
-
-function readBound(options: Options, field: string, network: Prefix, length: number, fallback: Ipv4): Ipv4 {
-  const text = options.value(field);
-  if (text === undefined || text === "") return fallback;
-  const address = typeof text === "string" ? parseIpv4(text) : null;
-  if (address === null)
-    refuse(field, `${JSON.stringify(text)} is not a valid IPv4 address (example: 10.5.1.0)`);
-  if (address === 0) return fallback;
-  if (!contains(network, address))
-    refuse(field, `${formatIpv4(address)} is outside of Network ${formatPrefix(network)}`);
-  if (networkOf({ address, length }).address !== address)
-    refuse(field, `${formatIpv4(address)} is not on a /${length} boundary`);
-  return address;
 }
 
 function readBackend(options: Options): BackendConfig {

@@ -3,7 +3,7 @@
  * these have to stay; what would take them away waits for a restart. A change of the backend, of its options or of the
  * network's size costs the overlay some milliseconds, in which all hosts change over.
  */
-import { isAllowed, isAllowed6 } from "./allocate.ts";
+import { isAllowed } from "./allocate.ts";
 import type { NetworkConfig } from "./config.ts";
 import { formatIpv4, formatPrefix, overlaps } from "./ipv4.ts";
 import { formatPrefix6 } from "./ipv6.ts";
@@ -21,7 +21,7 @@ export function needsRestart(next: NetworkConfig, { subnet, subnet6 }: Subnets):
     return stay(formatPrefix(subnet), range + limits);
   }
   const { ipv6 } = next;
-  if (!subnet6 || (ipv6 && isAllowed6(ipv6, subnet6))) return null;
+  if (!subnet6 || (ipv6 && isAllowed(ipv6, subnet6))) return null;
   return stay(
     formatPrefix6(subnet6),
     ipv6 ? `a /${ipv6.subnetLength} of ${formatPrefix6(ipv6.network)}` : "no IPv6",

@@ -7,7 +7,11 @@
 import {
   type AddressText,
   addressBytes,
+  addressNumber,
   addressText,
+  boundsOf,
+  familyOf,
+  formatAddress,
   isWithin,
   type PrefixText,
   prefixParts,
@@ -16,49 +20,36 @@ import {
 export class AddressRange {
   readonly subnet: PrefixText;
   readonly gateway: AddressText;
-  readonly #bytes: number;
   readonly #first: bigint;
   readonly #last: bigint;
 
   /** `subnet` with the gateway's address in it. */
   constructor(subnet: PrefixText) {
-    const { address, length } = prefixParts(subnet)!;
+    const [base, end] = boundsOf(subnet);
     this.subnet = subnet;
-    this.gateway = addressText(address);
-    this.#bytes = address.length;
-    const hostBits = BigInt(8 * address.length - length);
-    const base = (numberOf(address) >> hostBits) << hostBits;
-    const end = base + (1n << hostBits) - 1n;
+    this.gateway = addressText(prefixParts(subnet)!.address);
     this.#first = base + 1n;
     // IPv4 has a broadcast address at the end.
-    this.#last = address.length === 4 ? end - 1n : end;
+    this.#last = end - (familyOf(subnet) === "ipv4" ? 2n : 1n);
   }
 
   /** Whether a container may have it. */
   has(address: AddressText): boolean {
     const bytes = addressBytes(address);
     if (!bytes || !isWithin(address, this.subnet) || address === this.gateway) return false;
-    const value = numberOf(bytes);
+    const value = addressNumber(bytes);
     return value >= this.#first && value <= this.#last;
   }
 
   /** All that containers may have, each once. */
   *after(last: AddressText | null): Generator<AddressText> {
     const begin =
-      last !== null && isWithin(last, this.subnet) ? numberOf(addressBytes(last)!) : this.#first - 1n;
+      last !== null && isWithin(last, this.subnet) ? addressNumber(addressBytes(last)!) : this.#first - 1n;
     const count = this.#last - this.#first + 1n;
     for (let step = 0n; step < count; step++) {
       const value = this.#first + ((begin - this.#first + 1n + step + count) % count);
-      const address = addressText(bytesOf(value, this.#bytes));
+      const address = formatAddress(familyOf(this.subnet), value);
       if (address !== this.gateway) yield address;
     }
   }
-}
-
-function numberOf(bytes: Uint8Array): bigint {
-  return bytes.reduce((value, byte) => value * 256n + BigInt(byte), 0n);
-}
-
-function bytesOf(value: bigint, length: number): Uint8Array {
-  return Uint8Array.from({ length }, (_, at) => Number((value >> BigInt(8 * (length - 1 - at))) & 255n));
 }

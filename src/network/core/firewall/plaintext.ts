@@ -7,17 +7,19 @@
  */
 import {
   type AddressText,
+  boundsOf,
   doOverlap,
   type Family,
+  formatAddress,
   hostPrefix,
   isWithin,
   type PrefixText,
-  prefixParts,
+  widths,
 } from "../address.ts";
 import { wireguardDeviceName } from "../backends/wireguard.ts";
 import type { NetworkConfig } from "../config.ts";
-import { formatPrefix, Ipv4 } from "../ipv4.ts";
-import { formatPrefix6, Ipv6 } from "../ipv6.ts";
+import { formatPrefix } from "../ipv4.ts";
+import { formatPrefix6 } from "../ipv6.ts";
 import type { ExternalInterface } from "../kernel-port.ts";
 import { familyOf, type PlaintextRules, type Rule, type Side } from "./rules.ts";
 
@@ -60,14 +62,14 @@ export function overlayRanges(
   external: Pick<ExternalInterface, "neighbourhood" | "addresses">,
   hosts: readonly AddressText[],
 ): PrefixText[] {
-  const pool: Pool = family === "ipv4" ? config : config.ipv6!;
+  const pool = family === "ipv4" ? config : config.ipv6!;
   const network = family === "ipv4" ? formatPrefix(config.network) : formatPrefix6(config.ipv6!.network);
   const addresses = [...Object.values(external.addresses), ...hosts].filter((address) => address !== null);
   const exempt = [...external.neighbourhood, ...addresses.map(hostPrefix)];
   const subnetSize = 1n << BigInt(widths[family] - pool.subnetLength);
-  const [start, first] = [BigInt(pool.network.address), BigInt(pool.subnetMin)];
+  const [start, networkEnd] = boundsOf(network);
+  const first = BigInt(pool.subnetMin);
   const end = BigInt(pool.subnetMax) + subnetSize;
-  const networkEnd = start + (1n << BigInt(widths[family] - pool.network.length));
   // SubnetMin and SubnetMax may leave part of the network to the hosts themselves, whose traffic must pass.
   const isShared =
     first > start + subnetSize ||
@@ -79,28 +81,10 @@ export function overlayRanges(
   );
 }
 
-interface Pool {
-  readonly network: { readonly address: number | bigint; readonly length: number };
-  readonly subnetMin: number | bigint;
-  readonly subnetMax: number | bigint;
-  readonly subnetLength: number;
-}
-
-const widths = { ipv4: 32, ipv6: 128 } as const;
-
 function without(family: Family, range: PrefixText, hole: PrefixText): PrefixText[] {
   if (!doOverlap(range, hole)) return [range];
   const [[first, end], [holeFirst, holeEnd]] = [boundsOf(range), boundsOf(hole)];
   return [...prefixesBetween(family, first, holeFirst), ...prefixesBetween(family, holeEnd, end)];
-}
-
-/** The first address of a prefix, and the one after its last. */
-function boundsOf(prefix: PrefixText): [bigint, bigint] {
-  const { address, length } = prefixParts(prefix)!;
-  const size = 1n << BigInt(8 * address.length - length);
-  const value = address.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-  const first = value - (value % size);
-  return [first, first + size];
 }
 
 /** The fewest prefixes that cover the addresses from `first` up to, but not including, `end`. */
@@ -109,11 +93,7 @@ function prefixesBetween(family: Family, first: bigint, end: bigint): PrefixText
   for (let at = first; at < end; ) {
     let [size, length]: [bigint, number] = [1n, widths[family]];
     while (at % (2n * size) === 0n && at + 2n * size <= end) [size, length] = [2n * size, length - 1];
-    prefixes.push(
-      family === "ipv4"
-        ? formatPrefix({ address: Ipv4(Number(at)), length })
-        : formatPrefix6({ address: Ipv6(at), length }),
-    );
+    prefixes.push(`${formatAddress(family, at)}/${length}`);
     at += size;
   }
   return prefixes;
