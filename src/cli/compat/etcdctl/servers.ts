@@ -1,4 +1,5 @@
 /** From the flags to the servers: which ones, with TLS or without, on whose behalf, and how long to wait. */
+
 import { withHost } from "../../../base/address-text.ts";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { silent } from "../../../base/ports.ts";
@@ -6,6 +7,7 @@ import { parseEndpoint } from "../../../client/endpoint.ts";
 import { RemoteKv } from "../../../client/remote-kv.ts";
 import { systemClock } from "../../../host/clock.ts";
 import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
+import type { AdminRequest, AdminResponse, AdminRpc } from "../../../store/admin.ts";
 import { type CallOptions, KvError } from "../../../store/kv.ts";
 import { type CommandTls, commandTls } from "../../context/client-tls.ts";
 import { readCredentials } from "../../context/credentials-file.ts";
@@ -39,6 +41,8 @@ export interface User {
   readonly password: string;
 }
 
+type Waiting = { readonly patient?: boolean };
+
 /** Commands that write a whole transaction or wait for a lease are not cut off while a server is busy with them. */
 const patientMs = 30_000;
 
@@ -49,9 +53,19 @@ const keepAliveMinMs = 6_000;
 export async function withServers<Result>(
   call: Call,
   work: (servers: Servers) => Promise<Result>,
-  { patient = false }: { patient?: boolean } = {},
+  waiting?: Waiting,
 ): Promise<Result> {
-  return withTarget(call, await targetOf(call), work, { patient });
+  return withTarget(call, await targetOf(call), work, waiting);
+}
+
+/** Like `withServers`, for a single request. */
+export function send<Name extends AdminRpc>(
+  call: Call,
+  name: Name,
+  request: AdminRequest<Name>,
+  waiting?: Waiting,
+): Promise<AdminResponse<Name>> {
+  return withServers(call, ({ kv, options }) => kv.call(name, request, options), waiting);
 }
 
 /** What the global flags say. */
@@ -64,7 +78,7 @@ export async function withTarget<Result>(
   { given, terminal }: Call,
   target: Target,
   work: (servers: Servers) => Promise<Result>,
-  { patient = false }: { patient?: boolean } = {},
+  { patient }: Waiting = {},
 ): Promise<Result> {
   const timeoutMs = given.ms("command-timeout");
   const endpoints = usableEndpoints(target, (line) => terminal.complain(line));

@@ -4,11 +4,8 @@ import type { Flag } from "../etcdctl/flags.ts";
 import { etcdutlRestoreFlags } from "../etcdctl/snapshot/restore-flags.ts";
 
 export const formFlag: Flag = {
-  name: "write-out",
+  ...text("write-out", "Output format: simple, json, fields, table", "simple"),
   short: "w",
-  kind: "text",
-  initial: "simple",
-  describe: "Output format: simple, json, fields, table",
 };
 
 export const rootCommand: Group = {

@@ -3,7 +3,7 @@ import { KvError } from "../../../../store/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";
-import { type Servers, withServers } from "../servers.ts";
+import { type Servers, send, withServers } from "../servers.ts";
 
 export const handleEnable: Handler = async (call) => {
   refuseWords(call, "enable");
@@ -13,17 +13,13 @@ export const handleEnable: Handler = async (call) => {
 
 export const handleDisable: Handler = async (call) => {
   refuseWords(call, "disable");
-  await withServers(call, ({ kv, options }) => kv.call("AuthDisable", {}, options), { patient: true });
+  await send(call, "AuthDisable", {}, { patient: true });
   call.terminal.out("Authentication Disabled\n");
 };
 
 export const handleStatus: Handler = async (call) => {
   refuseWords(call, "status");
-  await show(
-    call,
-    "authStatus",
-    await withServers(call, ({ kv, options }) => kv.call("AuthStatus", {}, options)),
-  );
+  await show(call, "authStatus", await send(call, "AuthStatus", {}));
 };
 
 /** A user root who has not got the role of that name gets it on the way: nobody could turn auth off again without. */

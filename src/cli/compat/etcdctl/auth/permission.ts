@@ -25,9 +25,7 @@ export const handleGrant: Handler = async (call) => {
   const permType = types.get(type.toLowerCase());
   if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
   const perm = { permType, ...keysOf(call.given, first, end) };
-  return changed(call, `Role ${name} updated`, ({ kv, options }) =>
-    kv.call("RoleGrantPermission", { name, perm }, options),
-  );
+  return changed(call, `Role ${name} updated`, "RoleGrantPermission", { name, perm });
 };
 
 export const handleRevoke: Handler = async (call) => {
@@ -40,9 +38,11 @@ export const handleRevoke: Handler = async (call) => {
     range_end.length === 0
       ? `key ${first}`
       : `range ${wordOf(joined(intervalText(bytesOf(first), range_end)))}`;
-  return changed(call, `Permission of ${what} is revoked from role ${role}`, ({ kv, options }) =>
-    kv.call("RoleRevokePermission", { role, key, range_end }, options),
-  );
+  return changed(call, `Permission of ${what} is revoked from role ${role}`, "RoleRevokePermission", {
+    role,
+    key,
+    range_end,
+  });
 };
 
 /** Throws CtlError. */

@@ -1,21 +1,23 @@
 /** The `etcdctl user` commands. */
+
 import { escaping } from "../../../../base/printable.ts";
-import type { AuthResponse } from "../../../../store/wire/admin-messages.ts";
+import type { AdminRequest, AdminRpc } from "../../../../store/admin.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { Lines } from "../input.ts";
 import { newPassword } from "../password.ts";
 import { show } from "../print/show.ts";
-import { type Servers, withServers } from "../servers.ts";
+import { send, withServers } from "../servers.ts";
 
 /** Sends a change, and says it in a sentence. */
-export async function changed(
+export async function changed<Name extends AdminRpc>(
   call: Call,
   text: string,
-  work: (servers: Servers) => Promise<AuthResponse>,
+  name: Name,
+  request: AdminRequest<Name>,
 ): Promise<void> {
-  const answer = await withServers(call, work, { patient: true });
-  await show(call, "done", { ...answer, text });
+  const { header } = await send(call, name, request, { patient: true });
+  await show(call, "done", { header, text });
 }
 
 export const handleUserAdd: Handler = async (call) => {
@@ -24,7 +26,7 @@ export const handleUserAdd: Handler = async (call) => {
   const noPassword = given.yes("no-password");
   const { name, password } = noPassword ? { name: word, password: "" } : await newUser(call, word);
   const request = { name, password, options: { no_password: noPassword }, hashedPassword: "" };
-  return changed(call, `User ${name} created`, ({ kv, options }) => kv.call("UserAdd", request, options));
+  return changed(call, `User ${name} created`, "UserAdd", request);
 };
 
 async function newUser(call: Call, word: string): Promise<{ name: string; password: string }> {
@@ -45,32 +47,26 @@ async function passwordFor({ given, terminal }: Call, name: string): Promise<str
 export const handleUserPassword: Handler = async (call) => {
   const name = call.given.onlyWord("user passwd command requires user name as its argument");
   const request = { name, password: await passwordFor(call, name), hashedPassword: "" };
-  return changed(call, "Password updated", ({ kv, options }) =>
-    kv.call("UserChangePassword", request, options),
-  );
+  return changed(call, "Password updated", "UserChangePassword", request);
 };
 
 export const handleUserDelete: Handler = async (call) => {
   const name = call.given.onlyWord("user delete command requires user name as its argument");
-  return changed(call, `User ${name} deleted`, ({ kv, options }) => kv.call("UserDelete", { name }, options));
+  return changed(call, `User ${name} deleted`, "UserDelete", { name });
 };
 
 export const handleUserGrant: Handler = async (call) => {
   const [user, role, ...more] = call.given.words;
   if (user === undefined || role === undefined || more.length > 0)
     throw badArguments("user grant command requires user name and role name as its argument");
-  return changed(call, `Role ${role} is granted to user ${user}`, ({ kv, options }) =>
-    kv.call("UserGrantRole", { user, role }, options),
-  );
+  return changed(call, `Role ${role} is granted to user ${user}`, "UserGrantRole", { user, role });
 };
 
 export const handleUserRevoke: Handler = async (call) => {
   const [name, role, ...more] = call.given.words;
   if (name === undefined || role === undefined || more.length > 0)
     throw badArguments("user revoke-role requires user name and role name as its argument");
-  return changed(call, `Role ${role} is revoked from user ${name}`, ({ kv, options }) =>
-    kv.call("UserRevokeRole", { name, role }, options),
-  );
+  return changed(call, `Role ${role} is revoked from user ${name}`, "UserRevokeRole", { name, role });
 };
 
 export const handleUserGet: Handler = async (call) => {
@@ -97,5 +93,5 @@ export const handleUserGet: Handler = async (call) => {
 
 export const handleUserList: Handler = async (call) => {
   if (call.given.words.length > 0) throw badArguments("user list command requires no arguments");
-  await show(call, "users", await withServers(call, ({ kv, options }) => kv.call("UserList", {}, options)));
+  await show(call, "users", await send(call, "UserList", {}));
 };

@@ -41,8 +41,7 @@ export async function putMany(call: Call, target: Target, prefix: string, load: 
   const took: number[] = [];
   const refusals = new Map<string, number>();
   const value = Buffer.alloc(load.valueBytes);
-  const client = ({ kv, options }: Servers): Promise<void> => work(kv, options);
-  const work = async (kv: Servers["kv"], options: Servers["options"]): Promise<void> => {
+  const client = async ({ kv, options }: Servers): Promise<void> => {
     while (await load.next()) {
       const key = Buffer.concat([bytesOf(prefix), randomBytes(8), Buffer.alloc(load.keyBytes - 8)]);
       const start = performance.now();

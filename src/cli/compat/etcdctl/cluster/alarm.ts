@@ -3,13 +3,13 @@ import { AlarmAction, type AlarmMember, AlarmType } from "../../../../store/wire
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";
-import { withServers } from "../servers.ts";
+import { send, withServers } from "../servers.ts";
 
 const all = { action: AlarmAction.GET, memberID: 0n, alarm: AlarmType.NONE };
 
 export const handleAlarmList: Handler = async (call) => {
   if (call.given.words.length > 0) throw badArguments("alarm list command accepts no arguments");
-  await show(call, "alarms", await withServers(call, ({ kv, options }) => kv.call("Alarm", all, options)));
+  await show(call, "alarms", await send(call, "Alarm", all));
 };
 
 export const handleAlarmDisarm: Handler = async (call) => {

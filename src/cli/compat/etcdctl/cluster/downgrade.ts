@@ -3,7 +3,7 @@ import { DowngradeAction } from "../../../../store/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";
-import { withServers } from "../servers.ts";
+import { send } from "../servers.ts";
 
 export const handleValidate: Handler = (call) => ask(call, "validate", targetOf(call));
 export const handleEnable: Handler = (call) => ask(call, "enable", targetOf(call));
@@ -23,9 +23,7 @@ async function ask(call: Call, verb: "validate" | "enable" | "cancel", version: 
     enable: DowngradeAction.ENABLE,
     cancel: DowngradeAction.CANCEL,
   }[verb];
-  const answer = await withServers(call, ({ kv, options }) =>
-    kv.call("Downgrade", { action, version }, options),
-  );
+  const answer = await send(call, "Downgrade", { action, version });
   const text = `Downgrade ${verb} success, cluster version ${answer.version}`;
   await show(call, "downgrade", { ...answer, text });
 }

@@ -2,7 +2,6 @@
 import { KvError } from "../../../../store/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode, Told } from "../exit.ts";
-import type { EndpointHash, EndpointStatus } from "../print/answers.ts";
 import { show } from "../print/show.ts";
 import { refusalOf, sayWhy } from "../refusal.ts";
 import { type Servers, type Target, targetOf, withTarget } from "../servers.ts";
@@ -21,17 +20,18 @@ function clientUrls(call: Call, target: Target): Promise<string[]> {
   });
 }
 
-/** Does `work` with one server after the other. A failure is reported as `Failed to WHAT (why)`. Returns the last reason, if any. */
-async function withEachServer(
+/** Does `work` with one server after the other. A failure is reported as `Failed to WHAT (why)`. `refusal` is the last reason, if any. */
+async function withEachServer<Result>(
   call: Call,
   what: (endpoint: string) => string,
-  work: (servers: Servers, endpoint: string) => Promise<void>,
-): Promise<string | undefined> {
+  work: (servers: Servers, endpoint: string) => Promise<Result>,
+): Promise<{ results: Result[]; refusal: string | undefined }> {
+  const results: Result[] = [];
   let refusal: string | undefined;
   for (const target of await everyEndpoint(call)) {
     const endpoint = target.endpoints[0]!;
     try {
-      await withTarget(call, target, (servers) => work(servers, endpoint));
+      results.push(await withTarget(call, target, (servers) => work(servers, endpoint)));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       refusal = refusalOf(error);
@@ -39,33 +39,27 @@ async function withEachServer(
       call.terminal.complain(`Failed to ${what(endpoint)} (${refusal})`);
     }
   }
-  return refusal;
+  return { results, refusal };
 }
 
 export const handleStatus: Handler = async (call) => {
-  const all: EndpointStatus[] = [];
-  const refusal = await withEachServer(
+  const { results, refusal } = await withEachServer(
     call,
     (endpoint) => `get the status of endpoint ${endpoint}`,
-    async ({ kv, options }, endpoint) => {
-      all.push({ endpoint, status: await kv.status({}, options) });
-    },
+    async ({ kv, options }, endpoint) => ({ endpoint, status: await kv.status({}, options) }),
   );
-  await show(call, "endpointStatus", all);
+  await show(call, "endpointStatus", results);
   if (refusal !== undefined) throw new Told();
 };
 
 export const handleHash: Handler = async (call) => {
   const revision = call.given.whole("rev");
-  const all: EndpointHash[] = [];
-  const refusal = await withEachServer(
+  const { results, refusal } = await withEachServer(
     call,
     (endpoint) => `get the hash of endpoint ${endpoint}`,
-    async ({ kv, options }, endpoint) => {
-      all.push({ endpoint, hash: await kv.call("HashKV", { revision }, options) });
-    },
+    async ({ kv, options }, endpoint) => ({ endpoint, hash: await kv.call("HashKV", { revision }, options) }),
   );
-  await show(call, "endpointHash", all);
+  await show(call, "endpointHash", results);
   if (refusal !== undefined) throw new CtlError(exitCode.failed, refusal);
 };
 
@@ -76,7 +70,7 @@ export const handleDefrag: Handler = async (call) => {
     throw badArguments(
       `--data-dir is not supported; to defragment a stopped member, run: etcdutl defrag --data-dir ${given.text("data-dir")}`,
     );
-  const refusal = await withEachServer(
+  const { refusal } = await withEachServer(
     call,
     (endpoint) => `defragment etcd member[${endpoint}]`,
     async ({ kv, options }, endpoint) => {

@@ -1,12 +1,13 @@
 /** The `etcdctl member` commands. */
-import type { MemberAddResponse, MemberUpdateResponse } from "../../../../store/wire/admin-messages.ts";
+import type { AdminRequest } from "../../../../store/admin.ts";
+import type { MemberAddResponse } from "../../../../store/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import type { Given } from "../given.ts";
-import { parseMemberId } from "../ids.ts";
+import { parseId } from "../ids.ts";
 import { doubleQuoted } from "../print/pieces.ts";
 import { show } from "../print/show.ts";
-import { type Servers, withServers } from "../servers.ts";
+import { send, withServers } from "../servers.ts";
 
 /** `etcdctl member list`: what the asked server knows, also when there is no leader. */
 export const handleMemberList: Handler = async (call) => {
@@ -21,11 +22,7 @@ export const handleMemberAdd: Handler = async (call) => {
   if (more.length > 0) throw badArguments("too many arguments");
   const peerURLs = peerUrlsOf(given);
   const isLearner = given.yes("learner");
-  const added = await withServers(
-    call,
-    ({ kv, options }) => kv.call("MemberAdd", { peerURLs, isLearner }, options),
-    { patient: true },
-  );
+  const added = await send(call, "MemberAdd", { peerURLs, isLearner }, { patient: true });
   await show(call, "memberAdded", { ...added, text: textOf(name, added) });
 };
 
@@ -47,37 +44,32 @@ function inSentence(id = 0n): string {
 }
 
 export const handleMemberRemove: Handler = async (call) => {
-  const ID = idOf(call);
-  return change(call, ID, "removed from", ({ kv, options }) => kv.call("MemberRemove", { ID }, options));
+  return change(call, "removed from", "MemberRemove", { ID: idOf(call) });
 };
 
 export const handleMemberUpdate: Handler = async (call) => {
   const [text] = call.given.words;
   if (text === undefined) throw badArguments("member ID is not provided");
   const peerURLs = peerUrlsOf(call.given);
-  const ID = idOf(call);
-  return change(call, ID, "updated in", ({ kv, options }) =>
-    kv.call("MemberUpdate", { ID, peerURLs }, options),
-  );
+  return change(call, "updated in", "MemberUpdate", { ID: idOf(call), peerURLs });
 };
 
 export const handleMemberPromote: Handler = async (call) => {
-  const ID = idOf(call);
-  return change(call, ID, "promoted in", ({ kv, options }) => kv.call("MemberPromote", { ID }, options));
+  return change(call, "promoted in", "MemberPromote", { ID: idOf(call) });
 };
 
 function idOf({ given }: Call): bigint {
-  return parseMemberId(given.onlyWord("member ID is not provided"));
+  return parseId(given.onlyWord("member ID is not provided"), "member");
 }
 
-async function change(
+async function change<Name extends "MemberRemove" | "MemberUpdate" | "MemberPromote">(
   call: Call,
-  id: bigint,
   done: string,
-  work: (servers: Servers) => Promise<MemberUpdateResponse>,
+  name: Name,
+  request: AdminRequest<Name>,
 ): Promise<void> {
-  const answer = await withServers(call, work, { patient: true });
-  const text = `Member ${inSentence(id)} ${done} cluster ${inSentence(answer.header?.cluster_id)}`;
+  const answer = await send(call, name, request, { patient: true });
+  const text = `Member ${inSentence(request.ID)} ${done} cluster ${inSentence(answer.header?.cluster_id)}`;
   await show(call, "memberChanged", { ...answer, text });
 }
 

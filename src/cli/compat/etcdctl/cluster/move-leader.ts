@@ -1,15 +1,14 @@
 /** `etcdctl move-leader`: only the leader can give its place away, so it is looked for among the endpoints first. */
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
-import { hexProblem } from "../ids.ts";
+import { parseHex } from "../ids.ts";
 import { show } from "../print/show.ts";
 import { targetOf, withTarget } from "../servers.ts";
 
 export const handleMoveLeader: Handler = async (call) => {
   const text = call.given.onlyWord("move-leader command needs 1 argument");
-  const problem = hexProblem(text, "ParseUint", 64);
+  const { value: targetID, problem } = parseHex(text, "ParseUint");
   if (problem) throw badArguments(problem);
-  const targetID = BigInt(`0x${text}`);
   const target = await targetOf(call);
   for (const endpoint of target.endpoints) {
     const moved = await withTarget(call, { ...target, endpoints: [endpoint] }, async ({ kv, options }) => {

@@ -10,7 +10,7 @@ import {
 } from "../../../../store/wire/messages.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import type { Given } from "../given.ts";
-import { hexProblem, hexValue } from "../ids.ts";
+import { parseHex } from "../ids.ts";
 import { bytesOf } from "../words.ts";
 
 /** The range end that means "everything from here on", and the key that means "from the first". */
@@ -85,13 +85,12 @@ export async function putRequest(given: Given, input: () => Promise<Uint8Array>)
     throw badArguments("put command needs 1 argument and input from stdin or 2 arguments");
   if (ignoreValue && value !== undefined)
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
-  const lease = given.text("lease");
-  const problem = hexProblem(lease, "ParseInt", 63);
+  const { value: lease, problem } = parseHex(given.text("lease"), "ParseInt");
   if (problem) throw badArguments(`bad lease ID (${problem}), expecting ID in Hex`);
   return {
     key: bytesOf(key),
     ...(ignoreValue ? {} : { value: value === undefined ? await input() : bytesOf(value) }),
-    lease: hexValue(lease),
+    lease,
     prev_kv: given.yes("prev-kv"),
     ignore_value: ignoreValue,
     ignore_lease: given.yes("ignore-lease"),

@@ -13,7 +13,7 @@ import { flagsOf } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { FlagError, helpFlag, parseFlags, safeNumber } from "../flags.ts";
 import { Given } from "../given.ts";
-import { hexProblem, hexValue } from "../ids.ts";
+import { parseHex } from "../ids.ts";
 import { bytesOf, wordOf } from "../words.ts";
 import { delRequest, getRequest, putRequest } from "./requests.ts";
 import { del, get, put } from "./single-requests.ts";
@@ -57,9 +57,9 @@ export function parseCompare(line: string): Init<Compare> {
     case "value":
       return { ...common, target: CompareTarget.VALUE, value: bytesOf(value) };
     case "lease": {
-      const problem = hexProblem(value, "ParseInt", 63);
+      const { value: lease, problem } = parseHex(value, "ParseInt");
       if (problem) throw invalid(`invalid txn compare request: ${line}`);
-      return { ...common, target: CompareTarget.LEASE, lease: hexValue(value) };
+      return { ...common, target: CompareTarget.LEASE, lease };
     }
     default:
       throw invalid(`malformed comparison: ${line} (unknown target ${target})`);

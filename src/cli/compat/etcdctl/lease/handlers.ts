@@ -4,7 +4,7 @@ import { KvError } from "../../../../store/errors.ts";
 import type { Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { parseProblem, safeNumber } from "../flags.ts";
-import { leaseId, parseLeaseId } from "../ids.ts";
+import { leaseId, parseId } from "../ids.ts";
 import { show } from "../print/show.ts";
 import { refusalOf } from "../refusal.ts";
 import { withServers } from "../servers.ts";
@@ -22,7 +22,7 @@ export const handleGrant: Handler = async (call) => {
 
 export const handleRevoke: Handler = async (call) => {
   const text = call.given.onlyWord("lease revoke command needs 1 argument");
-  const ID = parseLeaseId(text);
+  const ID = parseId(text, "lease");
   const answer = await withServers(
     call,
     ({ kv, options }) => sayingWhat("revoke lease", kv.leaseRevoke({ ID }, options)),
@@ -34,7 +34,7 @@ export const handleRevoke: Handler = async (call) => {
 export const handleTimeToLive: Handler = async (call) => {
   const { given } = call;
   const text = given.onlyWord("lease timetolive command needs lease ID as argument");
-  const request = { ID: parseLeaseId(text), keys: given.yes("keys") };
+  const request = { ID: parseId(text, "lease"), keys: given.yes("keys") };
   const answer = await withServers(call, ({ kv, options }) => kv.leaseTimeToLive(request, options));
   await show(call, "leaseTimeToLive", { ...answer, keysAsked: request.keys });
 };
@@ -47,7 +47,7 @@ export const handleList: Handler = async (call) => {
 export const handleKeepAlive: Handler = async (call) => {
   const { given, terminal } = call;
   const text = given.onlyWord("lease keep-alive command needs lease ID as argument");
-  const ID = parseLeaseId(text);
+  const ID = parseId(text, "lease");
   const once = given.yes("once");
   await withServers(call, async ({ kv, options }) => {
     // A stalled reader must not stop the renewals, so it misses lines instead.

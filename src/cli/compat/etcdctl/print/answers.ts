@@ -6,11 +6,11 @@ import type * as admin from "../../../../store/wire/admin-messages.ts";
 import type * as wire from "../../../../store/wire/messages.ts";
 import type { Piece } from "./pieces.ts";
 
-export interface EndpointStatus {
+interface EndpointStatus {
   readonly endpoint: string;
   readonly status: wire.StatusResponse;
 }
-export interface EndpointHash {
+interface EndpointHash {
   readonly endpoint: string;
   readonly hash: admin.HashKVResponse;
 }

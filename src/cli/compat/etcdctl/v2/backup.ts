@@ -16,7 +16,7 @@ import { globalFlags } from "../global-flags.ts";
 import { isSilence, refusalOf } from "../refusal.ts";
 import { type Servers, withTarget } from "../servers.ts";
 import { targetOf } from "./connect.ts";
-import { plain } from "./plain-command.ts";
+import { plain } from "./exit.ts";
 
 export const handleBackup: Handler = async (call) => {
   const { given, terminal } = call;
@@ -64,7 +64,7 @@ async function takeSnapshot(call: Call, file: string): Promise<Member> {
   }
 }
 
-/** Who answers, or the one whose directory was named. Throws V2Failure if that one is of another cluster. */
+/** Who answers, or the one whose directory was named. Throws CtlError if that one is of another cluster. */
 async function memberMeant({ kv, options }: Servers, dataDir: string): Promise<Member> {
   const { header, members } = await kv.memberList({}, options);
   const found = dataDir === "" ? null : await inspect(dataDir);

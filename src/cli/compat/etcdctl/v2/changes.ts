@@ -9,7 +9,7 @@ import type { KeyAnswer } from "./keys.ts";
 /** Before a wait that a server ended is begun again. */
 const againMs = 100;
 
-/** From `--after-index`, or from now on. Ends by V2Failure only. */
+/** From `--after-index`, or from now on. Ends by CtlError only. */
 export async function* changesOf(call: Call, key: string): AsyncGenerator<KeyAnswer> {
   const { given } = call;
   const cluster = await connect(call);

@@ -2,7 +2,7 @@
 
 import { AgentError, errnoOf, messageOf } from "../../../../base/errors.ts";
 import { escaping, printable } from "../../../../base/printable.ts";
-import { V2Failure } from "./exit.ts";
+import { CtlError, type ExitCode } from "../exit.ts";
 
 /** Nobody served the request. `problems` has one for each server that was asked. */
 export class ClusterError extends AgentError<{
@@ -28,12 +28,12 @@ export class AnswerError extends AgentError<{ readonly code: "etcdctl.v2-answer"
 }
 
 /** `Error:  WHY`, and for a cluster that does not answer each reason on a line once more. */
-export function failed(exit: number, error: unknown): V2Failure {
+export function failed(exit: ExitCode, error: unknown): CtlError {
   const details =
     error instanceof ClusterError
       ? `\n${error.detail.problems.map((problem, i) => escaping`error #${i}: ${problem}\n`).join("")}`
       : "";
-  return new V2Failure(exit, `Error:  ${messageOf(error)}${details}`, { cause: error });
+  return new CtlError(exit, `Error:  ${messageOf(error)}${details}`, { cause: error });
 }
 
 /** Why there was no answer at all, as Go says it where scripts may look for it. */

@@ -6,11 +6,11 @@ import type { Call } from "../command.ts";
 import { askPassword, type Target, type User, userFrom } from "../servers.ts";
 import { V2Cluster } from "./cluster.ts";
 import { AnswerError, failed } from "./cluster-error.ts";
-import { V2Failure, v2Exit } from "./exit.ts";
+import { plain, v2Exit } from "./exit.ts";
 import { defaultEndpoints } from "./global-flags.ts";
 import { membersOf } from "./members.ts";
 
-/** The cluster, all of whose members are known unless `--no-sync` was given. Throws V2Failure. */
+/** The cluster, all of whose members are known unless `--no-sync` was given. Throws CtlError. */
 export async function connect(call: Call, { sync = true }: { sync?: boolean } = {}): Promise<V2Cluster> {
   const { given, terminal } = call;
   const debug = (line: string): void => {
@@ -60,20 +60,17 @@ async function endpointsOf({ given, terminal }: Call): Promise<string[]> {
   return (flag === undefined ? defaultEndpoints : given.text(flag)).split(",").map(endpointOf);
 }
 
-/** `host:port` is short for http://host:port. Throws V2Failure. */
+/** `host:port` is short for http://host:port. Throws CtlError. */
 function endpointOf(text: string): string {
   const endpoint = withHost(
     text.includes("://") ? text.replace(/^\w+/, (scheme) => scheme.toLowerCase()) : `http://${text}`,
   );
   if (!/^(https?:\/\/[^/]|unixs?:\/\/.)/.test(endpoint) || !URL.canParse(endpoint))
-    throw new V2Failure(
-      v2Exit.badArguments,
-      `${JSON.stringify(text)} is not a valid endpoint; use a URL such as http://127.0.0.1:2379`,
-    );
+    throw plain(`${JSON.stringify(text)} is not a valid endpoint; use a URL such as http://127.0.0.1:2379`);
   return endpoint.replace(/\/+$/, "");
 }
 
-/** Throws V2Failure. */
+/** Throws CtlError. */
 function tlsOptionsOf({ given }: Call): ConnectionOptions {
   const path = (flag: string): string | undefined => given.text(flag) || undefined;
   const files = { caFile: path("ca-file"), certFile: path("cert-file"), keyFile: path("key-file") };
@@ -81,7 +78,7 @@ function tlsOptionsOf({ given }: Call): ConnectionOptions {
     return clientTlsOptions(files, { caFile: "ca-file", certFile: "cert-file", keyFile: "key-file" });
   } catch (error) {
     if (!(error instanceof TlsFileError)) throw error;
-    throw new V2Failure(v2Exit.badArguments, error.message, { cause: error });
+    throw plain(error.message);
   }
 }
 

@@ -2,7 +2,7 @@
 import type { Call, Handler } from "../command.ts";
 import { runProgram } from "../run-program.ts";
 import { changesOf, untilInterrupted } from "./changes.ts";
-import { V2Failure, v2Exit, wrongWords } from "./exit.ts";
+import { plain, wrongWords } from "./exit.ts";
 
 export const handleExecWatch: Handler = (call) => untilInterrupted(execWatch(call, wordsOf(call)));
 
@@ -35,7 +35,6 @@ async function execWatch(call: Call, { key, program }: Words): Promise<void> {
       ETCD_WATCH_VALUE: node.value ?? "",
     });
     // How the program ends is its own affair; that it does not begin is ours.
-    if (failure !== null && !/^(exit status|signal)/.test(failure))
-      throw new V2Failure(v2Exit.badArguments, failure);
+    if (failure !== null && !/^(exit status|signal)/.test(failure)) throw plain(failure);
   }
 }

@@ -1,5 +1,5 @@
 /** How the v2 commands end: exit codes of their own, and texts that scripts compare. */
-import { AgentError } from "../../../../base/errors.ts";
+import { CtlError } from "../exit.ts";
 
 export const v2Exit = {
   badArguments: 1,
@@ -11,15 +11,12 @@ export const v2Exit = {
   unhealthy: 5,
 } as const;
 
-/** Its message is all that is printed on standard error. */
-export class V2Failure extends AgentError<{ readonly code: "etcdctl.v2"; readonly exit: number }> {
-  override readonly name = "V2Failure";
-  constructor(exit: number, message: string, options?: { cause?: unknown }) {
-    super(message, { code: "etcdctl.v2", exit }, options);
-  }
+/** For the v2 commands, the message of a CtlError is all that is printed on standard error. */
+export function plain(message: string): CtlError {
+  return new CtlError(v2Exit.badArguments, message);
 }
 
 /** The words do not fit the command: `Error:  key required`. */
-export function wrongWords(problem: string): V2Failure {
-  return new V2Failure(v2Exit.badArguments, `Error:  ${problem}`);
+export function wrongWords(problem: string): CtlError {
+  return plain(`Error:  ${problem}`);
 }

@@ -4,22 +4,16 @@
  */
 import { serverVersion } from "../../../../api/ops/version.ts";
 import type { Terminal } from "../../../terminal.ts";
-import { type Command, flagsOf } from "../command.ts";
+import { type Command, flagsOf, yes } from "../command.ts";
 import { CtlError, Told } from "../exit.ts";
 import { type Flag, FlagError, helpFlag, isYes, type Parsed } from "../flags.ts";
 import { Given } from "../given.ts";
 import { v2Root } from "./commands.ts";
-import { V2Failure, v2Exit } from "./exit.ts";
+import { v2Exit } from "./exit.ts";
 import { v2GlobalFlags, withV2Environment } from "./global-flags.ts";
 import { flagCalled, parseLeadingFlags, parseV2Flags, UnknownFlag } from "./line.ts";
 
-const versionFlag: Flag = {
-  name: "version",
-  short: "v",
-  kind: "yes",
-  initial: "false",
-  describe: "Print the version",
-};
+const versionFlag: Flag = { ...yes("version", "Print the version"), short: "v" };
 
 /** Runs one command line; its words are as `withoutLoss` gives them. */
 export async function runV2Line(line: readonly string[], terminal: Terminal): Promise<number> {
@@ -70,7 +64,7 @@ async function runCommand(
     return 0;
   } catch (error) {
     if (error instanceof Told) return error.detail.exit;
-    if (!(error instanceof V2Failure || error instanceof CtlError)) throw error;
+    if (!(error instanceof CtlError)) throw error;
     terminal.complain(...error.message.split("\n"));
     return error.detail.exit;
   }

@@ -1,6 +1,6 @@
 /** `import` read snapshots of etcd 0.4. Etcd dropped it in 3.1, as nobody has such files but in an attic; who has one is told what reads it. */
 import type { Handler } from "../command.ts";
-import { plain } from "./plain-command.ts";
+import { plain } from "./exit.ts";
 
 export const handleImport: Handler = async () => {
   throw plain(

@@ -9,14 +9,14 @@ import { connect } from "./connect.ts";
 import { v2Exit, wrongWords } from "./exit.ts";
 import { askKeys, type KeyAnswer, type KeyRequest, type Unchanged } from "./keys.ts";
 
-/** The first word. Throws V2Failure. */
+/** The first word. Throws CtlError. */
 export function keyOf({ given }: Call): string {
   const [key] = given.words;
   if (key === undefined) throw wrongWords("key required");
   return key;
 }
 
-/** The second word, or else all of standard input. Throws V2Failure. */
+/** The second word, or else all of standard input. Throws CtlError. */
 export async function valueFor({ given, terminal }: Call): Promise<string> {
   const [, word] = given.words;
   const value = word ?? wordOf(await buffer(terminal.chunks()));
@@ -30,14 +30,14 @@ export function ttlOf({ given }: Call): number | undefined {
   return seconds > 0 ? seconds : undefined;
 }
 
-/** One request that does not wait for a change. Throws V2Failure. */
+/** One request that does not wait for a change. Throws CtlError. */
 export async function ask(call: Call, request: KeyRequest): Promise<KeyAnswer> {
   const answer = await askAt(await connect(call), request);
   assert(answer.action !== null, "only a wait request can end without a response");
   return answer;
 }
 
-/** Throws V2Failure. */
+/** Throws CtlError. */
 export async function askAt(cluster: V2Cluster, request: KeyRequest): Promise<KeyAnswer | Unchanged> {
   try {
     return await askKeys(cluster, request);

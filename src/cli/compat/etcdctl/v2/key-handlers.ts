@@ -2,7 +2,7 @@
 import { escaping, printable } from "../../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
 import { wholeValue } from "../flags.ts";
-import { V2Failure, v2Exit } from "./exit.ts";
+import { plain } from "./exit.ts";
 import { ask, keyOf, ttlOf, valueFor } from "./key-command.ts";
 import type { KeyRequest, V2Node } from "./keys.ts";
 import { showAnswer } from "./print.ts";
@@ -11,7 +11,7 @@ import { showAnswer } from "./print.ts";
 export const handleGet: Handler = async (call) => {
   const query = { recursive: false, sorted: call.given.yes("sort"), quorum: call.given.yes("quorum") };
   const answer = await ask(call, { method: "GET", key: keyOf(call), query });
-  if (answer.node.dir) throw new V2Failure(v2Exit.badArguments, `${answer.node.key ?? ""}: is a directory`);
+  if (answer.node.dir) throw plain(`${answer.node.key ?? ""}: is a directory`);
   showAnswer(call, answer);
 };
 

@@ -3,11 +3,12 @@
 import { messageOf } from "../../../../base/errors.ts";
 import { escaping } from "../../../../base/printable.ts";
 import type { Call, Handler } from "../command.ts";
+import type { CtlError } from "../exit.ts";
 import { doubleQuoted } from "../print/pieces.ts";
 import { connect } from "./connect.ts";
-import { V2Failure, v2Exit } from "./exit.ts";
+import { plain } from "./exit.ts";
 import { addMember, leaderOf, membersOf, removeMember, updateMember, type V2Member } from "./members.ts";
-import { admin, noWords, plain } from "./plain-command.ts";
+import { admin, noWords } from "./plain-command.ts";
 
 export const handleList: Handler = admin(async (call) => {
   noWords(call);
@@ -57,13 +58,13 @@ export const handleRemove: Handler = admin(async (call) => {
   call.terminal.out(`Removed member ${id} from cluster\n`);
 });
 
-function unknownMember({ terminal }: Call, id: string, members: readonly V2Member[]): V2Failure {
+function unknownMember({ terminal }: Call, id: string, members: readonly V2Member[]): CtlError {
   for (const { id: meant } of members.filter(({ name }) => name === id))
     terminal.complain(
       `Found a member named ${id}; if this is correct, please use its ID, eg:`,
       `\tetcdctl member remove ${meant}`,
     );
-  return new V2Failure(v2Exit.badArguments, `Couldn't find a member in the cluster with an ID of ${id}.`);
+  return plain(`Couldn't find a member in the cluster with an ID of ${id}.`);
 }
 
 export const handleUpdate: Handler = admin(async (call) => {

@@ -2,11 +2,7 @@
 import { messageOf } from "../../../../base/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { AnswerError, ClusterError } from "./cluster-error.ts";
-import { V2Failure, v2Exit } from "./exit.ts";
-
-export function plain(message: string): V2Failure {
-  return new V2Failure(v2Exit.badArguments, message);
-}
+import { plain } from "./exit.ts";
 
 export function admin(work: (call: Call) => Promise<void>): Handler {
   return async (call) => {

@@ -4,7 +4,8 @@ import type { Call, Handler } from "../command.ts";
 import { type Permissions, putRole, removeRole, roleNamed, rolesOf } from "./auth-api.ts";
 import { AnswerError } from "./cluster-error.ts";
 import { connect } from "./connect.ts";
-import { admin, nameOf, noWords, plain } from "./plain-command.ts";
+import { plain } from "./exit.ts";
+import { admin, nameOf, noWords } from "./plain-command.ts";
 
 const roleName = (call: Call): string => nameOf(call, "role name");
 const nothing: Permissions = { kv: { read: null, write: null } };

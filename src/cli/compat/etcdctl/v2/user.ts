@@ -4,7 +4,8 @@ import type { Call, Handler } from "../command.ts";
 import { askPassword } from "../servers.ts";
 import { putUser, removeUser, userNamed, usersOf } from "./auth-api.ts";
 import { connect } from "./connect.ts";
-import { admin, nameOf, noWords, plain } from "./plain-command.ts";
+import { plain } from "./exit.ts";
+import { admin, nameOf, noWords } from "./plain-command.ts";
 
 const username = (call: Call): string => nameOf(call, "username");
 
