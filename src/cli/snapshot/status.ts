@@ -6,7 +6,10 @@ import type { Handler } from "../command.ts";
 import { table } from "../table.ts";
 
 export const handleStatus: Handler = async (given, terminal) => {
-  terminal.out(printed(snapshotStatus(given.text("file")), given.text("write-out")));
+  const line = statusLine(snapshotStatus(given.text("file")));
+  const form = given.text("write-out");
+  const header = Object.keys(line.row).map((name) => name.toUpperCase());
+  terminal.out(form === "table" ? table(header, [Object.values(line.row)]) : lineText(line, form));
   return 0;
 };
 
@@ -27,16 +30,31 @@ export function snapshotStatus(path: string): SnapshotStatus {
   }
 }
 
-function printed({ hash, revision, totalKey, totalSize }: SnapshotSummary, form: string): string {
-  const cells = [hash.toString(16), String(revision), String(totalKey), sizeText(totalSize)];
-  switch (form) {
-    case "json":
-      return `${JSON.stringify({ hash, revision, totalKey, totalSize })}\n`;
-    case "fields":
-      return `"Hash" : ${hash}\n"Revision" : ${revision}\n"Keys" : ${totalKey}\n"Size" : ${totalSize}\n`;
-    case "table":
-      return table(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"], [cells]);
-    default:
-      return `${cells.join(", ")}\n`;
-  }
+/** A result of one row, in each form of `--write-out`. */
+export interface Line {
+  readonly json: object;
+  readonly fields: Readonly<Record<string, string | number>>;
+  /** Cells by their headings. */
+  readonly row: Readonly<Record<string, string>>;
+}
+
+export function statusLine({ hash, revision, totalKey, totalSize }: SnapshotSummary): Line {
+  return {
+    json: { hash, revision, totalKey, totalSize },
+    fields: { Hash: hash, Revision: revision, Keys: totalKey, Size: totalSize },
+    row: {
+      hash: hash.toString(16),
+      revision: String(revision),
+      "total keys": String(totalKey),
+      "total size": sizeText(totalSize),
+    },
+  };
+}
+
+/** The forms `json`, `fields` and `simple`. Each program has its own tables. */
+export function lineText({ json, fields, row }: Line, form: string): string {
+  if (form === "json") return `${JSON.stringify(json)}\n`;
+  if (form === "simple") return `${Object.values(row).join(", ")}\n`;
+  const lines = Object.entries(fields).map(([name, value]) => `"${name}" : ${value}\n`);
+  return lines.join("");
 }

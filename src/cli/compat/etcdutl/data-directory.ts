@@ -7,7 +7,7 @@ import { inspect } from "../../../storage/data-dir/data-directory.ts";
 import type { KvDigest } from "../../../store/hash-kv.ts";
 import type { Handler } from "../etcdctl/command.ts";
 import { badArguments, CtlError, exitCode } from "../etcdctl/exit.ts";
-import { onlyWord, show } from "./show.ts";
+import { showLine } from "../etcdctl/print/line.ts";
 
 export const handleDefrag: Handler = async ({ given, terminal }) => {
   const path = given.text("data-dir");
@@ -18,11 +18,9 @@ export const handleDefrag: Handler = async ({ given, terminal }) => {
 };
 
 export const handleHashKv: Handler = async (call) => {
-  const { hash, hashRevision, compactRevision } = await digestOf(
-    onlyWord(call, "hashkv"),
-    call.given.whole("rev"),
-  );
-  show(call, {
+  const path = call.given.onlyWord("hashkv requires exactly one argument");
+  const { hash, hashRevision, compactRevision } = await digestOf(path, call.given.whole("rev"));
+  showLine(call, {
     json: { hash, hashRevision, compactRevision },
     fields: { Hash: hash, "Hash revision": hashRevision, "Compact revision": compactRevision },
     row: {

@@ -21,12 +21,6 @@ export interface EndpointHealth {
   /** Empty when there is none. */
   readonly error: string;
 }
-export interface SnapshotStatus {
-  readonly hash: number;
-  readonly revision: number;
-  readonly totalKey: number;
-  readonly totalSize: number;
-}
 
 /** What was done, in a sentence for people. */
 interface Told {
@@ -59,7 +53,6 @@ export interface Answers {
   readonly endpointStatus: readonly EndpointStatus[];
   readonly endpointHash: readonly EndpointHash[];
   readonly endpointHealth: readonly EndpointHealth[];
-  readonly snapshotStatus: SnapshotStatus;
 }
 
 export interface Style {

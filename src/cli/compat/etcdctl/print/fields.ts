@@ -126,6 +126,4 @@ export const fields: Printer = {
       ...rows({ Endpoint: quoted(endpoint), Health: health, Took: took, Error: error }),
       "\n",
     ]),
-  snapshotStatus: ({ hash, revision, totalKey, totalSize }) =>
-    rows({ Hash: hash, Revision: revision, Keys: totalKey, Size: totalSize }),
 };

@@ -75,6 +75,4 @@ export const json: Printer = {
         ),
       ),
     ),
-  snapshotStatus: ({ hash, revision, totalKey, totalSize }) =>
-    line(JSON.stringify({ hash, revision, totalKey, totalSize })),
 };

@@ -64,10 +64,3 @@ export function healthRows(all: Answers["endpointHealth"]): Rows {
     rows: all.map(({ endpoint, health, took, error }) => [endpoint, String(health), took, error]),
   };
 }
-
-export function snapshotRows({ hash, revision, totalKey, totalSize }: Answers["snapshotStatus"]): Rows {
-  return {
-    header: ["hash", "revision", "total keys", "total size"],
-    rows: [[hash.toString(16), String(revision), String(totalKey), sizeText(totalSize)]],
-  };
-}

@@ -6,7 +6,7 @@ import { leaseId } from "../ids.ts";
 import type { Answers, Printer, Style } from "./answers.ts";
 import { intervalText } from "./interval.ts";
 import { hexOf, keyText, type Piece } from "./pieces.ts";
-import { hashRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.ts";
+import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";
 
 function keyValue(kv: KeyValue | undefined, { hex }: Style, valueOnly = false): Piece[] {
   if (kv === undefined) return [];
@@ -67,7 +67,6 @@ export const simple: Printer = {
   users: ({ users }) => lines(users),
   endpointStatus: (all) => withCommas(statusRows(all)),
   endpointHash: (all) => withCommas(hashRows(all)),
-  snapshotStatus: (status) => withCommas(snapshotRows(status)),
 };
 
 function operation(response: Answers["txn"]["responses"][number], style: Style): Piece[] {

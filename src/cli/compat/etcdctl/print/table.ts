@@ -2,7 +2,7 @@
 import { printable } from "../../../../base/printable.ts";
 import type { Printer } from "./answers.ts";
 import type { Piece } from "./pieces.ts";
-import { hashRows, healthRows, memberRows, type Rows, snapshotRows, statusRows } from "./rows.ts";
+import { hashRows, healthRows, memberRows, type Rows, statusRows } from "./rows.ts";
 import { wrapped } from "./wrap.ts";
 
 /** Of a text that has blanks to be broken at. */
@@ -41,5 +41,4 @@ export const table: Printer = {
   endpointStatus: (answer) => framed(statusRows(answer)),
   endpointHash: (answer) => framed(hashRows(answer)),
   endpointHealth: (answer) => framed(healthRows(answer)),
-  snapshotStatus: (answer) => framed(snapshotRows(answer)),
 };

@@ -1,9 +1,9 @@
 /** `etcdctl snapshot status`. */
-import { snapshotStatus } from "../../../snapshot/status.ts";
+import { snapshotStatus, statusLine } from "../../../snapshot/status.ts";
 import type { Handler } from "../command.ts";
-import { show } from "../print/show.ts";
+import { showLine } from "../print/line.ts";
 
 export const handleStatus: Handler = async (call) => {
   const file = call.given.onlyWord("snapshot status requires exactly one argument");
-  await show(call, "snapshotStatus", snapshotStatus(file));
+  showLine(call, statusLine(snapshotStatus(file)));
 };
