@@ -11,18 +11,11 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { completeRestores } from "../earlier-servers/backups.ts";
 import { usageError } from "../errors.ts";
-import {
-  type CommandContext,
-  continuesText,
-  explainingInterrupt,
-  followOperation,
-  resultOf,
-  watchOperation,
-} from "../operation/follow.ts";
+import { awaitOperation, type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofVolume } from "../volume/names.ts";
-import { awaitServices, reportProblems, type TaskResult } from "../volume/task.ts";
+import { awaitServices, readVolume, reportProblems, type TaskResult } from "../volume/task.ts";
 import { atOf } from "./flags.ts";
 import { followJob } from "./follow.ts";
 
@@ -94,9 +87,7 @@ async function outputOfOperation(
   context: CommandContext,
 ): Promise<RestoreOutput | null> {
   if (!operation || context.given.flag("detach")) return null;
-  const view = await explainingInterrupt(continuesText(operation), context.terminal, () =>
-    watchOperation<RestoreResult>(operation, context),
-  );
+  const view = await awaitOperation<RestoreResult>(operation, context);
   if (!view) return null;
   const tasks: TaskResult[] = [];
   for (const part of view.result.parts) tasks.push(await resultOfPart(part, context));
@@ -107,9 +98,7 @@ async function resultOfPart({ task, problem }: RestorePart, context: CommandCont
   if (problem !== null) return { ...task!, results: [], problems: problem ? [problem] : [] };
   const { volumes, services, host, warnings = [] } = task!;
   for (const warning of warnings) context.terminal.complain(`agent: warning: ${warning}`);
-  const views = await Promise.all(
-    volumes.map((id) => throughOutage(() => context.client.find("GET /argosy/v1/volumes/:id", ofVolume(id)))),
-  );
+  const views = await Promise.all(volumes.map((id) => readVolume(id, context.client)));
   const results = views.filter((view) => view !== null);
   return { ...task!, results, problems: await awaitServices(services, context, host) };
 }

@@ -4,7 +4,7 @@ import { errnoOf, messageOf } from "../../base/errors.ts";
 import { replaceFile, resolveLinks } from "../../host/replace-file.ts";
 import { dockerOptions } from "../../network/core/docker-options.ts";
 import type { Handler } from "../command.ts";
-import { CliError, failure, usageError } from "../errors.ts";
+import { failure, unusableFile, usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { isRoutedElsewhere } from "./kernel-routes.ts";
 
@@ -36,10 +36,10 @@ async function readSubnetEnv(path: string): Promise<string> {
   } catch (error) {
     const missing = errnoOf(error) === "ENOENT";
     const advice = 'does not exist yet; run "agent net status" to see why the network is not ready';
-    throw new CliError(
+    throw unusableFile(
+      path,
       missing ? `${path} ${advice}` : `cannot read ${path}: ${messageOf(error)}`,
-      { code: "cli.file", path },
-      { cause: error },
+      error,
     );
   }
 }
@@ -49,7 +49,6 @@ async function write(path: string, text: string): Promise<void> {
     if (path.startsWith("/dev/")) await writeFile(path, text);
     else await replaceFile(await resolveLinks(path), text, { mode: 0o644 });
   } catch (error) {
-    const detail = { code: "cli.file", path } as const;
-    throw new CliError(`cannot write ${path}: ${messageOf(error)}`, detail, { cause: error });
+    throw unusableFile(path, `cannot write ${path}: ${messageOf(error)}`, error);
   }
 }

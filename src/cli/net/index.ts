@@ -21,7 +21,6 @@ const config: Group = {
   commands: [
     {
       name: "get",
-      positionals: "",
       summary: "Print the network configuration",
       options: { ...connectionOptions, ...networkOption, ...jsonOption("Print JSON, which is the default") },
       examples: [["net config get", "Print the stored JSON"]],
@@ -94,7 +93,6 @@ export const net: Group = {
   commands: [
     {
       name: "status",
-      positionals: "",
       summary: "Show this host's overlay status: subnet, device and any problem",
       options: askingOptions,
       examples: [
@@ -105,7 +103,6 @@ export const net: Group = {
     },
     {
       name: "leases",
-      positionals: "",
       summary: "List the subnet leases and their hosts",
       options: askingOptions,
       examples: [["net leases", "List the leases of all hosts"]],
@@ -157,7 +154,6 @@ export const net: Group = {
     },
     {
       name: "rotate-keys",
-      positionals: "",
       summary: "Replace the WireGuard keys of all hosts",
       options: {
         ...askingOptions,
@@ -175,7 +171,6 @@ export const net: Group = {
     cni,
     {
       name: "docker-opts",
-      positionals: "",
       summary: "Print Docker daemon options, like flannel's mk-docker-opts.sh",
       options: { ...dockerOptions, ...explicitOutputOption },
       examples: [

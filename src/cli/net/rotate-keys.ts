@@ -1,4 +1,4 @@
-import { AgentError } from "../../base/errors.ts";
+import { unlessAgentError } from "../../base/errors.ts";
 import { printable } from "../../base/printable.ts";
 import { sleep } from "../../base/sleep.ts";
 import { systemClock as clock } from "../../host/clock.ts";
@@ -7,7 +7,7 @@ import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { durationMs } from "../duration.ts";
 import { failure } from "../errors.ts";
-import { table } from "../table.ts";
+import { columns } from "../table.ts";
 import { hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
@@ -37,7 +37,8 @@ export const handleRotateKeys: Handler = async (given, terminal) => {
       terminal.complain(`Waiting for new keys from ${pending().length} of ${hosts.length} hosts`);
     reported = pending().length;
     await sleep(clock, pollMs);
-    const current = await client.call("GET /argosy/v1/network/rotate-keys").catch(asNull);
+    // The rotation continues through a leader election or an agent's restart, so the wait does too.
+    const current = await unlessAgentError(client.call("GET /argosy/v1/network/rotate-keys"));
     if (current) hosts = progressOf(before, current.keys, names);
   }
   show({ complete: pending().length === 0, hosts }, screen, given, terminal);
@@ -64,18 +65,11 @@ function progressOf(
   });
 }
 
-/** The rotation continues through a leader election or an agent's restart, so the wait does too. */
-function asNull(error: unknown): null {
-  if (error instanceof AgentError) return null;
-  throw error;
-}
-
 function screen({ hosts }: { hosts: readonly HostRotation[] }): string {
-  const rows = hosts.map((host) => [
-    host.name ?? host.publicIp,
-    host.subnet,
-    host.state,
-    host.publicKey ?? "-",
-  ]);
-  return table(["HOST", "SUBNET", "STATE", "PUBLIC KEY"], rows);
+  return columns(hosts, {
+    HOST: ({ name, publicIp }) => name ?? publicIp,
+    SUBNET: ({ subnet }) => subnet,
+    STATE: ({ state }) => state,
+    "PUBLIC KEY": ({ publicKey }) => publicKey,
+  });
 }

@@ -5,7 +5,7 @@ import type { HostReport, LeaseReport, NetworkReport } from "../../network/api/n
 import type { PacketPath } from "../../network/core/udp-tunnel/offloads.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { table } from "../table.ts";
+import { columns } from "../table.ts";
 import { type HostNames, hostNames } from "./host-names.ts";
 import { show } from "./output.ts";
 
@@ -62,17 +62,13 @@ export const handleLeases: Handler = async (given, terminal) => {
 function leaseScreen(leases: readonly LeaseReport[], names: HostNames): string {
   if (leases.length === 0) return "no leases\n";
   const isOne = leases.every(({ network }) => network === leases[0]!.network);
-  const rows = leases.map(({ network, subnet, subnet6, publicIp, backend, self, reservation }) => {
-    const remarks = [self && "this host", reservation && "reserved"].filter(Boolean);
-    const both = subnet6 === null ? subnet : `${subnet} ${subnet6}`;
-    return [
-      ...(isOne ? [] : [network]),
-      both,
-      publicIp,
-      backend,
-      names.get(publicIp) ?? "",
-      remarks.join(", "),
-    ];
+  return columns<LeaseReport>(leases, {
+    ...(!isOne && { NETWORK: ({ network }) => network }),
+    SUBNET: ({ subnet, subnet6 }) => (subnet6 === null ? subnet : `${subnet} ${subnet6}`),
+    "PUBLIC IP": ({ publicIp }) => publicIp,
+    BACKEND: ({ backend }) => backend,
+    HOST: ({ publicIp }) => names.get(publicIp),
+    REMARK: ({ self, reservation }) =>
+      [self && "this host", reservation && "reserved"].filter(Boolean).join(", "),
   });
-  return table([...(isOne ? [] : ["NETWORK"]), "SUBNET", "PUBLIC IP", "BACKEND", "HOST", "REMARK"], rows);
 }

@@ -65,14 +65,20 @@ export async function watchOperation<Result>(
   }
 }
 
+/** Like `watchOperation`, and explains an interrupt. */
+export function awaitOperation<Result>(
+  id: number,
+  context: CommandContext,
+): Promise<OperationView<Result> | null> {
+  return explainingInterrupt(continuesText(id), context.terminal, () => watchOperation<Result>(id, context));
+}
+
 /** Prints the operation's steps, and returns it when it has ended in any way. */
 export async function followOperation<Result>(
   id: number,
   context: CommandContext,
 ): Promise<OperationView<Result>> {
-  const view = await explainingInterrupt(continuesText(id), context.terminal, () =>
-    watchOperation<Result>(id, context),
-  );
+  const view = await awaitOperation<Result>(id, context);
   if (view) return view;
   throw failure(
     `cannot follow operation ${id}, because a server runs an earlier release; upgrade all servers, and run the command again`,

@@ -8,14 +8,7 @@ import { connect } from "../connect.ts";
 import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { switchInSteps } from "../earlier-servers/projects.ts";
 import { failure } from "../errors.ts";
-import {
-  type CommandContext,
-  continuesText,
-  explainingInterrupt,
-  followOperation,
-  resultOf,
-  watchOperation,
-} from "../operation/follow.ts";
+import { awaitOperation, type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
 import { releaseNumber } from "../release/list.ts";
 import { closeRelease, openingText } from "../release/report.ts";
@@ -126,9 +119,7 @@ async function followPruning(
       );
     return 0;
   }
-  const view =
-    operation &&
-    (await explainingInterrupt(continuesText(operation), terminal, () => watchOperation(operation, context)));
+  const view = operation && (await awaitOperation(operation, context));
   // A leader before 0.5.0 leaves this to the client.
   if (!view) return (await removeServices(orphans.map(exactName), { client, given, terminal: steps })).code;
   resultOf(view);

@@ -4,7 +4,6 @@ import { connectionOptions, outputOption } from "../common-options.ts";
 
 export const status: Action = {
   name: "status",
-  positionals: "",
   summary: "Show problems, projects and hosts",
   options: {
     ...connectionOptions,

@@ -8,7 +8,7 @@ import type { HostUsage } from "../../apps/usage/core/views.ts";
 import { printable } from "../../base/printable.ts";
 import type { AgentStatus } from "../../status/document.ts";
 import type { ApiClient } from "../client.ts";
-import { CliError } from "../errors.ts";
+import { unlessFailed } from "../errors.ts";
 import { liveText } from "../release/list.ts";
 import { columns } from "../table.ts";
 import { hostState, problemLines } from "./screen.ts";
@@ -28,19 +28,15 @@ const options = { timeoutMs: 5000 };
 
 /** Null without the list of projects. Any other part that cannot be read is left out. */
 export async function readDetails(client: ApiClient): Promise<Details | null> {
-  const orNull = (error: unknown): null => {
-    if (error instanceof CliError) return null;
-    throw error;
-  };
   const [listed, routes, usage] = await Promise.all([
-    client.call("GET /argosy/v1/projects", options).catch(orNull),
-    client.call("GET /argosy/v1/routes", options).catch(orNull),
-    client.call("GET /argosy/v1/usage", options).catch(orNull),
+    unlessFailed(client.call("GET /argosy/v1/projects", options)),
+    unlessFailed(client.call("GET /argosy/v1/routes", options)),
+    unlessFailed(client.call("GET /argosy/v1/usage", options)),
   ]);
   const projects = listed?.projects.map(async (each, index): Promise<Project> => {
     if (index >= detailedProjectsMax) return each;
     const params = { name: each.name };
-    return (await client.call("GET /argosy/v1/projects/:name", { ...options, params }).catch(orNull)) ?? each;
+    return (await unlessFailed(client.call("GET /argosy/v1/projects/:name", { ...options, params }))) ?? each;
   });
   return projects
     ? { projects: await Promise.all(projects), routes: routes?.routes ?? [], usage: usage?.hosts ?? [] }

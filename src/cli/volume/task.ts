@@ -141,7 +141,7 @@ export function reportProblems(problems: readonly string[], terminal: Terminal):
   return problems.length > 0 ? 1 : 0;
 }
 
-function readVolume(id: string, client: ApiClient): Promise<VolumeView | null> {
+export function readVolume(id: string, client: ApiClient): Promise<VolumeView | null> {
   return throughOutage(() => client.find("GET /argosy/v1/volumes/:id", ofVolume(id)));
 }
 

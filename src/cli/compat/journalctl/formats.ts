@@ -15,10 +15,6 @@ function two(value: number): string {
   return String(value).padStart(2, "0");
 }
 
-function clock(date: Date): string {
-  return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
-}
-
 /** journalctl drops colour sequences as well; the terminal layer escapes any other control character. */
 function withoutColours(text: string): string {
   return stripVTControlCharacters(text).replace(/\r$/, "");
@@ -29,8 +25,9 @@ function withTime(time: (date: Date, wallMs: number) => string): Format {
     `${time(new Date(wallMs), wallMs)} ${hostname()} ${printable(identifier)}[${pid}]: ${withoutColours(text)}\n`;
 }
 
-function day(date: Date): string {
-  return `${months[date.getMonth()]} ${two(date.getDate())}`;
+/** Such as `Dec 17 21:46:43`. */
+function shortTime(date: Date): string {
+  return `${months[date.getMonth()]} ${localTimeText(date.getTime()).slice(8)}`;
 }
 
 function zone(date: Date): string {
@@ -56,8 +53,8 @@ const json: Format = ({ wallMs, pid, text }, { unit, identifier }) =>
   })}\n`;
 
 export const formats: ReadonlyMap<string, Format> = new Map([
-  ["short", withTime((date) => `${day(date)} ${clock(date)}`)],
-  ["short-precise", withTime((date, wallMs) => `${day(date)} ${clock(date)}.${microseconds(wallMs)}`)],
+  ["short", withTime(shortTime)],
+  ["short-precise", withTime((date, wallMs) => `${shortTime(date)}.${microseconds(wallMs)}`)],
   ["short-iso", withTime((date, wallMs) => localTimeText(wallMs).replace(" ", "T") + zone(date))],
   ["short-unix", withTime((_date, wallMs) => `${Math.floor(wallMs / 1000)}.${microseconds(wallMs)}`)],
   ["cat", ({ text }) => `${text}\n`],

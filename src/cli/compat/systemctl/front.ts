@@ -4,7 +4,7 @@
  */
 import type { ControlVerb, UnitFacts } from "../../../supervisor/host/unit-facts.ts";
 import { globMatches } from "../../../units/core/glob.ts";
-import { CliError } from "../../errors.ts";
+import { CliError, failure, usageError } from "../../errors.ts";
 import type { Front, Terminal } from "../../terminal.ts";
 import { lastLines } from "../journalctl/front.ts";
 import { listOf, readFlags, type SystemctlFlags } from "./flags.ts";
@@ -52,11 +52,8 @@ function say(terminal: Terminal, text: string): number {
   return 0;
 }
 
-const notThere = new CliError(
+const notThere = failure(
   "Failed to connect to the agent on this host: its embedded supervisor is not responding",
-  {
-    code: "cli.failed",
-  },
 );
 
 /** The unit, or null if there is none of that name. */
@@ -77,7 +74,7 @@ async function allUnits({ names, terminal }: Call): Promise<UnitFacts[]> {
 
 /** For each unit in turn; the exit code is the last that is not 0. */
 async function each(call: Call, act: (name: string) => Promise<number>): Promise<number> {
-  if (call.names.length === 0) throw new CliError("Too few arguments.", { code: "cli.usage" });
+  if (call.names.length === 0) throw usageError("Too few arguments.");
   let code = 0;
   for (const name of call.names) code = (await act(name)) || code;
   return code;

@@ -1,5 +1,7 @@
 /** `systemctl status`: what people read and scripts search for `Loaded:` and `Active:`. */
+
 import { readFile } from "node:fs/promises";
+import { localTimeText } from "../../../base/duration.ts";
 import { exitCodeName } from "../../../supervisor/core/directives/exit-status.ts";
 import { signalName } from "../../../supervisor/core/directives/signals.ts";
 import { formatTimeSpan } from "../../../supervisor/core/directives/time-span.ts";
@@ -11,14 +13,8 @@ export function timestamp(wallMs: number): string {
   const date = new Date(wallMs);
   const part = (options: Intl.DateTimeFormatOptions): string =>
     new Intl.DateTimeFormat("en-US", options).format(date);
-  const day = [date.getFullYear(), date.getMonth() + 1, date.getDate()].map((field) =>
-    String(field).padStart(2, "0"),
-  );
-  const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map((field) =>
-    String(field).padStart(2, "0"),
-  );
   const zone = part({ timeZoneName: "short" }).split(" ").at(-1);
-  return `${part({ weekday: "short" })} ${day.join("-")} ${time.join(":")} ${zone}`;
+  return `${part({ weekday: "short" })} ${localTimeText(wallMs)} ${zone}`;
 }
 
 /** `5min ago`, to the two largest units. */
