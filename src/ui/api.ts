@@ -58,8 +58,8 @@ async function request(path: string, options: Options = {}): Promise<Response> {
 }
 
 /** The routes that are declared for the dashboard. */
-type Key = { [Each in keyof Api]: Api[Each]["isForDashboard"] extends true ? Each : never }[keyof Api];
-type CallArguments<K extends Key> = InputArguments<Api[K], Pick<Options, "signal">>;
+export type Key = { [Each in keyof Api]: Api[Each]["isForDashboard"] extends true ? Each : never }[keyof Api];
+export type CallArguments<K extends Key> = InputArguments<Api[K], Pick<Options, "signal">>;
 
 function send(key: Key, input: Pick<Options, "signal"> = {}): Promise<Response> {
   const { path, ...rest } = requestOf(key, input);

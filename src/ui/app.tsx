@@ -7,7 +7,7 @@ import { call } from "./api.ts";
 import { type Cluster, parseLink } from "./cluster.ts";
 import { Icon, type IconName } from "./components/icon.tsx";
 import { Empty, Loaded, Notice, Page } from "./components/layout.tsx";
-import { usePoll } from "./live.ts";
+import { usePoll, useRoute } from "./live.ts";
 import { sentence } from "./model/text.ts";
 import { Images } from "./views/images.tsx";
 import { Keys } from "./views/keys.tsx";
@@ -50,7 +50,7 @@ const parents: Readonly<Record<string, string>> = { projects: "", terminal: "ser
 
 export function App({ loginProblem }: { loginProblem: string | null }): JSX.Element {
   const { section, name } = parseLink(useHash());
-  const caller = usePoll("caller", 5000, (signal) => call("GET /argosy/v1/whoami", { signal }));
+  const caller = useRoute("GET /argosy/v1/whoami", 5000);
   const isLoggedOut = caller.error?.status === 401;
   const key = isLoggedOut ? null : "cluster";
   const status = usePoll(key, 2000, async (signal) => ({

@@ -1,6 +1,7 @@
 /** Hooks that keep data current. They pause while the tab is hidden. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { ApiError, asApiError } from "./api.ts";
+import type { Api } from "../agent/routes.ts";
+import { ApiError, asApiError, type CallArguments, call, type Key } from "./api.ts";
 
 export interface Live<Data> {
   /** The last result, which an error does not remove. */
@@ -63,6 +64,16 @@ export function usePoll<Data>(
     return () => ended.abort();
   }, [key, periodMs]);
   return state.key === key ? state : {};
+}
+
+/** Polls one route. Another input starts over; a null route loads nothing. */
+export function useRoute<K extends Key>(
+  route: K | null,
+  periodMs: number,
+  ...[input]: CallArguments<K>
+): Live<Api[K]["response"]> {
+  const load = (signal: AbortSignal) => call(route!, ...([{ ...input, signal }] as CallArguments<K>));
+  return usePoll(route && JSON.stringify([route, input]), periodMs, load);
 }
 
 /** Runs `follow` again whenever its stream ends. It calls `connected` once it receives data. Returns the current problem. */

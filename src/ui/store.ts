@@ -6,28 +6,17 @@ export interface KeyValue {
   readonly key: string;
   readonly value: string;
   readonly modRevision: number;
-  readonly createRevision: number;
   readonly version: number;
   readonly lease: string | null;
 }
 
-type WireKeyValue = Partial<
-  Record<"key" | "value" | "mod_revision" | "create_revision" | "version" | "lease", string>
->;
+type WireKeyValue = Partial<Record<"key" | "value" | "mod_revision" | "version" | "lease", string>>;
 
-function decode({
-  key = "",
-  value = "",
-  mod_revision,
-  create_revision,
-  version,
-  lease,
-}: WireKeyValue): KeyValue {
+function decode({ key = "", value = "", mod_revision, version, lease }: WireKeyValue): KeyValue {
   return {
     key: atob(key),
     value: atob(value),
     modRevision: Number(mod_revision),
-    createRevision: Number(create_revision),
     version: Number(version),
     lease: lease ?? null,
   };

@@ -58,6 +58,14 @@ export function Name({ text }: { text: string }): JSX.Element {
   return <>{parts.flatMap((part, at) => (at === 0 ? part : [<wbr key={at} />, part]))}</>;
 }
 
+export function StrongName({ text }: { text: string }): JSX.Element {
+  return (
+    <strong>
+      <Name text={text} />
+    </strong>
+  );
+}
+
 export function NameLink({ href, text }: { href: string; text: string }): JSX.Element {
   return (
     <a href={href}>

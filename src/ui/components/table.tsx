@@ -1,12 +1,14 @@
 /** A table that shows one page of its rows, so that its cost does not depend on the size of the cluster. */
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
-import { count } from "../model/text.ts";
+import { count, visible } from "../model/text.ts";
 import { Empty } from "./layout.tsx";
 
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
+  /** A second line in small print, if there is one. */
+  readonly note?: (row: Row) => string | null | undefined;
   /** `optional` is hidden on a phone. `end` is for buttons, and its title is only read aloud. */
   readonly kind?: "optional" | "end";
 }
@@ -17,8 +19,9 @@ interface TableProps<Row> {
   readonly columns: readonly (Column<Row> | false)[];
   readonly keyOf: (row: Row) => string;
   /** The text that the filter searches. Without it there is no filter. */
-  readonly textOf?: (row: Row) => string;
-  readonly empty: JSX.Element;
+  readonly textOf?: ((row: Row) => string) | false | undefined;
+  /** Shown instead of a table without rows. */
+  readonly empty?: JSX.Element;
 }
 
 const pageRows = 50;
@@ -30,10 +33,10 @@ export function Table<Row>({
   keyOf,
   textOf,
   empty,
-}: TableProps<Row>): JSX.Element {
+}: TableProps<Row>): JSX.Element | null {
   const [filter, setFilter] = useState("");
   const [wantedPage, setPage] = useState(0);
-  if (rows.length === 0) return empty;
+  if (rows.length === 0) return empty ?? null;
   const columns = given.filter((column) => column !== false);
   const needle = filter.trim().toLowerCase();
   const matches = textOf && needle ? rows.filter((row) => textOf(row).toLowerCase().includes(needle)) : rows;
@@ -75,9 +78,10 @@ export function Table<Row>({
           <tbody>
             {shown.map((row) => (
               <tr key={keyOf(row)}>
-                {columns.map(({ title, kind, cell }) => (
+                {columns.map(({ title, kind, cell, note }) => (
                   <td key={title} class={kind}>
                     {cell(row)}
+                    {note?.(row) && <small>{visible(note(row)!)}</small>}
                   </td>
                 ))}
               </tr>

@@ -1,4 +1,4 @@
-/** Groups services, routes and usage by project. */
+/** Groups services and routes by project. */
 
 import type { RouteView } from "../../apps/ingress/core/views.ts";
 import { healthOf, type ProjectSummary } from "../../apps/projects/core/status.ts";
@@ -33,10 +33,4 @@ export function projectsOf(
     projects.sort((a, b) => a.name.localeCompare(b.name)),
     ({ state }) => state,
   );
-}
-
-/** Null if no item has the figure. */
-export function total<Item>(items: readonly Item[], figure: (item: Item) => number | null): number | null {
-  const known = items.flatMap((item) => figure(item) ?? []);
-  return known.length > 0 ? known.reduce((sum, value) => sum + value) : null;
 }

@@ -8,7 +8,6 @@ import {
   type Usage,
   type UsageHistory,
 } from "../../apps/usage/core/views.ts";
-import { total } from "./projects.ts";
 
 export type Subject = Pick<HistoryQuery, "host" | "project" | "service">;
 export type Current = Limits & { readonly [Name in SeriesName]?: number | null };
@@ -42,4 +41,10 @@ export function withEarlierRequests(history: UsageHistory, earlier: UsageHistory
       return typeof loaded === "number" ? Math.max(loaded, current ?? 0) : (current ?? null);
     });
   return { ...history, series };
+}
+
+/** Null if no item has the figure. */
+function total<Item>(items: readonly Item[], figure: (item: Item) => number | null): number | null {
+  const known = items.flatMap((item) => figure(item) ?? []);
+  return known.length > 0 ? known.reduce((sum, value) => sum + value) : null;
 }

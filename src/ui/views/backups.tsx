@@ -5,7 +5,7 @@ import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { call } from "../api.ts";
 import { Badge, Card, Empty, Facts, Loaded, Name, Notice } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { type Live, usePoll } from "../live.ts";
+import { type Live, usePoll, useRoute } from "../live.ts";
 import type { Tone } from "../model/states.ts";
 import { ago, duration, sentence, visible } from "../model/text.ts";
 
@@ -18,7 +18,7 @@ const tones: Partial<Record<SubjectStatus["state"], Tone>> = {
 };
 
 export function useBackupStatus(isWanted = true): Live<BackupStatus> {
-  return usePoll(isWanted ? "backup" : null, 5000, (signal) => call("GET /argosy/v1/backup", { signal }));
+  return useRoute(isWanted ? "GET /argosy/v1/backup" : null, 5000);
 }
 
 export function BackupState({
@@ -129,12 +129,8 @@ function BackupList({ id, lastBackupAt }: VolumeView): JSX.Element {
             columns={[
               {
                 title: "Time",
-                cell: ({ time }) => (
-                  <>
-                    {new Date(time).toLocaleString()}
-                    <small>{ago(time, Date.now())}</small>
-                  </>
-                ),
+                cell: ({ time }) => new Date(time).toLocaleString(),
+                note: ({ time }) => ago(time, Date.now()),
               },
               { title: "Kind", cell: ({ kind }) => kind },
               { title: "Machine", kind: "optional", cell: ({ host }) => <Name text={host} /> },

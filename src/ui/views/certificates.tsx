@@ -1,11 +1,10 @@
 import type { JSX } from "preact";
 import type { CertificateView } from "../../apps/certificates/core/views.ts";
-import { call } from "../api.ts";
-import { Badge, Card, Empty, Loaded, Name } from "../components/layout.tsx";
+import { Badge, Card, Empty, Loaded, StrongName } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
+import { useRoute } from "../live.ts";
 import { type State, type Tone, worstFirst } from "../model/states.ts";
-import { sentence, visible, when } from "../model/text.ts";
+import { sentence, when } from "../model/text.ts";
 
 const sources = { acme: "ACME", private: "private CA", uploaded: "uploaded" } as const;
 const tones: Readonly<Record<CertificateView["state"], Tone>> = {
@@ -28,7 +27,7 @@ export function certificateText(certificate: CertificateView | null): string {
 }
 
 export function Certificates(): JSX.Element {
-  const live = usePoll("certificates", 5000, (signal) => call("GET /argosy/v1/certificates", { signal }));
+  const live = useRoute("GET /argosy/v1/certificates", 5000);
   return (
     <Card title="Certificates">
       <Loaded live={live}>
@@ -41,25 +40,15 @@ export function Certificates(): JSX.Element {
             columns={[
               {
                 title: "Names",
-                cell: ({ names, error }) => (
-                  <>
-                    <strong>
-                      <Name text={names.join(", ")} />
-                    </strong>
-                    {error && <small>{visible(sentence(error))}</small>}
-                  </>
-                ),
+                cell: ({ names }) => <StrongName text={names.join(", ")} />,
+                note: ({ error }) => error && sentence(error),
               },
               { title: "State", cell: (certificate) => <Badge {...certificateState(certificate)} /> },
               {
                 title: "Issuer",
                 kind: "optional",
-                cell: ({ source, issuer }) => (
-                  <>
-                    {sources[source]}
-                    {issuer && <small>{visible(issuer)}</small>}
-                  </>
-                ),
+                cell: ({ source }) => sources[source],
+                note: ({ issuer }) => issuer,
               },
               { title: "Expires", cell: ({ expiresAt }) => expiresAt && when(expiresAt) },
               {

@@ -27,12 +27,8 @@ export function HostLossCard({ status }: { status: ProjectStatus | undefined }):
           { title: "Machine", cell: ({ host }) => <Name text={host} /> },
           {
             title: "The project",
-            cell: ({ outcome, services }) => (
-              <>
-                <Badge {...states[outcome]} />
-                <small>{visible(services.join(", "))}</small>
-              </>
-            ),
+            cell: ({ outcome }) => <Badge {...states[outcome]} />,
+            note: ({ services }) => services.join(", "),
           },
           { title: "Loses", cell: ({ loses }) => visible(loses.join("; ") || "Nothing") },
           { title: "What to change", kind: "optional", cell: ({ advice }) => visible(advice.join("; ")) },

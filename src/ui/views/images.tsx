@@ -1,11 +1,10 @@
 import type { JSX } from "preact";
 import type { ImageView } from "../../apps/images/core/views.ts";
-import { call } from "../api.ts";
-import { Badge, Empty, Loaded, Name, Notice, Page } from "../components/layout.tsx";
+import { Badge, Empty, Loaded, Name, Notice, Page, StrongName } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
+import { useRoute } from "../live.ts";
 import type { State } from "../model/states.ts";
-import { plural, sentence, visible } from "../model/text.ts";
+import { plural, sentence } from "../model/text.ts";
 import { sizeText } from "./usage.tsx";
 
 /** The list asks every host. */
@@ -18,7 +17,7 @@ function imageState({ running, services }: ImageView): State {
 }
 
 export function Images(): JSX.Element {
-  const live = usePoll("images", periodMs, (signal) => call("GET /argosy/v1/images", { signal }));
+  const live = useRoute("GET /argosy/v1/images", periodMs);
   return (
     <Page title="Images">
       <Loaded live={live}>
@@ -41,16 +40,9 @@ export function Images(): JSX.Element {
                 columns={[
                   {
                     title: "Image",
-                    cell: ({ names, digest, source }) => (
-                      <>
-                        <strong>
-                          <Name text={names.join(", ") || "untagged"} />
-                        </strong>
-                        <small>
-                          {visible(digest.slice(7, 19))}, {source === "pushed" ? source : "from a registry"}
-                        </small>
-                      </>
-                    ),
+                    cell: ({ names }) => <StrongName text={names.join(", ") || "untagged"} />,
+                    note: ({ digest, source }) =>
+                      `${digest.slice(7, 19)}, ${source === "pushed" ? source : "from a registry"}`,
                   },
                   { title: "State", cell: (image) => <Badge {...imageState(image)} /> },
                   {

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
-import { Card, Empty, Name } from "../components/layout.tsx";
+import { Card, Name } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 
 export function JobsCard({
@@ -21,7 +21,6 @@ export function JobsCard({
         label="jobs"
         rows={jobs}
         keyOf={({ name }) => name}
-        empty={<Empty title="This project has no jobs" />}
         columns={[
           { title: "Job", cell: ({ name }) => <Name text={name} /> },
           {

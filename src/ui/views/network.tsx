@@ -98,12 +98,8 @@ export function Network({ status, mayOperate }: Cluster): JSX.Element {
                   columns={[
                     {
                       title: "Host",
-                      cell: ({ name, advice }) => (
-                        <>
-                          <strong>{visible(name)}</strong>
-                          {advice && <small>{visible(advice)}</small>}
-                        </>
-                      ),
+                      cell: ({ name }) => <strong>{visible(name)}</strong>,
+                      note: ({ advice }) => advice,
                     },
                     { title: "Status", cell: ({ state }) => <Badge {...state} /> },
                     {
@@ -115,12 +111,8 @@ export function Network({ status, mayOperate }: Cluster): JSX.Element {
                     { title: "Loss", cell: ({ loss }) => loss !== null && `${Math.round(100 * loss)} %` },
                     {
                       title: "MTU",
-                      cell: ({ pathMtu }) => (
-                        <>
-                          {pathMtu ?? report.mtu}
-                          <small>{pathMtu === null ? "configured" : "measured"}</small>
-                        </>
-                      ),
+                      cell: ({ pathMtu }) => pathMtu ?? report.mtu,
+                      note: ({ pathMtu }) => (pathMtu === null ? "configured" : "measured"),
                     },
                   ]}
                 />

@@ -12,7 +12,7 @@ import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
 import { Badge, Card, Empty, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll, useStream } from "../live.ts";
+import { useRoute, useStream } from "../live.ts";
 import { type State, stateOf } from "../model/states.ts";
 import { ago, sentence, visible } from "../model/text.ts";
 import { sizeText } from "./usage.tsx";
@@ -44,7 +44,7 @@ function Cancel({ id, kind, subject, state }: OperationSummary): JSX.Element | n
 }
 
 export function Operations({ mayOperate }: Cluster): JSX.Element {
-  const live = usePoll("operations", 2000, (signal) => call("GET /argosy/v1/operations", { signal }));
+  const live = useRoute("GET /argosy/v1/operations", 2000);
   return (
     <Page title="Operations">
       <div class="card">

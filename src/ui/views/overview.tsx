@@ -1,10 +1,9 @@
 /** The first page: what needs attention, the projects with their URLs, and the cluster's usage. */
 import type { JSX } from "preact";
-import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Icon } from "../components/icon.tsx";
 import { Advice, Empty, Loaded, Page } from "../components/layout.tsx";
-import { type Live, usePoll } from "../live.ts";
+import { type Live, useRoute } from "../live.ts";
 import { projectsOf } from "../model/projects.ts";
 import { hostsOf } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
@@ -18,7 +17,7 @@ const findingsMax = 8;
 const projectsMax = 12;
 
 export function Overview({ status, services, mayOperate }: Cluster): JSX.Element {
-  const problems = usePoll("problems", 2000, (signal) => call("GET /argosy/v1/problems", { signal }));
+  const problems = useRoute("GET /argosy/v1/problems", 2000);
   const routes = useRoutes();
   const summaries = useProjects();
   const usage = useUsage();

@@ -8,7 +8,7 @@ import { localTimeText } from "../../base/duration.ts";
 import { call, stream } from "../api.ts";
 import type { Mark } from "../components/chart.tsx";
 import { Card, Empty, Loaded, Notice } from "../components/layout.tsx";
-import { usePoll } from "../live.ts";
+import { usePoll, useRoute } from "../live.ts";
 import type { Period } from "../model/chart.ts";
 import { sentence } from "../model/text.ts";
 import type { Subject } from "../model/usage.ts";
@@ -48,9 +48,7 @@ interface PeriodProps {
 
 export function PeriodCard({ of, period, services, mayOperate, onChange }: PeriodProps): JSX.Element {
   const query = { ...period, project: of.project, service: of.service && exactName(of.service) };
-  const live = usePoll(JSON.stringify(query), reloadMs, (signal) =>
-    call("GET /argosy/v1/events", { query, signal }),
-  );
+  const live = useRoute("GET /argosy/v1/events", reloadMs, { query });
   const field = (label: string, name: keyof Period): JSX.Element => (
     <input
       type="datetime-local"

@@ -3,14 +3,14 @@
 import type { JSX } from "preact";
 import type { ProjectSummary } from "../../apps/projects/core/status.ts";
 import { localName, projectOf } from "../../apps/spec/names.ts";
-import type { ServiceUsage, Usage } from "../../apps/usage/core/views.ts";
-import { call } from "../api.ts";
+import type { Usage } from "../../apps/usage/core/views.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Badge, Card, Empty, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
-import { usePoll } from "../live.ts";
-import { type Project as ProjectView, projectsOf, total } from "../model/projects.ts";
+import { useRoute } from "../live.ts";
+import { type Project as ProjectView, projectsOf } from "../model/projects.ts";
 import { routeState, serviceState } from "../model/states.ts";
 import { count, plural, when } from "../model/text.ts";
+import { currentOf } from "../model/usage.ts";
 import { HostLossCard } from "./host-loss.tsx";
 import { JobsCard } from "./jobs.tsx";
 import { ReleasesCard } from "./releases.tsx";
@@ -23,7 +23,7 @@ const servicesMax = 5;
 const urlsMax = 3;
 
 export function useProjects(): readonly ProjectSummary[] | undefined {
-  const { data, error } = usePoll("projects", 2000, (signal) => call("GET /argosy/v1/projects", { signal }));
+  const { data, error } = useRoute("GET /argosy/v1/projects", 2000);
   return error ? undefined : data?.projects;
 }
 
@@ -34,24 +34,15 @@ export function ProjectCard({
   project: ProjectView;
   usage: Usage | undefined;
 }): JSX.Element {
-  const measured = usage?.services.filter(({ project }) => project === name) ?? [];
-  const figure = (
-    read: (service: ServiceUsage) => number | null,
-    text: (value: number) => string,
-  ): string | null => {
-    const sum = total(measured, read);
-    return sum === null ? null : text(sum);
-  };
+  const {
+    cpuMillis = null,
+    memoryBytes = null,
+    requestsPerSecond = null,
+  } = usage ? currentOf(usage, { project: name }) : {};
   const figures = [
-    figure(
-      ({ cpuMillis }) => cpuMillis,
-      (millis) => `${cpuText(millis)} CPUs`,
-    ),
-    figure(({ memoryBytes }) => memoryBytes, sizeText),
-    figure(
-      ({ requestsPerSecond }) => requestsPerSecond,
-      (rate) => `${count(rate)} requests/s`,
-    ),
+    cpuMillis !== null && `${cpuText(cpuMillis)} CPUs`,
+    memoryBytes !== null && sizeText(memoryBytes),
+    requestsPerSecond !== null && `${count(requestsPerSecond)} requests/s`,
   ];
   return (
     <section class="card project">
@@ -97,9 +88,7 @@ export function Project({ name, services, mayOperate }: Cluster & { name: string
   const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
   const usage = useUsage();
   const summaries = useProjects();
-  const { data: status } = usePoll(`project ${name}`, 5000, (signal) =>
-    call("GET /argosy/v1/projects/:name", { params: { name }, signal }),
-  );
+  const { data: status } = useRoute("GET /argosy/v1/projects/:name", 5000, { params: { name } });
   const { operation, expiresAt } = summaries?.find((each) => each.name === name) ?? {};
   const project = projectsOf(services.data ?? [], summaries).find((each) => each.name === name);
   return (

@@ -5,7 +5,7 @@ import { buildText, type ReleaseView, shortCommit } from "../../apps/releases/co
 import { localName } from "../../apps/spec/names.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty } from "../components/layout.tsx";
+import { Badge, Card } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import type { State } from "../model/states.ts";
 import { visible, when } from "../model/text.ts";
@@ -34,37 +34,20 @@ export function ReleasesCard({
         label="releases"
         rows={status.releases}
         keyOf={({ number }) => String(number)}
-        empty={<Empty title="No release is recorded" />}
         columns={[
           {
             title: "Number",
-            cell: ({ number, commit, message, build }) => (
-              <>
-                Release {number}
-                <small>
-                  {visible(
-                    [
-                      commit && shortCommit(commit),
-                      message ?? commit?.subject,
-                      build && `(${buildText(build)})`,
-                    ]
-                      .filter(Boolean)
-                      .join(" "),
-                  )}
-                </small>
-              </>
-            ),
+            cell: ({ number }) => `Release ${number}`,
+            note: ({ commit, message, build }) =>
+              [commit && shortCommit(commit), message ?? commit?.subject, build && `(${buildText(build)})`]
+                .filter(Boolean)
+                .join(" "),
           },
           {
             title: "State",
-            cell: ({ state, reason = "" }) => (
-              <>
-                <Badge label={state} tone={tones[state]} />
-                <small>
-                  {visible(state === "live" && changed.length > 0 ? `except ${changed.join(", ")}` : reason)}
-                </small>
-              </>
-            ),
+            cell: ({ state }) => <Badge label={state} tone={tones[state]} />,
+            note: ({ state, reason }) =>
+              state === "live" && changed.length > 0 ? `except ${changed.join(", ")}` : reason,
           },
           {
             title: "Deployed",

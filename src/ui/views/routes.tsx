@@ -1,11 +1,10 @@
 /** The HTTP routes of the cluster or of one service, and the proxies that serve them. */
 import type { JSX } from "preact";
 import type { AddressView, ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
-import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
 import { Badge, Card, Empty, Loaded, Name, NameLink, Notice, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { type Live, usePoll } from "../live.ts";
+import { type Live, useRoute } from "../live.ts";
 import { routeState, worstFirst } from "../model/states.ts";
 import { count, plural, sentence, visible } from "../model/text.ts";
 import { Certificates, certificateText } from "./certificates.tsx";
@@ -14,7 +13,7 @@ const periodMs = 3000;
 const noticesMax = 5;
 
 export function useRoutes(): Live<RouteList> {
-  return usePoll("routes", periodMs, (signal) => call("GET /argosy/v1/routes", { signal }));
+  return useRoute("GET /argosy/v1/routes", periodMs);
 }
 
 export function Routes(): JSX.Element {
@@ -39,9 +38,7 @@ export function Routes(): JSX.Element {
 
 /** Renders nothing for a service without routes. */
 export function ServiceRoutes({ service }: { service: string }): JSX.Element | null {
-  const { data } = usePoll(service, periodMs, (signal) =>
-    call("GET /argosy/v1/routes", { query: { services: service }, signal }),
-  );
+  const { data } = useRoute("GET /argosy/v1/routes", periodMs, { query: { services: service } });
   if (!data?.routes.length) return null;
   return (
     <Card title="Routes">
@@ -63,7 +60,6 @@ function IngressAddress(view: AddressView): JSX.Element {
           label="ingress address"
           rows={[view]}
           keyOf={() => "address"}
-          empty={<Empty title="No address is set" />}
           columns={[
             { title: "Address", cell: ({ address }) => address ?? "Set by the address command" },
             { title: "Holder", cell: ({ holder }) => holder && <Name text={holder} /> },
@@ -119,9 +115,9 @@ export function RouteTable({
       label="routes"
       rows={worstFirst(routes, routeState)}
       keyOf={({ id }) => id}
-      {...((showsService || routes.length > 10) && {
-        textOf: ({ url, service, state }: RouteView) => `${url} ${service} ${state}`,
-      })}
+      textOf={
+        (showsService || routes.length > 10) && (({ url, service, state }) => `${url} ${service} ${state}`)
+      }
       empty={
         <Empty title="No routes yet">
           Add <code>Route=HOST:PORT</code> to a service, and deploy it.

@@ -1,17 +1,14 @@
 /** The names of the secrets. No route gives their values to a user. */
 import type { JSX } from "preact";
-import { call } from "../api.ts";
 import type { Cluster } from "../cluster.ts";
-import { Empty, Loaded, Name, Page } from "../components/layout.tsx";
+import { Empty, Loaded, Page, StrongName } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
+import { useRoute } from "../live.ts";
 import { ago } from "../model/text.ts";
 
 export function Secrets({ caller }: Cluster): JSX.Element {
   const hasSecrets = caller.user !== null;
-  const live = usePoll(hasSecrets ? "secrets" : null, 3000, (signal) =>
-    call("GET /argosy/v1/secrets", { signal }),
-  );
+  const live = useRoute(hasSecrets ? "GET /argosy/v1/secrets" : null, 3000);
   return (
     <Page title="Secrets" actions={<span class="muted">Values are never shown</span>}>
       <div class="card">
@@ -29,14 +26,7 @@ export function Secrets({ caller }: Cluster): JSX.Element {
                   </Empty>
                 }
                 columns={[
-                  {
-                    title: "Name",
-                    cell: ({ name }) => (
-                      <strong>
-                        <Name text={name} />
-                      </strong>
-                    ),
-                  },
+                  { title: "Name", cell: ({ name }) => <StrongName text={name} /> },
                   { title: "Updated", cell: ({ updatedAt }) => ago(updatedAt, Date.now()) },
                   { title: "Created", cell: ({ createdAt }) => ago(createdAt, Date.now()) },
                 ]}

@@ -19,9 +19,10 @@ import {
   NameLink,
   Notice,
   Page,
+  StrongName,
 } from "../components/layout.tsx";
-import { Table } from "../components/table.tsx";
-import { usePoll } from "../live.ts";
+import { type Column, Table } from "../components/table.tsx";
+import { useRoute } from "../live.ts";
 import { failureOf } from "../model/failure.ts";
 import { serviceState, stateOf, worstFirst } from "../model/states.ts";
 import { ago, duration, sentence, visible } from "../model/text.ts";
@@ -53,15 +54,11 @@ function abort(name: string, version: number): Promise<unknown> {
 
 export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.Element {
   const params = { name };
-  const live = usePoll(name, 1000, (signal) =>
-    call("GET /argosy/v1/services/:name", { params, query: { spares: true }, signal }),
-  );
+  const live = useRoute("GET /argosy/v1/services/:name", 1000, { params, query: { spares: true } });
   const usage = useUsage();
   const current = live.error?.status === 404 ? undefined : live.data;
   const isWaiting = current?.replicas.some(({ host }) => host === null);
-  const explanation = usePoll(isWaiting ? name : null, 2000, (signal) =>
-    call("GET /argosy/v1/services/:name/explain", { params, signal }),
-  );
+  const explanation = useRoute(isWaiting ? "GET /argosy/v1/services/:name/explain" : null, 2000, { params });
   return (
     <Page
       title={name}
@@ -212,7 +209,7 @@ function Rollout({
         keyOf={({ unit }) => unit}
         empty={<Empty title="No replicas" />}
         columns={[
-          { title: "Replica", cell: nameCell },
+          { title: "Replica", ...unitColumn },
           { title: "Status", cell: (replica) => <Badge {...state(replica)} /> },
           {
             title: "Version",
@@ -265,7 +262,7 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
         keyOf={({ unit }) => unit}
         empty={<Empty title="This job has not run yet" />}
         columns={[
-          { title: "Run", cell: nameCell },
+          { title: "Run", ...unitColumn },
           { title: "Status", cell: ({ state }) => <Badge {...stateOf(state)} /> },
           { title: "Started", cell: ({ startedAt }) => ago(startedAt, Date.now()) },
           {
@@ -285,13 +282,7 @@ function replicaName(unit: string): string {
   return unit.replace(/\.service$/, "");
 }
 
-function nameCell({ unit, problem }: { readonly unit: string; readonly problem: string | null }) {
-  return (
-    <>
-      <strong>
-        <Name text={replicaName(unit)} />
-      </strong>
-      {problem && <small>{visible(problem)}</small>}
-    </>
-  );
-}
+const unitColumn: Omit<Column<{ readonly unit: string; readonly problem: string | null }>, "title"> = {
+  cell: ({ unit }) => <StrongName text={replicaName(unit)} />,
+  note: ({ problem }) => problem,
+};

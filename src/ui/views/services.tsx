@@ -33,9 +33,7 @@ export function ServiceTable({
       label="services"
       rows={worstFirst(services, serviceState)}
       keyOf={({ name }) => name}
-      {...(hasFilter && {
-        textOf: ({ name, status, image }: ServiceSummary) => `${name} ${status} ${image ?? ""}`,
-      })}
+      textOf={hasFilter && (({ name, status, image }) => `${name} ${status} ${image ?? ""}`)}
       empty={
         <Empty title="No services yet">
           Deploy a unit, Quadlet or Compose file with <code>agent deploy FILE</code>.

@@ -7,7 +7,7 @@ import { binarySizeText } from "../../base/size-text.ts";
 import { call } from "../api.ts";
 import { Chart } from "../components/chart.tsx";
 import { Card, Loaded, Meter, Notice } from "../components/layout.tsx";
-import { usePoll } from "../live.ts";
+import { usePoll, useRoute } from "../live.ts";
 import type { Period, Values } from "../model/chart.ts";
 import { count, visible } from "../model/text.ts";
 import { currentOf, type Subject, withEarlierRequests } from "../model/usage.ts";
@@ -23,7 +23,7 @@ const rateText = (bytes: number): string => `${sizeText(bytes)}/s`;
 
 /** Undefined until it has loaded, and if it cannot: the charts say why. */
 export function useUsage(): Usage | undefined {
-  return usePoll("usage", periodMs, (signal) => call("GET /argosy/v1/usage", { signal })).data;
+  return useRoute("GET /argosy/v1/usage", periodMs).data;
 }
 
 /** A figure, with a bar if it has a limit. */

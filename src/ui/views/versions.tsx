@@ -5,7 +5,7 @@ import type { ServiceStatus, VersionView } from "../../apps/services/core/views.
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
 import { Badge, Card, Diff, Loaded } from "../components/layout.tsx";
-import { usePoll } from "../live.ts";
+import { useRoute } from "../live.ts";
 import { replacedBy, type Shown, settingChanges, settingLines } from "../model/settings.ts";
 import { stateOf } from "../model/states.ts";
 import { ago, visible } from "../model/text.ts";
@@ -20,9 +20,7 @@ export function Versions({
   const params = { name: service.name };
   const [isRevealed, setRevealed] = useState(false);
   const shown: Shown = mayOperate ? (isRevealed ? "passwords" : "values") : "names";
-  const live = usePoll(service.name, 2000, (signal) =>
-    call("GET /argosy/v1/services/:name/history", { params, signal }),
-  );
+  const live = useRoute("GET /argosy/v1/services/:name/history", 2000, { params });
   return (
     <Loaded live={live}>
       {({ versions }) => {
@@ -129,9 +127,10 @@ function Version({ version: own, earlier, current, isOpen, shown, mayOperate }: 
 }
 
 function OldSecrets({ name, version }: { name: string; version: number }): JSX.Element | null {
-  const { data } = usePoll(`${name}/${version}`, 10_000, (signal) =>
-    call("GET /argosy/v1/services/:name/rollback", { params: { name }, query: { version }, signal }),
-  );
+  const { data } = useRoute("GET /argosy/v1/services/:name/rollback", 10_000, {
+    params: { name },
+    query: { version },
+  });
   if (!data?.oldSecrets.length) return null;
   return (
     <>

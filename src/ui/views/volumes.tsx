@@ -72,30 +72,22 @@ function VolumeTable({
       label="volumes"
       rows={worstFirst(volumes, volumeState)}
       keyOf={({ id }) => id}
-      {...(hasFilter && {
-        textOf: ({ id, host, state, services }: VolumeView) => `${id} ${host} ${state} ${services.join(" ")}`,
-      })}
+      textOf={
+        hasFilter && (({ id, host, state, services }) => `${id} ${host} ${state} ${services.join(" ")}`)
+      }
       empty={<Empty title="No volumes yet">A volume is created with the first replica that mounts it.</Empty>}
       columns={[
         {
           title: "Volume",
-          cell: ({ id, problems }) => (
-            <>
-              <NameLink href={linkTo("volumes", id)} text={id} />
-              {problems[0] && <small>{visible(problems[0])}</small>}
-            </>
-          ),
+          cell: ({ id }) => <NameLink href={linkTo("volumes", id)} text={id} />,
+          note: ({ problems }) => problems[0],
         },
         { title: "State", cell: (volume) => <Badge {...volumeState(volume)} /> },
         {
           title: "Machine",
           kind: "optional",
-          cell: ({ host, standby }) => (
-            <>
-              <Name text={host} />
-              {standby?.host && <small>{visible(`standby on ${standby.host}: ${standby.state}`)}</small>}
-            </>
-          ),
+          cell: ({ host }) => <Name text={host} />,
+          note: ({ standby }) => standby?.host && `standby on ${standby.host}: ${standby.state}`,
         },
         {
           title: "Size",
