@@ -12,44 +12,41 @@ export interface Route {
   readonly response: Codec<object>;
 }
 
+const messages = { ...wire, ...concurrency, SnapshotRequest, SnapshotResponse };
+type WithSuffix<Suffix extends string, Name = keyof typeof messages> = Name extends `${infer Stem}${Suffix}`
+  ? Stem
+  : never;
+type MessageName = WithSuffix<"Request"> & WithSuffix<"Response">;
+
 /** What etcd has called its gateway over the years; all are served alike. */
 export const prefixes: readonly string[] = ["/v3", "/v3beta", "/v3alpha"];
 
 /** By the path below the prefix. */
 export const routes: ReadonlyMap<string, Route> = new Map([
-  ["/kv/range", route("etcdserverpb.KV/Range", wire.RangeRequest, wire.RangeResponse)],
-  ["/kv/put", route("etcdserverpb.KV/Put", wire.PutRequest, wire.PutResponse)],
-  [
-    "/kv/deleterange",
-    route("etcdserverpb.KV/DeleteRange", wire.DeleteRangeRequest, wire.DeleteRangeResponse),
-  ],
-  ["/kv/txn", route("etcdserverpb.KV/Txn", wire.TxnRequest, wire.TxnResponse)],
-  ["/kv/compaction", route("etcdserverpb.KV/Compact", wire.CompactionRequest, wire.CompactionResponse)],
-  ["/watch", route("etcdserverpb.Watch/Watch", wire.WatchRequest, wire.WatchResponse)],
-  ["/lease/grant", lease("LeaseGrant", wire.LeaseGrantRequest, wire.LeaseGrantResponse)],
+  ["/kv/range", route("etcdserverpb.KV", "Range")],
+  ["/kv/put", route("etcdserverpb.KV", "Put")],
+  ["/kv/deleterange", route("etcdserverpb.KV", "DeleteRange")],
+  ["/kv/txn", route("etcdserverpb.KV", "Txn")],
+  ["/kv/compaction", route("etcdserverpb.KV", "Compaction", "Compact")],
+  ["/watch", route("etcdserverpb.Watch", "Watch")],
+  ["/lease/grant", route("etcdserverpb.Lease", "LeaseGrant")],
   ...["/lease", "/kv/lease"].flatMap((prefix): [string, Route][] => [
-    [`${prefix}/revoke`, lease("LeaseRevoke", wire.LeaseRevokeRequest, wire.LeaseRevokeResponse)],
-    [
-      `${prefix}/timetolive`,
-      lease("LeaseTimeToLive", wire.LeaseTimeToLiveRequest, wire.LeaseTimeToLiveResponse),
-    ],
-    [`${prefix}/leases`, lease("LeaseLeases", wire.LeaseLeasesRequest, wire.LeaseLeasesResponse)],
+    [`${prefix}/revoke`, route("etcdserverpb.Lease", "LeaseRevoke")],
+    [`${prefix}/timetolive`, route("etcdserverpb.Lease", "LeaseTimeToLive")],
+    [`${prefix}/leases`, route("etcdserverpb.Lease", "LeaseLeases")],
   ]),
-  ["/lease/keepalive", lease("LeaseKeepAlive", wire.LeaseKeepAliveRequest, wire.LeaseKeepAliveResponse)],
+  ["/lease/keepalive", route("etcdserverpb.Lease", "LeaseKeepAlive")],
   ["/cluster/member/add", admin("MemberAdd")],
   ["/cluster/member/remove", admin("MemberRemove")],
   ["/cluster/member/update", admin("MemberUpdate")],
   ["/cluster/member/promote", admin("MemberPromote")],
-  [
-    "/cluster/member/list",
-    route("etcdserverpb.Cluster/MemberList", wire.MemberListRequest, wire.MemberListResponse),
-  ],
+  ["/cluster/member/list", route("etcdserverpb.Cluster", "MemberList")],
   ["/maintenance/alarm", admin("Alarm")],
-  ["/maintenance/status", route("etcdserverpb.Maintenance/Status", wire.StatusRequest, wire.StatusResponse)],
+  ["/maintenance/status", route("etcdserverpb.Maintenance", "Status")],
   ["/maintenance/defragment", admin("Defragment")],
   ["/maintenance/hash", admin("Hash")],
   ["/maintenance/hashkv", admin("HashKV")],
-  ["/maintenance/snapshot", route("etcdserverpb.Maintenance/Snapshot", SnapshotRequest, SnapshotResponse)],
+  ["/maintenance/snapshot", route("etcdserverpb.Maintenance", "Snapshot")],
   ["/maintenance/transfer-leadership", admin("MoveLeader")],
   ["/maintenance/downgrade", admin("Downgrade")],
   ["/auth/enable", admin("AuthEnable")],
@@ -69,13 +66,13 @@ export const routes: ReadonlyMap<string, Route> = new Map([
   ["/auth/role/delete", admin("RoleDelete")],
   ["/auth/role/grant", admin("RoleGrantPermission")],
   ["/auth/role/revoke", admin("RoleRevokePermission")],
-  ["/lock/lock", route("v3lockpb.Lock/Lock", concurrency.LockRequest, concurrency.LockResponse)],
-  ["/lock/unlock", route("v3lockpb.Lock/Unlock", concurrency.UnlockRequest, concurrency.UnlockResponse)],
-  ["/election/campaign", election("Campaign", concurrency.CampaignRequest, concurrency.CampaignResponse)],
-  ["/election/proclaim", election("Proclaim", concurrency.ProclaimRequest, concurrency.ProclaimResponse)],
-  ["/election/leader", election("Leader", concurrency.LeaderRequest, concurrency.LeaderResponse)],
-  ["/election/observe", election("Observe", concurrency.LeaderRequest, concurrency.LeaderResponse)],
-  ["/election/resign", election("Resign", concurrency.ResignRequest, concurrency.ResignResponse)],
+  ["/lock/lock", route("v3lockpb.Lock", "Lock")],
+  ["/lock/unlock", route("v3lockpb.Lock", "Unlock")],
+  ["/election/campaign", route("v3electionpb.Election", "Campaign")],
+  ["/election/proclaim", route("v3electionpb.Election", "Proclaim")],
+  ["/election/leader", route("v3electionpb.Election", "Leader")],
+  ["/election/observe", route("v3electionpb.Election", "Leader", "Observe")],
+  ["/election/resign", route("v3electionpb.Election", "Resign")],
 ]);
 
 /** The route of a URL's path, without its query; undefined if there is none. */
@@ -92,25 +89,14 @@ export function staysOpen(route: Route): boolean {
   return route.rpc === "/etcdserverpb.Watch/Watch";
 }
 
-function route<Request, Response>(rpc: string, request: Codec<Request>, response: Codec<Response>): Route {
+/** The messages are `${message}Request` and `${message}Response`. */
+function route(service: string, message: MessageName, method: string = message): Route {
   // The gateway goes from bytes to JSON by the tables alone; the shapes are of no interest to it.
   return {
-    rpc: `/${rpc}`,
-    request: request as unknown as Codec<object>,
-    response: response as unknown as Codec<object>,
+    rpc: `/${service}/${method}`,
+    request: messages[`${message}Request`] as unknown as Codec<object>,
+    response: messages[`${message}Response`] as unknown as Codec<object>,
   };
-}
-
-function lease<Request, Response>(name: string, request: Codec<Request>, response: Codec<Response>): Route {
-  return route(`etcdserverpb.Lease/${name}`, request, response);
-}
-
-function election<Request, Response>(
-  name: string,
-  request: Codec<Request>,
-  response: Codec<Response>,
-): Route {
-  return route(`v3electionpb.Election/${name}`, request, response);
 }
 
 function admin(name: AdminRpc): Route {
