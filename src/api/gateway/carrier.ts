@@ -5,6 +5,7 @@
 
 import type { GrpcStatus } from "../../store/wire/status.ts";
 import type { HttpClaim } from "../http-memory.ts";
+import type { PacedInput } from "./paced-input.ts";
 
 /** The call's side. Nothing is called after the carrier was told to end, except `aborted`. */
 export interface CarrierListener {
@@ -35,8 +36,7 @@ export interface Carrier {
   /** Ends a stream in good order, behind what is still on its way. */
   end(): void;
   /** Stops and continues reading the request. */
-  pause(): void;
-  resume(): void;
+  readonly input: Pick<PacedInput, "hold" | "release">;
   /** Says that the connection must not be used again: the server is about to stop. */
   last(): void;
 }

@@ -17,10 +17,10 @@ const discardedBytesMax = 16 * 1024 * 1024;
 
 export class HttpCarrier implements Carrier, InputSink {
   readonly memory: HttpClaim;
+  readonly input: PacedInput;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
   readonly #outbox: Outbox;
-  readonly #input: PacedInput;
   #listener: CarrierListener | undefined;
   #over = false;
   #last = false;
@@ -30,7 +30,7 @@ export class HttpCarrier implements Carrier, InputSink {
     this.memory = claimOf(request);
     this.#request = request;
     this.#response = response;
-    this.#input = new PacedInput({ turns: modules.turns, source: request, sink: this });
+    this.input = new PacedInput({ turns: modules.turns, source: request, sink: this });
     this.#outbox = new Outbox({
       send: (text) => {
         const isReady = response.write(text);
@@ -47,8 +47,8 @@ export class HttpCarrier implements Carrier, InputSink {
   start(listener: CarrierListener): void {
     this.#listener = listener;
     const request = this.#request;
-    request.on("data", (chunk: Buffer) => this.#input.read(chunk));
-    request.on("end", () => this.#input.end());
+    request.on("data", (chunk: Buffer) => this.input.read(chunk));
+    request.on("end", () => this.input.end());
     request.on("error", () => {}); // the response closes too
     this.#response.on("drain", () => {
       this.memory.holdUnsent(0);
@@ -107,14 +107,6 @@ export class HttpCarrier implements Carrier, InputSink {
     this.#outbox.close(() => this.#end(""));
   }
 
-  pause(): void {
-    this.#input.hold();
-  }
-
-  resume(): void {
-    this.#input.release();
-  }
-
   last(): void {
     this.#last = true;
     if (!this.#response.headersSent) this.#response.setHeader("connection", "close");
@@ -133,7 +125,7 @@ export class HttpCarrier implements Carrier, InputSink {
     if (!response.headersSent) response.setHeader("content-length", Buffer.byteLength(text));
     response.end(text);
     if (this.#last) response.once("finish", () => this.#request.socket.destroySoon());
-    this.#input.release();
+    this.input.release();
   }
 
   #discard(bytes: number): void {

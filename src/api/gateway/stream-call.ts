@@ -128,7 +128,7 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
 
   pause(): void {
     this.#paused = true;
-    this.#carrier.pause();
+    this.#carrier.input.hold();
   }
 
   resume(): void {
@@ -160,12 +160,12 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
   /** Serves what has come, then lets more come. */
   #goOn(): void {
     this.#deliver();
-    if (!this.#paused && !this.#yielding && this.#state !== "done") this.#carrier.resume();
+    if (!this.#paused && !this.#yielding && this.#state !== "done") this.#carrier.input.release();
   }
 
   #yield(): void {
     this.#yielding = true;
-    this.#carrier.pause();
+    this.#carrier.input.hold();
     setImmediate(() => {
       this.#yielding = false;
       if (this.#state !== "done") this.#goOn();

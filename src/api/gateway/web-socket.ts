@@ -76,9 +76,9 @@ function refuse(socket: Duplex, status: string): void {
 
 class WebSocketCarrier implements Carrier, InputSink {
   readonly memory: HttpClaim;
+  readonly input: PacedInput;
   readonly #socket: WebSocket;
   readonly #outbox: Outbox;
-  readonly #input: PacedInput;
   #listener: CarrierListener | undefined;
   #over = false;
   #waiting = false;
@@ -86,7 +86,7 @@ class WebSocketCarrier implements Carrier, InputSink {
   constructor(socket: WebSocket, modules: { turns: InputTurns; memory: HttpClaim }) {
     this.memory = modules.memory;
     this.#socket = socket;
-    this.#input = new PacedInput({ turns: modules.turns, source: socket, sink: this });
+    this.input = new PacedInput({ turns: modules.turns, source: socket, sink: this });
     this.#outbox = new Outbox({
       send: (text, last) => this.#send(text, last),
       drained: () => {
@@ -105,7 +105,7 @@ class WebSocketCarrier implements Carrier, InputSink {
 
   start(listener: CarrierListener): void {
     this.#listener = listener;
-    this.#socket.on("message", (data) => this.#input.read(bytesOf(data)));
+    this.#socket.on("message", (data) => this.input.read(bytesOf(data)));
     this.#socket.on("close", () => {
       this.#outbox.discard();
       listener.aborted();
@@ -145,17 +145,9 @@ class WebSocketCarrier implements Carrier, InputSink {
   end(): void {
     this.#over = true;
     this.#outbox.close(() => {
-      this.#input.release(); // the closing handshake is read, too
+      this.input.release(); // the closing handshake is read, too
       this.#socket.close(1000);
     });
-  }
-
-  pause(): void {
-    this.#input.hold();
-  }
-
-  resume(): void {
-    this.#input.release();
   }
 
   last(): void {} // a WebSocket serves one call anyway
