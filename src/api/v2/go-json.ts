@@ -1,27 +1,11 @@
 /** JSON texts as Go's encoder writes them, character by character: some clients compare them. */
+import { quoted } from "../gateway/json-writer.ts";
 
-/** What does not stand for itself between quotes: all but these. Lone surrogates are no characters. */
-const special = /[^ !#-%'-;=?-[\]-\u2027\u202a-\u{d7ff}\u{e000}-\u{10ffff}]/u;
-const everySpecial = new RegExp(special, "gu");
-
-const short: ReadonlyMap<string, string> = new Map([
-  ['"', '\\"'],
-  ["\\", "\\\\"],
-  ["\n", "\\n"],
-  ["\r", "\\r"],
-  ["\t", "\\t"],
-]);
-
-/** The text in quotes. */
+/** The text in quotes. Lone surrogates are no characters. */
 export function goString(text: string): string {
-  return special.test(text) ? `"${text.replace(everySpecial, escaped)}"` : `"${text}"`;
-}
-
-function escaped(character: string): string {
-  const code = character.charCodeAt(0);
-  const known = short.get(character);
-  if (known !== undefined) return known;
-  return `\\u${(code >= 0xd800 && code < 0xe000 ? 0xfffd : code).toString(16).padStart(4, "0")}`;
+  if (text.isWellFormed()) return quoted(text);
+  const parts = text.split(/\p{Surrogate}/u).map((part) => quoted(part).slice(1, -1));
+  return `"${parts.join("\\ufffd")}"`;
 }
 
 /** A value of plain objects, arrays and scalars. Go tells an empty list from none: that is up to the caller. */
