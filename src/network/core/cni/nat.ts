@@ -4,6 +4,7 @@
  * one case.
  */
 import { type AddressText, baseOf, type Family, families, familyOf, type PrefixText } from "../address.ts";
+import { match, meta, type NftCommand, prefixValue } from "../firewall/nft-json.ts";
 import type { Attachment } from "./call.ts";
 import type { PortMapping } from "./port-mapping.ts";
 
@@ -21,16 +22,13 @@ export interface NatRecord extends Attachment {
   readonly overlay: readonly PrefixText[] | null;
 }
 
-/** An object of nftables' JSON. */
-type NftObject = Readonly<Record<string, object>>;
-
 /** Packets that a container sends to a published port take the way back over the host only if they seem to come from it. */
 const hairpinMark = 0x2000;
 const multicast = { ipv4: prefixValue("224.0.0.0/4"), ipv6: prefixValue("ff00::/8") };
 const protocolOf = { ipv4: "ip", ipv6: "ip6" } as const;
 
 /** The transaction that makes the table say what the records say; without any there is no table. */
-export function natTransaction(records: readonly NatRecord[]): NftObject[] {
+export function natTransaction(records: readonly NatRecord[]): NftCommand[] {
   // Deleting needs something to delete.
   const anew = [{ add: { table: natTable } }, { delete: { table: natTable } }];
   if (records.length === 0) return anew;
@@ -65,8 +63,8 @@ const guardRule = rule("guard", [
   { drop: null },
 ]);
 
-function publishedRules(records: readonly NatRecord[]): NftObject[] {
-  const near = (prefix: PrefixText): NftObject =>
+function publishedRules(records: readonly NatRecord[]): NftCommand[] {
+  const near = (prefix: PrefixText): NftCommand =>
     rule("published", [
       match(payload(protocolOf[familyOf(prefix)], "saddr"), prefixValue(prefix)),
       setMark("|", hairpinMark),
@@ -84,7 +82,7 @@ function publishedRules(records: readonly NatRecord[]): NftObject[] {
 function portRules(
   record: NatRecord,
   { protocol, hostPort, containerPort, hostIp }: PortMapping,
-): NftObject[] {
+): NftCommand[] {
   return record.addresses.flatMap((prefix) => {
     const family = familyOf(prefix);
     if (hostIp !== null && familyOf(hostIp) !== family) return [];
@@ -102,7 +100,7 @@ function portRules(
 }
 
 /** One rule a family and overlay: `saddr {containers} daddr != {overlay} masquerade`. */
-function hidingRules(records: readonly NatRecord[]): NftObject[] {
+function hidingRules(records: readonly NatRecord[]): NftCommand[] {
   const groups = new Map<string, { family: Family; overlay: PrefixText[]; addresses: AddressText[] }>();
   for (const { overlay, addresses } of records) {
     if (overlay === null) continue;
@@ -128,22 +126,14 @@ function hidingRules(records: readonly NatRecord[]): NftObject[] {
 
 const masquerade = { masquerade: { flags: "fully-random" } };
 
-function rule(name: string, expr: readonly object[], comment?: string): NftObject {
+function rule(name: string, expr: readonly object[], comment?: string): NftCommand {
   // nftables keeps 128 bytes of a comment.
   const said = comment === undefined ? {} : { comment: comment.slice(0, 127) };
   return { add: { rule: { family: natTable.family, table: natTable.name, chain: name, expr, ...said } } };
 }
 
-function chain(name: string, hook: object): NftObject {
+function chain(name: string, hook: object): NftCommand {
   return { add: { chain: { family: natTable.family, table: natTable.name, name, ...hook } } };
-}
-
-function match(left: object, right: unknown, op = "=="): object {
-  return { match: { op, left, right } };
-}
-
-function meta(key: string): object {
-  return { meta: { key } };
 }
 
 function payload(protocol: string, field: string): object {
@@ -156,9 +146,4 @@ function jump(target: string): object {
 
 function setMark(operator: "|" | "&", bits: number): object {
   return { mangle: { key: meta("mark"), value: { [operator]: [meta("mark"), bits] } } };
-}
-
-function prefixValue(prefix: PrefixText): object {
-  const [addr, len] = prefix.split("/");
-  return { prefix: { addr, len: Number(len) } };
 }

@@ -12,8 +12,8 @@ import { backendOf } from "../backends/table.ts";
 import type { NetworkConfig } from "../config.ts";
 import { formatIpv4 } from "../ipv4.ts";
 import type { SubnetLease } from "../lease.ts";
-import { overlayRanges, partsWithin, rule, within } from "./plaintext.ts";
-import { familyOf, type Rule } from "./rules.ts";
+import { discoveryRules, overlayRanges, partsWithin } from "./plaintext.ts";
+import { familyOf, type Rule, rule, within } from "./rules.ts";
 
 /** One address family of a network. */
 export interface Ingress {
@@ -104,12 +104,11 @@ function fromContainers({ subnet, external, tunneled }: Ingress, all: readonly I
         "drop",
       ),
     );
-  const discovery = { source: within("fe80::/10"), destination: source, icmpv6: true } as const;
   return [
     ...spoofed,
     ...partsWithin(subnet, tunneled).map((part) => dropSource(part, external)),
     rule(`containers in ${subnet}`, { source, reversePath: true }, "return"),
-    ...(familyOf(subnet) === "ip6" ? [rule(`neighbour discovery in ${subnet}`, discovery, "return")] : []),
+    ...discoveryRules(subnet),
   ];
 }
 

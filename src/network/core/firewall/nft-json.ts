@@ -1,5 +1,3 @@
-/** Rules as nft's JSON (libnftables-json(5)), and what is read of its listings. */
-import { assertNever } from "../../../base/assert.ts";
 import { isObject } from "../../../base/json.ts";
 import { fieldOf } from "../json.ts";
 import { type Family, familyOf, foreignMark, type Rule, type Side } from "./rules.ts";
@@ -20,51 +18,42 @@ export function addRule(place: ChainPlace, rule: Rule): NftCommand {
   return { add: { rule: { ...place, comment: rule.comment, expr: expressionOf(rule) } } };
 }
 
-const established = {
-  match: { op: "in", left: { ct: { key: "state" } }, right: ["established", "related"] },
-};
-
 function expressionOf(rule: Rule): object[] {
-  const mark = { "&": [{ meta: { key: "mark" } }, foreignMark] };
+  const mark = { "&": [meta("mark"), foreignMark] };
   return [
-    ...(rule.marked ? [{ match: { op: "==", left: mark, right: foreignMark } }] : []),
+    ...(rule.marked ? [match(mark, foreignMark)] : []),
     ...(rule.source ? [matchSide("saddr", rule.source)] : []),
     ...(rule.destination ? [matchSide("daddr", rule.destination)] : []),
-    ...(rule.input ? [equals({ meta: { key: "iifname" } }, rule.input)] : []),
-    ...(rule.output ? [equals({ meta: { key: "oifname" } }, rule.output)] : []),
-    ...(rule.icmpv6 ? [equals({ meta: { key: "l4proto" } }, 58)] : []),
-    ...(rule.reversePath ? [equals({ fib: { result: "oif", flags: ["saddr", "iif"] } }, true)] : []),
-    ...(rule.toLocal ? [equals({ fib: { result: "type", flags: ["daddr"] } }, "local")] : []),
-    ...(rule.established ? [established] : []),
+    ...(rule.input ? [match(meta("iifname"), rule.input)] : []),
+    ...(rule.output ? [match(meta("oifname"), rule.output)] : []),
+    ...(rule.icmpv6 ? [match(meta("l4proto"), 58)] : []),
+    ...(rule.reversePath ? [match({ fib: { result: "oif", flags: ["saddr", "iif"] } }, true)] : []),
+    ...(rule.toLocal ? [match({ fib: { result: "type", flags: ["daddr"] } }, "local")] : []),
+    ...(rule.established ? [match({ ct: { key: "state" } }, ["established", "related"], "in")] : []),
     verdictOf(rule),
   ];
 }
 
-function equals(left: object, right: unknown): object {
-  return { match: { op: "==", left, right } };
+export function match(left: object, right: unknown, op = "=="): object {
+  return { match: { op, left, right } };
+}
+
+export function meta(key: string): object {
+  return { meta: { key } };
+}
+
+export function prefixValue(prefix: string): object {
+  const [addr, len] = prefix.split("/");
+  return { prefix: { addr, len: Number(len) } };
 }
 
 function matchSide(field: "saddr" | "daddr", { prefix, inside }: Side): object {
-  const [addr = "", length] = prefix.split("/");
   const left = { payload: { protocol: familyOf(prefix), field } };
-  return { match: { op: inside ? "==" : "!=", left, right: { prefix: { addr, len: Number(length) } } } };
+  return match(left, prefixValue(prefix), inside ? "==" : "!=");
 }
 
 function verdictOf({ verdict }: Rule): object {
-  switch (verdict) {
-    case "return":
-      return { return: null };
-    case "accept":
-      return { accept: null };
-    case "drop":
-      return { drop: null };
-    case "masquerade":
-      return { masquerade: null };
-    case "masquerade-random":
-      return { masquerade: { flags: "fully-random" } };
-    default:
-      return assertNever(verdict);
-  }
+  return verdict === "masquerade-random" ? { masquerade: { flags: "fully-random" } } : { [verdict]: null };
 }
 
 /** The objects of one kind in a listing: tables, chains, rules. */

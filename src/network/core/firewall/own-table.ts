@@ -7,9 +7,11 @@
  */
 import { fieldOf } from "../json.ts";
 import { addRule, commentsOf, type NftCommand, type NftListing, objectsOf } from "./nft-json.ts";
-import type { PlaintextRules, Rule } from "./rules.ts";
+import type { Rule, Ruleset } from "./rules.ts";
 
 export const ownTable = { family: "inet", name: "argosy" } as const;
+
+export type OwnRules = Pick<Ruleset, "masquerade" | "plaintext" | "ingress">;
 
 interface OwnChain {
   readonly name: string;
@@ -18,11 +20,7 @@ interface OwnChain {
 }
 
 /** The chains that have rules. Priority 100 is nftables' name `srcnat`, and -150 is `mangle`. */
-function chainsOf(
-  masquerade: readonly Rule[],
-  plaintext: PlaintextRules | undefined,
-  ingress: readonly Rule[],
-): OwnChain[] {
+function chainsOf({ masquerade, plaintext, ingress = [] }: OwnRules): OwnChain[] {
   const on = (type: string, hook: string, prio: number): OwnChain["hook"] => ({
     type,
     hook,
@@ -38,13 +36,8 @@ function chainsOf(
 }
 
 /** Whether a listing of the table (null: there is none) holds these rules and nothing else. */
-export function ownTableFits(
-  listing: NftListing | null,
-  masquerade: readonly Rule[],
-  plaintext?: PlaintextRules,
-  ingress: readonly Rule[] = [],
-): boolean {
-  const wanted = chainsOf(masquerade, plaintext, ingress);
+export function ownTableFits(listing: NftListing | null, own: OwnRules): boolean {
+  const wanted = chainsOf(own);
   if (listing === null || wanted.length === 0) return listing === null && wanted.length === 0;
   const [table] = objectsOf(listing, "table");
   const chains = objectsOf(listing, "chain");
@@ -67,15 +60,11 @@ export function ownTableFits(
 }
 
 /** Makes the table hold these rules; without rules there is no table. Works whatever is there. */
-export function replaceOwnTable(
-  masquerade: readonly Rule[],
-  plaintext?: PlaintextRules,
-  ingress: readonly Rule[] = [],
-): NftCommand[] {
+export function replaceOwnTable(own: OwnRules): NftCommand[] {
   const table = { table: ownTable };
   // Deleting fails where there is nothing, adding does not fail where there is something.
   const gone = [{ add: table }, { delete: table }];
-  const chains = chainsOf(masquerade, plaintext, ingress);
+  const chains = chainsOf(own);
   if (chains.length === 0) return gone;
   const where = { family: ownTable.family, table: ownTable.name };
   return [

@@ -21,7 +21,7 @@ import type { NetworkConfig } from "../config.ts";
 import { formatPrefix } from "../ipv4.ts";
 import { formatPrefix6 } from "../ipv6.ts";
 import type { ExternalInterface } from "../kernel-port.ts";
-import { familyOf, type PlaintextRules, type Rule, type Side } from "./rules.ts";
+import { familyOf, type PlaintextRules, type Rule, rule, within } from "./rules.ts";
 
 /** One address family of an encrypted network. */
 export interface Tunnel {
@@ -134,15 +134,19 @@ export function withoutRouteLookups(rules: readonly Rule[]): Rule[] {
 /** The containers' bridge can have any name, so the route to the source identifies it, unless that is the default route. */
 function fromContainers({ subnet, ranges, external }: Tunnel): Rule[] {
   if (subnet === null) return [];
-  const own = [
+  return [
     ...partsWithin(subnet, ranges).map((part) =>
       rule(`unencrypted from ${part} on ${external}`, { source: within(part), input: external }, "drop"),
     ),
     rule(`containers in ${subnet}`, { source: within(subnet), reversePath: true }, "return"),
+    ...discoveryRules(subnet),
   ];
-  if (familyOf(subnet) === "ip") return own;
+}
+
+/** Empty for an IPv4 subnet. */
+export function discoveryRules(subnet: PrefixText): Rule[] {
   const discovery = { source: within("fe80::/10"), destination: within(subnet), icmpv6: true } as const;
-  return [...own, rule(`neighbour discovery in ${subnet}`, discovery, "return")];
+  return familyOf(subnet) === "ip" ? [] : [rule(`neighbour discovery in ${subnet}`, discovery, "return")];
 }
 
 /** Without a bridge and a tunnel, the host's own subnet would follow the default route too. */
@@ -160,15 +164,4 @@ export function partsWithin(subnet: PrefixText, ranges: readonly PrefixText[]): 
   return ranges.some((range) => isWithin(subnet, range))
     ? [subnet]
     : ranges.filter((range) => isWithin(range, subnet));
-}
-
-export function rule(comment: string, match: Partial<Rule>, verdict: Rule["verdict"]): Rule {
-  const side = match.source ?? match.destination;
-  const family = side ? familyOf(side.prefix) : null;
-  const any = { source: null, destination: null, marked: false };
-  return { comment: `argosy: ${comment}`, family, ...any, ...match, verdict };
-}
-
-export function within(prefix: PrefixText): Side {
-  return { prefix, inside: true };
 }

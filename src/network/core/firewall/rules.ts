@@ -107,39 +107,26 @@ export function desiredRules(networks: readonly OverlayNetwork[], options: Firew
   };
 }
 
-const marked: Rule = {
-  comment: "argosy: masqueraded by Kubernetes",
-  family: null,
-  source: null,
-  destination: null,
-  marked: true,
-  verdict: "return",
-};
+const marked = rule("masqueraded by Kubernetes", { marked: true }, "return");
 
-function rule(
-  comment: string,
-  source: Side | null,
-  destination: Side | null,
-  verdict: Rule["verdict"],
-): Rule {
-  const prefix = source?.prefix ?? destination?.prefix ?? "";
-  return {
-    comment: `argosy: ${comment}`,
-    family: familyOf(prefix),
-    source,
-    destination,
-    marked: false,
-    verdict,
-  };
+export function rule(comment: string, match: Partial<Rule>, verdict: Rule["verdict"]): Rule {
+  const side = match.source ?? match.destination;
+  const family = side ? familyOf(side.prefix) : null;
+  const any = { source: null, destination: null, marked: false };
+  return { comment: `argosy: ${comment}`, family, ...any, ...match, verdict };
 }
 
-const within = (prefix: string): Side => ({ prefix, inside: true });
+export const within = (prefix: string): Side => ({ prefix, inside: true });
 const outside = (prefix: string): Side => ({ prefix, inside: false });
 
 function spared({ network, subnet }: OverlayNetwork): Rule[] {
   return [
-    rule(`from ${subnet} into ${network}`, within(subnet), within(network), "return"),
-    rule(`into ${subnet}`, null, within(subnet), "return"),
+    rule(
+      `from ${subnet} into ${network}`,
+      { source: within(subnet), destination: within(network) },
+      "return",
+    ),
+    rule(`into ${subnet}`, { destination: within(subnet) }, "return"),
   ];
 }
 
@@ -149,21 +136,28 @@ function rewritten({ network }: OverlayNetwork, random: boolean): Rule[] {
   return [
     rule(
       `from ${network} to the outside${ports}`,
-      within(network),
-      outside(multicast[familyOf(network)]),
+      { source: within(network), destination: outside(multicast[familyOf(network)]) },
       verdict,
     ),
-    rule(`from the outside into ${network}${ports}`, outside(network), within(network), verdict),
+    rule(
+      `from the outside into ${network}${ports}`,
+      { source: outside(network), destination: within(network) },
+      verdict,
+    ),
   ];
 }
 
 function accepted({ network }: OverlayNetwork): Rule[] {
   return [
-    rule(`from ${network}`, within(network), null, "accept"),
-    rule(`to ${network}`, null, within(network), "accept"),
+    rule(`from ${network}`, { source: within(network) }, "accept"),
+    rule(`to ${network}`, { destination: within(network) }, "accept"),
   ];
 }
 
 function arriving({ network, subnet }: OverlayNetwork): Rule {
-  return rule(`from ${network} into ${subnet}`, within(network), within(subnet), "accept");
+  return rule(
+    `from ${network} into ${subnet}`,
+    { source: within(network), destination: within(subnet) },
+    "accept",
+  );
 }

@@ -2,7 +2,7 @@
 import { dockerChain, forwardGate, type Gate, repairGate, rulesAt } from "../../core/firewall/gate.ts";
 import { calledChains, readNftGate, repairNftGate } from "../../core/firewall/nft-gate.ts";
 import { commentsOf, type NftListing } from "../../core/firewall/nft-json.ts";
-import { ownTable, ownTableFits, replaceOwnTable } from "../../core/firewall/own-table.ts";
+import { type OwnRules, ownTable, ownTableFits, replaceOwnTable } from "../../core/firewall/own-table.ts";
 import { withoutReversePath, withoutRouteLookups } from "../../core/firewall/plaintext.ts";
 import { type Family, type Ruleset, rulesFor } from "../../core/firewall/rules.ts";
 import { NftError } from "../nft/errors.ts";
@@ -11,15 +11,11 @@ import type { RulePlace } from "./rule-place.ts";
 
 /** Our table. */
 export function nftMasquerade(nft: Nft): RulePlace {
-  const keep = async ({
-    masquerade,
-    plaintext,
-    ingress,
-  }: Pick<Ruleset, "masquerade" | "plaintext" | "ingress">): Promise<boolean> => {
-    if (ownTableFits(await listOwnTable(nft), masquerade, plaintext, ingress)) return false;
+  const keep = async (rules: OwnRules): Promise<boolean> => {
+    if (ownTableFits(await listOwnTable(nft), rules)) return false;
     await nft.apply(
-      `set masquerade${plaintext ? " and encryption" : ""} rules`,
-      replaceOwnTable(masquerade, plaintext, ingress),
+      `set masquerade${rules.plaintext ? " and encryption" : ""} rules`,
+      replaceOwnTable(rules),
     );
     return true;
   };

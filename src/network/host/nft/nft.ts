@@ -11,10 +11,8 @@
 import { messageOf } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
+import type { NftCommand } from "../../core/firewall/nft-json.ts";
 import { NftError } from "./errors.ts";
-
-/** One command of a transaction: `{ add: { rule: ... } }`. */
-export type NftCommand = Readonly<Record<string, object>>;
 
 /** One object of a listing: `{ chain: ... }`, `{ rule: ... }`. */
 export type NftObject = Readonly<Record<string, unknown>>;
