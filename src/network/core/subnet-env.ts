@@ -1,32 +1,35 @@
 /** The text of /run/flannel/subnet.env (flannel.md 5), which Docker's and CNI's plugins read. */
-import { formatPrefix, Ipv4, networkOf, type Prefix, parsePrefix } from "./ipv4.ts";
-import { formatPrefix6, Ipv6, networkOf6, type Prefix6, parsePrefix6 } from "./ipv6.ts";
+import {
+  boundsOf,
+  families,
+  formatAddress,
+  type PerFamily,
+  type PrefixText,
+  prefixParts,
+} from "./address.ts";
+import { networkOf, parsePrefix } from "./ipv4.ts";
+import { networkOf6, parsePrefix6 } from "./ipv6.ts";
 import type { Subnets } from "./lease.ts";
 
 /** The file's content: what containers need to know of the overlay on this host. */
 export interface SubnetEnv {
-  readonly network: Prefix;
-  /** The leased subnet; the file shows its first usable address. */
-  readonly subnet: Prefix;
-  /** The same of a dual-stack network; absent otherwise. */
-  readonly ipv6?: { readonly network: Prefix6; readonly subnet: Prefix6 } | null;
+  readonly networks: PerFamily<PrefixText | null>;
+  /** The leased subnets; the file shows their first usable addresses. */
+  readonly subnets: PerFamily<PrefixText | null>;
   readonly mtu: number;
   readonly ipMasq: boolean;
 }
 
 /** Byte for byte what flannel writes. */
-export function formatSubnetEnv({ network, subnet, ipv6, mtu, ipMasq }: SubnetEnv): string {
-  const lines = [
-    `FLANNEL_NETWORK=${formatPrefix(network)}`,
-    `FLANNEL_SUBNET=${formatPrefix({ ...subnet, address: Ipv4(subnet.address + 1) })}`,
-  ];
-  if (ipv6) {
-    const gateway = { ...ipv6.subnet, address: Ipv6(ipv6.subnet.address + 1n) };
-    lines.push(
-      `FLANNEL_IPV6_NETWORK=${formatPrefix6(ipv6.network)}`,
-      `FLANNEL_IPV6_SUBNET=${formatPrefix6(gateway)}`,
-    );
-  }
+export function formatSubnetEnv({ networks, subnets, mtu, ipMasq }: SubnetEnv): string {
+  const lines = families.flatMap((family) => {
+    const network = networks[family];
+    const subnet = subnets[family];
+    if (network === null || subnet === null) return [];
+    const name = family === "ipv4" ? "FLANNEL" : "FLANNEL_IPV6";
+    const gateway = formatAddress(family, boundsOf(subnet)[0] + 1n);
+    return [`${name}_NETWORK=${network}`, `${name}_SUBNET=${gateway}/${prefixParts(subnet)!.length}`];
+  });
   return [...lines, `FLANNEL_MTU=${mtu}`, `FLANNEL_IPMASQ=${ipMasq}`, ""].join("\n");
 }
 

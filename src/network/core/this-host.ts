@@ -129,16 +129,9 @@ export function leaseAttributes({ backend }: NetworkConfig, host: BackendHost): 
 
 /** What subnet.env says of this host. */
 export function subnetEnvOf(
-  { network, ipv6 }: NetworkConfig,
+  config: NetworkConfig,
   { subnets }: BackendSelf,
   { mtu, ipMasq }: { readonly mtu: number; readonly ipMasq: boolean },
 ): string {
-  const subnet6 = subnets.ipv6 && parsePrefix6(subnets.ipv6);
-  return formatSubnetEnv({
-    network,
-    subnet: parsePrefix(subnets.ipv4!)!,
-    ipv6: ipv6 && subnet6 ? { network: ipv6.network, subnet: subnet6 } : null,
-    mtu,
-    ipMasq,
-  });
+  return formatSubnetEnv({ networks: networksOf(config), subnets, mtu, ipMasq });
 }

@@ -78,8 +78,8 @@ test("values of leases: what real flannels wrote is read and written back the sa
 
 test("subnet.env is flannel's to the byte, and is read back", async (t) => {
   const text = formatSubnetEnv({
-    network: parsePrefix("10.5.0.0/16")!,
-    subnet: parsePrefix("10.5.34.0/24")!,
+    networks: { ipv4: "10.5.0.0/16", ipv6: null },
+    subnets: { ipv4: "10.5.34.0/24", ipv6: null },
     mtu: 1450,
     ipMasq: false,
   });
@@ -89,9 +89,8 @@ test("subnet.env is flannel's to the byte, and is read back", async (t) => {
   );
   t.same(previousSubnets(text), { subnet: parsePrefix("10.5.34.0/24"), subnet6: null });
   const dual = formatSubnetEnv({
-    network: parsePrefix("10.5.0.0/16")!,
-    subnet: parsePrefix("10.5.34.0/24")!,
-    ipv6: { network: parsePrefix6("fc00:5::/48")!, subnet: parsePrefix6("fc00:5:0:58::/64")! },
+    networks: { ipv4: "10.5.0.0/16", ipv6: "fc00:5::/48" },
+    subnets: { ipv4: "10.5.34.0/24", ipv6: "fc00:5:0:58::/64" },
     mtu: 1450,
     ipMasq: true,
   });
