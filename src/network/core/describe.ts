@@ -1,11 +1,6 @@
 /** A change to the kernel in one line, in the words of `ip` and `bridge`: for the log. */
 import { assertNever } from "../../base/assert.ts";
-import type { Change, Device, EntryList, KernelEntries } from "./kernel-state.ts";
-
-/** An entry and which list it is of. */
-export type ListedEntry = {
-  [List in EntryList]: { list: List; entry: KernelEntries[List][number] };
-}[EntryList];
+import type { Change, Device, ListedEntry } from "./kernel-state.ts";
 
 export function describeChange(change: Change): string {
   switch (change.type) {

@@ -5,10 +5,11 @@
 import { type AddressText, familyOf, isWithin, prefixParts } from "./address.ts";
 import type { BackendSelf } from "./backends/backend.ts";
 import { type BackendConfig, backendOf } from "./backends/table.ts";
+import { listEntries } from "./entries.ts";
 import { formatIpv4, formatPrefix } from "./ipv4.ts";
 import { formatPrefix6 } from "./ipv6.ts";
 import type { TakenRoute } from "./kernel-port.ts";
-import { type ActualState, type EntryList, type KernelEntries, noEntries } from "./kernel-state.ts";
+import type { ActualState } from "./kernel-state.ts";
 import type { SubnetLease } from "./lease.ts";
 import { describeTaken, type Step, stepsTo } from "./way.ts";
 
@@ -69,16 +70,12 @@ export function explain(destination: AddressText, around: Surroundings): Explana
   }
   const desired = backendOf(backend).desired(backend, self, [lease]);
   // Some backends lead the whole network into their device: what says that the host is a peer is what its lease adds.
-  const isPeer = countOf(desired) > countOf(backendOf(backend).desired(backend, self, []));
+  const isPeer =
+    listEntries(desired).length > listEntries(backendOf(backend).desired(backend, self, [])).length;
   const steps = isPeer ? stepsTo(destination, desired, around.actual, route) : [];
   const mtu = backendOf(backend).mtu(backend, self);
   const arrives = steps.length > 0 && steps.every(({ state }) => state === "present");
   return { ...common, steps, arrives, mtu, advice: adviceForPeer(steps, shown!, around) };
-}
-
-function countOf(state: KernelEntries): number {
-  const lists = Object.keys(noEntries) as EntryList[];
-  return lists.reduce((sum, list) => sum + state[list].length, 0);
 }
 
 /** Whether the route is that of this host's containers: their bridge has the subnet on link; whatever else takes the packet loses it. */

@@ -91,6 +91,14 @@ export interface Route {
   readonly kind: "unicast" | "blackhole";
 }
 
+export function unicastRoute(
+  device: string | null,
+  destination: PrefixText,
+  gateway: AddressText | null,
+): Route {
+  return { device, destination, gateway, onlink: false, kind: "unicast" };
+}
+
 /** At a device that knows its peers itself (udp): what is for `subnet` goes to this host. */
 export interface TunnelPeer {
   readonly device: string;
@@ -172,6 +180,14 @@ export const noEntries: KernelEntries = {
   tunnelPeers: [],
   wireguardPeers: [],
   hooks: [],
+};
+
+export const emptyState: KernelState = {
+  ...noEntries,
+  devices: [],
+  networks: [],
+  external: null,
+  problems: [],
 };
 
 /** All devices of ours are named so; whatever else is in a state belongs to somebody else. */

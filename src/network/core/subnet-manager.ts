@@ -64,7 +64,7 @@ export function step(manager: SubnetManager, event: SubnetEvent): SubnetEffect[]
     case "wake":
       return wake(manager, event.now);
     case "listed":
-      return listed(manager, event);
+      return manager.activity.type === "listing" ? acquire(manager, event) : [];
     case "written":
       return written(manager, event);
     case "conflict":
@@ -97,10 +97,6 @@ function wake(manager: SubnetManager, now: Instant): SubnetEffect[] {
   if (now < activity.wakeAt) return [{ type: "wake", at: activity.wakeAt }];
   if (activity.next === "list" || !held) return list(manager);
   return overwrite(manager, held, { renewal: true });
-}
-
-function listed(manager: SubnetManager, event: SubnetEvent & { type: "listed" }): SubnetEffect[] {
-  return manager.activity.type === "listing" ? acquire(manager, event) : [];
 }
 
 /** Flannel.md 3.2, a to c. */

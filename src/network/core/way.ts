@@ -1,8 +1,15 @@
 /** The way of a packet to another host, as what has to be in this host's kernel for it, each compared with what is there. */
 import { type AddressText, isWithin } from "./address.ts";
-import { describeDevice, describeEntry, type ListedEntry } from "./describe.ts";
+import { describeDevice, describeEntry } from "./describe.ts";
 import type { TakenRoute } from "./kernel-port.ts";
-import type { ActualState, Device, KernelState, Route } from "./kernel-state.ts";
+import {
+  type ActualState,
+  type Device,
+  type KernelState,
+  type ListedEntry,
+  type Route,
+  unicastRoute,
+} from "./kernel-state.ts";
 
 /** One thing that has to be in the kernel for the packet to arrive. */
 export interface Step {
@@ -57,8 +64,7 @@ function routeStep(wanted: Route, taken: TakenRoute | null): Step {
 
 /** Which route that is, in the words of `ip`. */
 export function describeTaken({ destination, device, gateway }: TakenRoute): string {
-  const entry: Route = { destination, device, gateway, onlink: false, kind: "unicast" };
-  return describeEntry({ list: "routes", entry });
+  return describeEntry({ list: "routes", entry: unicastRoute(device, destination, gateway) });
 }
 
 /** `key` is the field that the kernel has one entry for. */

@@ -1,5 +1,5 @@
 /** The alloc backend (flannel.md 1): a subnet for this host, and no data plane. Somebody else carries the packets. */
-import { noEntries } from "../kernel-state.ts";
+import { emptyState } from "../kernel-state.ts";
 import type { Backend } from "./backend.ts";
 
 /** There are no options. */
@@ -12,5 +12,5 @@ export const alloc: Backend<AllocConfig> = {
   parse: () => ({ type: "alloc" }),
   mtu: (_, { external }) => external.mtu,
   attributes: () => ({ type: "", data: { ipv4: undefined, ipv6: undefined } }),
-  desired: () => ({ ...noEntries, devices: [], networks: [], external: null, problems: [] }),
+  desired: () => emptyState,
 };

@@ -1,7 +1,7 @@
 /** Peers on our own link, who need no tunnel: they are gateways to their subnets (flannel.md 4.1, 4.2). */
 import { isWithin } from "../address.ts";
 import type { ExternalInterface } from "../kernel-port.ts";
-import type { Route } from "../kernel-state.ts";
+import { type Route, unicastRoute } from "../kernel-state.ts";
 import type { Peer } from "./peers.ts";
 
 /** Whether the peer's host is reached without a gateway. */
@@ -10,5 +10,5 @@ export function isOnLink(external: ExternalInterface, peer: Peer): boolean {
 }
 
 export function directRoute(external: ExternalInterface, { subnet, publicIp }: Peer): Route {
-  return { device: external.name, destination: subnet, gateway: publicIp, onlink: false, kind: "unicast" };
+  return unicastRoute(external.name, subnet, publicIp);
 }

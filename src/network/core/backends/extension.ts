@@ -3,7 +3,7 @@
  * subnet, when another host's lease appears, and when one goes; after a restart of the agent for all leases again.
  */
 import { type Family, families } from "../address.ts";
-import { type Hook, noEntries } from "../kernel-state.ts";
+import { emptyState, type Hook } from "../kernel-state.ts";
 import type { SubnetLease } from "../lease.ts";
 import type { Backend, BackendSelf } from "./backend.ts";
 import { peersOf } from "./peers.ts";
@@ -42,11 +42,8 @@ export const extension: Backend<ExtensionConfig> = {
   }),
 
   desired: (config, self, leases) => ({
-    ...noEntries,
-    devices: [],
+    ...emptyState,
     networks: families.flatMap((family) => self.networks[family] ?? []),
-    external: null,
-    problems: [],
     hooks: [ownHook(config, self), ...leases.map((lease) => peerHook(config, self, lease))].filter(
       (hook) => hook !== null,
     ),

@@ -3,7 +3,7 @@
  * hosts are on one link, and know each other by the addresses of that link.
  */
 import { families } from "../address.ts";
-import { noEntries } from "../kernel-state.ts";
+import { emptyState } from "../kernel-state.ts";
 import type { Backend } from "./backend.ts";
 import { directRoute, isOnLink } from "./direct-route.ts";
 import { peersOf } from "./peers.ts";
@@ -37,8 +37,7 @@ export const hostGw: Backend<HostGwConfig> = {
     const near = peers.filter((peer) => isOnLink(external, peer));
     const far = peers.filter((peer) => !isOnLink(external, peer));
     return {
-      ...noEntries,
-      devices: [],
+      ...emptyState,
       networks: families.flatMap((family) => self.networks[family] ?? []),
       external: external.name,
       routes: near.map((peer) => directRoute(external, peer)),

@@ -3,7 +3,7 @@
  * peer's own address, which the device takes as the address of the outer packet.
  */
 import { baseOf, hostPrefix } from "../address.ts";
-import { noEntries, type Route } from "../kernel-state.ts";
+import { emptyState, type Route, unicastRoute } from "../kernel-state.ts";
 import type { Backend } from "./backend.ts";
 import { directRoute, isOnLink } from "./direct-route.ts";
 import { type Peer, peersOf } from "./peers.ts";
@@ -33,14 +33,11 @@ export const ipip: Backend<IpipConfig> = {
   desired(config, self, leases) {
     const { external } = self;
     const tunnelRoute = ({ subnet, publicIp }: Peer): Route => ({
-      device: name,
-      destination: subnet,
-      gateway: publicIp,
+      ...unicastRoute(name, subnet, publicIp),
       onlink: true,
-      kind: "unicast",
     });
     return {
-      ...noEntries,
+      ...emptyState,
       devices: [
         {
           kind: "ipip",
@@ -53,7 +50,6 @@ export const ipip: Backend<IpipConfig> = {
       ],
       networks: [self.networks.ipv4!],
       external: config.directRouting ? external.name : null,
-      problems: [],
       addresses: [{ device: name, prefix: hostPrefix(baseOf(self.subnets.ipv4!)) }],
       routes: peersOf(self, leases, "ipv4", "ipip").map((peer) =>
         config.directRouting && isOnLink(external, peer) ? directRoute(external, peer) : tunnelRoute(peer),

@@ -4,7 +4,7 @@
  * is the tunnel's own knowledge.
  */
 import { baseOf, hostPrefix } from "../address.ts";
-import { noEntries } from "../kernel-state.ts";
+import { emptyState, unicastRoute } from "../kernel-state.ts";
 import type { Backend } from "./backend.ts";
 import { missingAddress } from "./missing-address.ts";
 import { peersOf } from "./peers.ts";
@@ -26,9 +26,9 @@ export const udp: Backend<UdpConfig> = {
 
   mtu: (_, { external }) => external.mtu - overhead,
 
-  refusal: (_, { external, networks }) =>
-    networks.ipv6 === null
-      ? missingAddress(external, networks, "which the tunnel requires")
+  refusal: (_, host) =>
+    host.networks.ipv6 === null
+      ? missingAddress(host)
       : "udp supports only IPv4; set EnableIPv6 to false or use vxlan",
 
   /** Nothing: so flannel has it, and so its leases are told from others. */
@@ -39,7 +39,7 @@ export const udp: Backend<UdpConfig> = {
     const device = `flannel${order}`;
     const network = networks.ipv4!;
     return {
-      ...noEntries,
+      ...emptyState,
       devices: [
         {
           kind: "tun",
@@ -51,10 +51,8 @@ export const udp: Backend<UdpConfig> = {
         },
       ],
       networks: [network],
-      external: null,
-      problems: [],
       addresses: [{ device, prefix: hostPrefix(baseOf(subnets.ipv4!)) }],
-      routes: [{ device, destination: network, gateway: null, onlink: false, kind: "unicast" }],
+      routes: [unicastRoute(device, network, null)],
       // Whatever backend a lease names: flannel's udp does not look at it (flannel.md 2).
       tunnelPeers: peersOf(self, leases, "ipv4", null).map(({ subnet, publicIp }) => ({
         device,

@@ -9,10 +9,10 @@ import { type AddressText, baseOf, type Family, families, hostPrefix, type PerFa
 import { fieldOf } from "../json.ts";
 import type { ExternalInterface } from "../kernel-port.ts";
 import {
+  emptyState,
   type Forwarding,
   type KernelState,
   type Neighbour,
-  noEntries,
   type Route,
   type VxlanDevice,
 } from "../kernel-state.ts";
@@ -63,8 +63,7 @@ export const vxlan: Backend<VxlanConfig> = {
   mtu: (config, { external, networks }) =>
     deviceMtu(config, external, networks.ipv6 === null ? "ipv4" : "ipv6"),
 
-  refusal: (config, { external, networks }) =>
-    longName(config, networks) ?? missingAddress(external, networks, "which the tunnel requires"),
+  refusal: (config, host) => longName(config, host.networks) ?? missingAddress(host),
 
   attributes(config, { machineId, networks }) {
     const data = (family: Family): unknown =>
@@ -78,11 +77,10 @@ export const vxlan: Backend<VxlanConfig> = {
     const used = families.filter((family) => self.subnets[family] !== null);
     const sides = used.map((family) => entriesOf(config, self, leases, family));
     return {
-      ...noEntries,
+      ...emptyState,
       devices: used.map((family) => deviceOf(config, self, family)),
       networks: used.flatMap((family) => self.networks[family] ?? []),
       external: config.directRouting ? self.external.name : null,
-      problems: [],
       addresses: used.map((family) => ({
         device: deviceName(config, family),
         prefix: hostPrefix(baseOf(self.subnets[family]!)),

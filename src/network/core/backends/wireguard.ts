@@ -16,7 +16,7 @@ import {
 } from "../address.ts";
 import { formatIpv4 } from "../ipv4.ts";
 import { fieldOf } from "../json.ts";
-import { noEntries, type WireguardDevice, type WireguardPeer } from "../kernel-state.ts";
+import { emptyState, unicastRoute, type WireguardDevice, type WireguardPeer } from "../kernel-state.ts";
 import type { SubnetLease } from "../lease.ts";
 import type { Options } from "../options.ts";
 import type { Backend, BackendSelf } from "./backend.ts";
@@ -72,7 +72,7 @@ export const wireguard: Backend<WireguardConfig> = {
 
   needs: () => ({ type: "wireguard-key" }),
 
-  refusal: (_, { external, networks }) => missingAddress(external, networks, "which the tunnel requires"),
+  refusal: (_, host) => missingAddress(host),
 
   attributes(config, { prepared, networks }) {
     const data = (family: Family): unknown =>
@@ -84,22 +84,16 @@ export const wireguard: Backend<WireguardConfig> = {
     const used = families.filter((family) => self.subnets[family] !== null);
     const carriers = config.mode === "separate" ? used : used.slice(0, 1);
     return {
-      ...noEntries,
+      ...emptyState,
       devices: carriers.map((family) => deviceOf(config, self, family)),
       networks: used.flatMap((family) => self.networks[family] ?? []),
-      external: null,
-      problems: [],
       addresses: used.map((family) => ({
         device: wireguardDeviceName(config, family),
         prefix: hostPrefix(baseOf(self.subnets[family]!)),
       })),
-      routes: used.map((family) => ({
-        device: wireguardDeviceName(config, family),
-        destination: self.networks[family]!,
-        gateway: null,
-        onlink: false,
-        kind: "unicast",
-      })),
+      routes: used.map((family) =>
+        unicastRoute(wireguardDeviceName(config, family), self.networks[family]!, null),
+      ),
       wireguardPeers: leases.flatMap((lease) => peersOfLease(config, self, lease)),
     };
   },

@@ -20,7 +20,6 @@ export function carrierOf(backend: BackendConfig): string {
     case "vxlan":
       return `UDP port ${backend.port ?? 8472}`;
     case "udp":
-      return `UDP port ${backend.port}`;
     case "wireguard":
       return `UDP port ${backend.port}`;
     case "ipip":
