@@ -1,10 +1,9 @@
 /** Reports changes to the given nftables tables, by the agent or by another program. */
-import { Appointment } from "../../../base/appointment.ts";
 import type { Clock } from "../../../base/ports.ts";
-import { NetlinkError } from "../netlink/errors.ts";
+import { debounce } from "../netlink/debounce.ts";
 import type { Libc } from "../netlink/libc.ts";
 import { decodeAttributes, type Message, readString } from "../netlink/message.ts";
-import { NotificationSocket, nftablesNews } from "../netlink/notification-socket.ts";
+import { nftablesNews } from "../netlink/notification-socket.ts";
 
 /** NFNL_SUBSYS_NFTABLES; up to this number its messages are about tables, chains and rules, which all begin with the table's name. */
 const subsystem = 10;
@@ -17,25 +16,10 @@ const settleMs = 20;
 export function onTableChange(
   tables: readonly string[],
   changed: () => void,
-  { libc, clock }: { libc: Libc; clock: Clock },
+  modules: { libc: Libc; clock: Clock },
 ): { close(): void } {
-  const timer = new Appointment({ act: changed }, { clock });
-  const wake = (): void => timer.within(settleMs);
-  const notified = (message: Message): void => {
-    if (isAbout(message, tables)) wake();
-  };
-  try {
-    const socket = new NotificationSocket(libc, { notified, overrun: wake }, nftablesNews);
-    return {
-      close() {
-        timer.cancel();
-        socket.close();
-      },
-    };
-  } catch (error) {
-    if (!(error instanceof NetlinkError)) throw error;
-    return { close() {} };
-  }
+  const delayOf = (message: Message): number | null => (isAbout(message, tables) ? settleMs : null);
+  return debounce({ subscriptions: [nftablesNews], delayOf, overrunMs: settleMs }, changed, modules);
 }
 
 function isAbout({ type, body }: Message, tables: readonly string[]): boolean {
