@@ -40,13 +40,7 @@ export class Rtnetlink {
 
   /** The link of that name, or null. */
   link(name: string): Link | null {
-    const request = { operation: `look up ${name}`, type: linkType.GET, flags: 0 };
-    try {
-      return this.#socket.query({ ...request, parts: encodeLinkQuery(name) }, decodeLink);
-    } catch (error) {
-      if (isRefusal(error, errno.ENODEV)) return null;
-      throw error;
-    }
+    return this.lookUp(name, encodeLinkQuery(name), decodeLink);
   }
 
   links(): Link[] {
@@ -66,14 +60,13 @@ export class Rtnetlink {
   }
 
   createDevice(device: LinkDevice): void {
-    this.#change(`create ${device.name}`, linkType.NEW, flag.CREATE | flag.EXCL, encodeDevice(device));
+    this.create(`create ${device.name}`, linkType.NEW, encodeDevice(device));
   }
 
   /** Whether the kernel can make devices of this kind, with a module that it may load for the answer. */
   knowsKind(kind: string): boolean {
-    const flags = flag.CREATE | flag.EXCL;
     try {
-      this.#change(`probe ${kind} support`, linkType.NEW, flags, encodeKindQuestion(kind));
+      this.create(`probe ${kind} support`, linkType.NEW, encodeKindQuestion(kind));
     } catch (error) {
       if (!(error instanceof NetlinkError)) throw error;
       return !isRefusal(error, errno.EOPNOTSUPP);
@@ -83,20 +76,20 @@ export class Rtnetlink {
 
   /** Sets the link up, with another MAC or MTU where one is given. */
   setLink(index: number, change: { mac: Mac | null; mtu: number | null }): void {
-    this.#change(`set link ${index} up`, linkType.NEW, 0, encodeLinkChange(index, change));
+    this.change(`set link ${index} up`, linkType.NEW, encodeLinkChange(index, change));
   }
 
+  /** Of a pair both ends go. */
   deleteLink(index: number, name: string): void {
-    this.#change(`delete ${name}`, linkType.DEL, 0, [encodeLinkBody({ index })]);
+    this.change(`delete ${name}`, linkType.DEL, [encodeLinkBody({ index })]);
   }
 
   addAddress(index: number, prefix: PrefixText): void {
-    const operation = `add address ${prefix}`;
-    this.#change(operation, addressType.NEW, flag.CREATE | flag.EXCL, encodeAddress(index, prefix));
+    this.create(`add address ${prefix}`, addressType.NEW, encodeAddress(index, prefix));
   }
 
   deleteAddress(index: number, prefix: PrefixText): void {
-    this.#change(`delete address ${prefix}`, addressType.DEL, 0, encodeAddress(index, prefix));
+    this.change(`delete address ${prefix}`, addressType.DEL, encodeAddress(index, prefix));
   }
 
   /** The route that a packet to this address takes, whoever made it. Throws netlink.refused where it takes none. */
@@ -108,39 +101,48 @@ export class Rtnetlink {
 
   /** Refused with EEXIST if any route to the same destination exists: one of somebody else is never replaced. */
   addRoute(index: number, route: Route, protocol: number): void {
-    const operation = `add route ${route.destination}`;
-    this.#change(operation, routeType.NEW, flag.CREATE | flag.EXCL, encodeRoute(index, route, protocol));
+    this.create(`add route ${route.destination}`, routeType.NEW, encodeRoute(index, route, protocol));
   }
 
   deleteRoute(index: number, route: Route, protocol: number): void {
-    const operation = `delete route ${route.destination}`;
-    this.#change(operation, routeType.DEL, 0, encodeRoute(index, route, protocol));
+    this.change(`delete route ${route.destination}`, routeType.DEL, encodeRoute(index, route, protocol));
   }
 
   setNeighbour(index: number, entry: Neighbour): void {
     const operation = `set ARP entry ${entry.address}`;
-    this.#change(operation, neighbourType.NEW, flag.CREATE | flag.REPLACE, encodeNeighbour(index, entry));
+    this.change(operation, neighbourType.NEW, encodeNeighbour(index, entry), flag.CREATE | flag.REPLACE);
   }
 
   deleteNeighbour(index: number, entry: Neighbour): void {
-    this.#change(`delete ARP entry ${entry.address}`, neighbourType.DEL, 0, encodeNeighbour(index, entry));
+    this.change(`delete ARP entry ${entry.address}`, neighbourType.DEL, encodeNeighbour(index, entry));
   }
 
   setForwarding(index: number, entry: Forwarding): void {
     const operation = `set forwarding entry ${entry.mac}`;
-    this.#change(operation, neighbourType.NEW, flag.CREATE | flag.REPLACE, encodeForwarding(index, entry));
+    this.change(operation, neighbourType.NEW, encodeForwarding(index, entry), flag.CREATE | flag.REPLACE);
   }
 
   deleteForwarding(index: number, entry: Forwarding): void {
-    this.#change(
-      `delete forwarding entry ${entry.mac}`,
-      neighbourType.DEL,
-      0,
-      encodeForwarding(index, entry),
-    );
+    this.change(`delete forwarding entry ${entry.mac}`, neighbourType.DEL, encodeForwarding(index, entry));
   }
 
-  #change(operation: string, type: number, flags: number, parts: Buffer[]): void {
+  /** Null if there is no such link. */
+  protected lookUp<Found>(name: string, parts: Buffer[], decode: (body: Buffer) => Found): Found | null {
+    const request = { operation: `look up ${name}`, type: linkType.GET, flags: 0, parts };
+    try {
+      return this.#socket.query(request, decode);
+    } catch (error) {
+      if (isRefusal(error, errno.ENODEV)) return null;
+      throw error;
+    }
+  }
+
+  /** Refused if there is one already. */
+  protected create(operation: string, type: number, parts: Buffer[]): void {
+    this.change(operation, type, parts, flag.CREATE | flag.EXCL);
+  }
+
+  protected change(operation: string, type: number, parts: Buffer[], flags = 0): void {
     this.#socket.change({ operation, type, flags, parts });
   }
 }

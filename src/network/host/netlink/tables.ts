@@ -22,22 +22,22 @@ export interface Table<Entry> {
   read(body: Buffer): Entry | null;
 }
 
-export const linkTable: Table<Link> = {
-  request: { operation: "list links", type: linkType.GET, flags: 0, parts: [encodeLinkBody()] },
-  read: decodeLink,
-};
+export function table<Entry>(
+  operation: string,
+  type: number,
+  parts: Buffer[],
+  read: Table<Entry>["read"],
+): Table<Entry> {
+  return { request: { operation, type, flags: 0, parts }, read };
+}
+
+export const linkTable: Table<Link> = table("list links", linkType.GET, [encodeLinkBody()], decodeLink);
 
 /** Addresses of one link, or of all with index 0. */
 export function addressTable(index: number): Table<LinkAddress> {
-  return {
-    request: {
-      operation: "list addresses",
-      type: addressType.GET,
-      flags: 0,
-      parts: encodeAddressQuery(index),
-    },
-    read: (body) => only(decodeAddress(body), (entry) => index === 0 || entry.index === index),
-  };
+  return table("list addresses", addressType.GET, encodeAddressQuery(index), (body) =>
+    only(decodeAddress(body), (entry) => index === 0 || entry.index === index),
+  );
 }
 
 /** Routes of the main table over one link: a table a family. */
@@ -57,49 +57,28 @@ export function connectedRouteTables(index: number): readonly Table<LinkRoute>[]
 }
 
 function families(index: number | null, isMeant: (body: Buffer) => boolean): readonly Table<LinkRoute>[] {
-  return [AF_INET, AF_INET6].map((family) => ({
-    request: {
-      operation: "list routes",
-      type: routeType.GET,
-      flags: 0,
-      parts: encodeRouteQuery(family, index),
-    },
-    // A kernel without IPv6 answers with what it has.
-    read: (body) =>
+  return [AF_INET, AF_INET6].map((family) =>
+    table("list routes", routeType.GET, encodeRouteQuery(family, index), (body) =>
+      // A kernel without IPv6 answers with what it has.
       body[0] === family && isMeant(body)
         ? only(decodeRoute(body), (route) => index === null || route.device === index)
         : null,
-  }));
+    ),
+  );
 }
 
 /** The ARP and neighbour discovery entries of one link. */
 export function neighbourTable(index: number): Table<LinkNeighbour> {
-  return {
-    request: {
-      operation: "list neighbours",
-      type: neighbourType.GET,
-      flags: 0,
-      parts: encodeNeighbourQuery(index),
-    },
-    read: (body) => only(decodeNeighbour(body), (entry) => entry.index === index),
-  };
+  return table("list neighbours", neighbourType.GET, encodeNeighbourQuery(index), (body) =>
+    only(decodeNeighbour(body), (entry) => entry.index === index),
+  );
 }
 
 /** The forwarding entries of one link itself, not of a bridge above it. */
 export function forwardingTable(index: number): Table<LinkNeighbour> {
-  return {
-    request: {
-      operation: "list forwarding entries",
-      type: neighbourType.GET,
-      flags: 0,
-      parts: encodeForwardingQuery(index),
-    },
-    read: (body) =>
-      only(
-        decodeNeighbour(body),
-        (entry) => entry.index === index && entry.family === AF_BRIDGE && entry.self,
-      ),
-  };
+  return table("list forwarding entries", neighbourType.GET, encodeForwardingQuery(index), (body) =>
+    only(decodeNeighbour(body), (entry) => entry.index === index && entry.family === AF_BRIDGE && entry.self),
+  );
 }
 
 function only<Entry>(entry: Entry | null, belongs: (entry: Entry) => boolean): Entry | null {

@@ -8,7 +8,7 @@ import { unlessRefused } from "../netlink/rtnetlink.ts";
 import { formerMac, reconnectPorts } from "./bridge-ports.ts";
 import type { ContainerLink } from "./container-link.ts";
 import type { Links } from "./links.ts";
-import { forwardIpv4, forwardIpv6, setNetSysctl } from "./sysctl.ts";
+import { enableForwarding, setNetSysctl } from "./sysctl.ts";
 
 type BridgeSettings = Pick<
   BridgeNetwork,
@@ -71,8 +71,8 @@ function ensureGateway(
       if (forceAddress || isLeftOver(prefix)) links.deleteAddress(bridge.index, prefix);
     if (!present.includes(subnet))
       unlessRefused([errno.EEXIST], () => links.addAddress(bridge.index, subnet));
-    const forward = familyOf(subnet) === "ipv4" ? forwardIpv4 : forwardIpv6;
-    if (!forward()) throw cniError("generic", `failed to enable ${familyOf(subnet)} forwarding on this host`);
+    if (!enableForwarding(familyOf(subnet)))
+      throw cniError("generic", `failed to enable ${familyOf(subnet)} forwarding on this host`);
   }
 }
 

@@ -33,7 +33,7 @@ export function configureInterface(
   }
   links.setUp(link);
   for (const address of families.ipv6) links.addAddress(link.index, address);
-  for (const { destination, gateway } of routes) links.addRoute(link.index, destination, gateway);
+  for (const { destination, gateway } of routes) links.addRouteVia(link.index, destination, gateway);
   return link;
 }
 

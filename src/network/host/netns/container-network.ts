@@ -225,7 +225,7 @@ export class ContainerNetwork {
 }
 
 function deleteOnce(links: Links, link: ContainerLink | null): void {
-  if (link) unlessRefused([errno.ENODEV], () => links.delete(link));
+  if (link) unlessRefused([errno.ENODEV], () => links.deleteLink(link.index, link.name));
 }
 
 function shown({ name, mac, mtu }: ContainerLink): ResultInterface {

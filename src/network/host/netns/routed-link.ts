@@ -16,7 +16,7 @@ export function connectRouted(host: Links, link: ContainerLink, addresses: reado
   host.setUp(link, { group: isolatedGroup });
   for (const { address, gateway } of addresses) {
     host.addAddress(link.index, hostPrefix(gateway));
-    host.addRoute(link.index, hostPrefix(baseOf(address)), null);
+    host.addRouteVia(link.index, hostPrefix(baseOf(address)), null);
   }
 }
 

@@ -1,6 +1,7 @@
 /** Settings under /proc/sys/net, which are those of the calling thread's network namespace. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { readOrEmpty } from "../../../host/read-file.ts";
+import type { Family } from "../../core/address.ts";
 
 const root = "/proc/sys/net";
 
@@ -15,16 +16,12 @@ export function setNetSysctl(name: string, value: string): boolean {
   }
 }
 
-/** Lets the host pass packets on. False if that is not possible. */
-export function forwardIpv4(): boolean {
-  return setNetSysctl("ipv4/ip_forward", "1");
-}
-
 /**
- * The same for IPv6. A host that forwards no longer listens to routers, and would lose its own default route after a while; so interfaces
- * that have listened are told to go on.
+ * Lets the host pass packets on. False if that is not possible. A host that forwards IPv6 no longer listens to routers, and would lose its
+ * own default route after a while; so interfaces that have listened are told to go on.
  */
-export function forwardIpv6(): boolean {
+export function enableForwarding(family: Family): boolean {
+  if (family === "ipv4") return setNetSysctl("ipv4/ip_forward", "1");
   if (readNetSysctl("ipv6/conf/all/forwarding") === "1") return true;
   for (const name of interfaceNames())
     if (readNetSysctl(`ipv6/conf/${name}/accept_ra`) === "1")
