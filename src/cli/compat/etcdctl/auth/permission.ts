@@ -38,11 +38,8 @@ export const handleRevoke: Handler = async (call) => {
     range_end.length === 0
       ? `key ${first}`
       : `range ${wordOf(joined(intervalText(bytesOf(first), range_end)))}`;
-  return changed(call, `Permission of ${what} is revoked from role ${role}`, "RoleRevokePermission", {
-    role,
-    key,
-    range_end,
-  });
+  const text = `Permission of ${what} is revoked from role ${role}`;
+  return changed(call, text, "RoleRevokePermission", { role, key, range_end });
 };
 
 /** Throws CtlError. */
