@@ -16,17 +16,19 @@ import type { Wireguard } from "./wireguard/wireguard.ts";
 /** What the kernel says of something that is not there. */
 const gone = [errno.ENOENT, errno.ESRCH, errno.ENODEV, errno.EADDRNOTAVAIL];
 
+export interface KernelDrivers {
+  readonly tunnels: Tunnels;
+  readonly wireguard: Wireguard;
+  readonly hooks: Hooks;
+}
+
 export class KernelChanger {
   readonly #netlink: Rtnetlink;
-  readonly #tunnels: Tunnels;
-  readonly #wireguard: Wireguard;
-  readonly #hooks: Hooks;
+  readonly #drivers: KernelDrivers;
 
-  constructor(modules: { netlink: Rtnetlink; tunnels: Tunnels; wireguard: Wireguard; hooks: Hooks }) {
+  constructor(modules: KernelDrivers & { netlink: Rtnetlink }) {
     this.#netlink = modules.netlink;
-    this.#tunnels = modules.tunnels;
-    this.#wireguard = modules.wireguard;
-    this.#hooks = modules.hooks;
+    this.#drivers = modules;
   }
 
   /** Tries every change in order; returns those that were refused. */
@@ -84,7 +86,7 @@ export class KernelChanger {
         return;
       case "set-device":
         netlink.setLink(indexes.of(change.device), change);
-        if (change.publicKey) this.#wireguard.setKey(change.device, change.publicKey);
+        if (change.publicKey) this.#drivers.wireguard.setKey(change.device, change.publicKey);
         return;
       case "set-entry":
       case "delete-entry":
@@ -116,16 +118,16 @@ export class KernelChanger {
         else netlink.deleteRoute(index, change.entry, protocolOn(change.entry.device));
         return;
       case "wireguardPeers":
-        if (set) this.#wireguard.setPeer(change.entry);
-        else this.#wireguard.deletePeer(change.entry);
+        if (set) this.#drivers.wireguard.setPeer(change.entry);
+        else this.#drivers.wireguard.deletePeer(change.entry);
         return;
       case "hooks":
-        if (set) this.#hooks.set(change.entry);
-        else this.#hooks.delete(change.entry);
+        if (set) this.#drivers.hooks.set(change.entry);
+        else this.#drivers.hooks.delete(change.entry);
         return;
       case "tunnelPeers":
-        if (set) this.#tunnels.setPeer(change.entry);
-        else this.#tunnels.deletePeer(change.entry);
+        if (set) this.#drivers.tunnels.get(change.entry.device)?.setPeer(change.entry);
+        else this.#drivers.tunnels.get(change.entry.device)?.deletePeer(change.entry);
         return;
       default:
         assertNever(change);
@@ -134,9 +136,9 @@ export class KernelChanger {
 
   #create(device: Device): void {
     const netlink = this.#netlink;
-    if (device.kind === "tun") this.#tunnels.open(device);
+    if (device.kind === "tun") this.#drivers.tunnels.open(device);
     else this.#createByKernel(device);
-    if (device.kind === "wireguard") this.#wireguard.setUp(device);
+    if (device.kind === "wireguard") this.#drivers.wireguard.setUp(device);
     quietIpv6(device.name);
     const mtu = device.kind === "tun" ? device.mtu : null;
     netlink.setLink(netlink.link(device.name)?.index ?? 0, { mac: null, mtu });
@@ -158,9 +160,9 @@ export class KernelChanger {
   /** A TUN device that is not ours belongs to a living process, and stays: making ours will say so. */
   #delete(index: number, name: string): void {
     const isTun = this.#netlink.link(name)?.kind === "tun";
-    if (isTun && !this.#tunnels.get(name)) return;
+    if (isTun && !this.#drivers.tunnels.get(name)) return;
     this.#netlink.deleteLink(index, name);
-    this.#tunnels.close(name);
+    this.#drivers.tunnels.close(name);
   }
 }
 

@@ -23,41 +23,24 @@ import type {
   Territory,
   WireguardPeer,
 } from "../core/kernel-state.ts";
-import { KernelChanger, missingKind } from "./change-kernel.ts";
+import { KernelChanger, type KernelDrivers, missingKind } from "./change-kernel.ts";
 import { findExternal } from "./external.ts";
-import type { Hooks } from "./hooks.ts";
 import type { Libc } from "./netlink/libc.ts";
 import type { LinkRoute } from "./netlink/route.ts";
 import { isRefusal, Rtnetlink } from "./netlink/rtnetlink.ts";
 import { readKernel } from "./read-kernel.ts";
 import { missingTun } from "./tun/tun-device.ts";
-import type { Tunnels } from "./udp-tunnel/tunnels.ts";
 import { watchKernel } from "./watch-kernel.ts";
-import type { Wireguard } from "./wireguard/wireguard.ts";
 
 export class NetlinkKernel implements KernelPort {
-  readonly #libc: Libc;
-  readonly #clock: Clock;
+  readonly #modules: KernelDrivers & { libc: Libc; clock: Clock };
   readonly #netlink: Rtnetlink;
-  readonly #tunnels: Tunnels;
-  readonly #wireguard: Wireguard;
-  readonly #hooks: Hooks;
   readonly #changer: KernelChanger;
 
   /** Throws netlink.unavailable. */
-  constructor(modules: {
-    libc: Libc;
-    clock: Clock;
-    tunnels: Tunnels;
-    wireguard: Wireguard;
-    hooks: Hooks;
-  }) {
-    this.#libc = modules.libc;
-    this.#clock = modules.clock;
-    this.#netlink = new Rtnetlink({ libc: modules.libc });
-    this.#tunnels = modules.tunnels;
-    this.#wireguard = modules.wireguard;
-    this.#hooks = modules.hooks;
+  constructor(modules: KernelDrivers & { libc: Libc; clock: Clock }) {
+    this.#modules = modules;
+    this.#netlink = new Rtnetlink(modules);
     this.#changer = new KernelChanger({ ...modules, netlink: this.#netlink });
   }
 
@@ -104,7 +87,7 @@ export class NetlinkKernel implements KernelPort {
 
   /** A table that is being read occupies its socket, and this work may be left in the middle. */
   *#apart<Result>(work: (netlink: Rtnetlink) => Steps<Result>): Steps<Result> {
-    const netlink = new Rtnetlink({ libc: this.#libc });
+    const netlink = new Rtnetlink(this.#modules);
     try {
       return yield* work(netlink);
     } finally {
@@ -116,15 +99,15 @@ export class NetlinkKernel implements KernelPort {
   #complete(state: ActualState, { networks }: Territory): ActualState {
     const wireguardPeers: WireguardPeer[] = [];
     const devices = state.devices.map((device): ActualDevice => {
-      const tunnel = this.#tunnels.get(device.name);
+      const tunnel = this.#modules.tunnels.get(device.name);
       if (tunnel) return { ...device, traits: { local: tunnel.device.local, port: tunnel.device.port } };
       if (device.kind !== "wireguard") return device;
-      const { publicKey, port, peers } = this.#wireguard.read(device.name);
+      const { publicKey, port, peers } = this.#modules.wireguard.read(device.name);
       wireguardPeers.push(...peers);
       return { ...device, traits: { publicKey, port } };
     });
-    const tunnelPeers = devices.flatMap(({ name }) => this.#tunnels.get(name)?.peers ?? []);
-    const hooks = this.#hooks.list.filter(({ subnet }) =>
+    const tunnelPeers = devices.flatMap(({ name }) => this.#modules.tunnels.get(name)?.peers ?? []);
+    const hooks = this.#modules.hooks.list.filter(({ subnet }) =>
       networks.some((network) => isWithin(subnet, network)),
     );
     return { ...state, devices, tunnelPeers, wireguardPeers, hooks };
@@ -135,12 +118,12 @@ export class NetlinkKernel implements KernelPort {
   }
 
   onChange(territory: Territory, changed: (news: KernelNews) => void): { close(): void } {
-    return watchKernel(territory, changed, { libc: this.#libc, clock: this.#clock, netlink: this.#netlink });
+    return watchKernel(territory, changed, { ...this.#modules, netlink: this.#netlink });
   }
 
   async close(): Promise<void> {
     this.#netlink.close();
-    this.#wireguard.close();
-    await Promise.all([this.#tunnels.closeAll(), this.#hooks.close()]);
+    this.#modules.wireguard.close();
+    await Promise.all([this.#modules.tunnels.closeAll(), this.#modules.hooks.close()]);
   }
 }

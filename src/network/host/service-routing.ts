@@ -3,7 +3,6 @@ import { errno } from "../../host/errno.ts";
 import { baseOf, type PrefixText } from "../core/address.ts";
 import { defaultBridge } from "../core/cni/bridge-network.ts";
 import type { SubnetFacts } from "../core/cni/subnet-facts.ts";
-import { serviceTable } from "../core/firewall/service-table.ts";
 import { NetlinkError } from "./netlink/errors.ts";
 import type { Libc } from "./netlink/libc.ts";
 import { address, flag, zeroEnded } from "./netlink/message.ts";
@@ -51,10 +50,6 @@ export function removeServiceRoute(libc: Libc, range: PrefixText): void {
   using socket = new RequestSocket(libc);
   const request = { operation: `delete route ${range}`, type: routeType.DEL, flags: 0 };
   unlessRefused([errno.ESRCH], () => socket.change({ ...request, parts: routeTo(0, range) }));
-}
-
-export function hasServiceTable(libc: Libc): boolean {
-  return hasTable(libc, serviceTable);
 }
 
 /** Needs no nft program. False also on a kernel without nftables. */

@@ -1,4 +1,5 @@
 /** The packet that makes an idle TCP client notice that its connection has lost its translation. See ../DESIGN.md. */
+import { checksum } from "../../../network/core/udp-tunnel/packet.ts";
 import type { Flow } from "./stale-flows.ts";
 
 const tcp = 6;
@@ -17,9 +18,7 @@ export function challengePacket({ address, port, clientAddress, clientPort }: Fl
   packet.writeUInt16BE(clientPort, headerBytes + 2);
   packet.set([(headerBytes / 4) << 4, synAck], headerBytes + 12);
   // The pseudo-header has the protocol, the length, and the addresses that precede the segment.
-  let sum = tcp + headerBytes;
-  for (let at = 12; at < packet.length; at += 2) sum += packet.readUInt16BE(at);
-  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
-  packet.writeUInt16BE(~sum & 0xffff, headerBytes + 16);
+  const covered = Buffer.concat([Buffer.of(0, tcp, 0, headerBytes), packet.subarray(12)]);
+  packet.writeUInt16BE(checksum(covered), headerBytes + 16);
   return packet;
 }

@@ -1,5 +1,5 @@
 /** The fixed part of the balancer's nftables table. ../DESIGN.md explains the rules, which must load with nft 0.9.8. */
-import { addressText, prefixParts } from "../../../network/core/address.ts";
+import { subnetAddress } from "../../../network/core/check/terms.ts";
 import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
 import type { BalancerHost } from "./frontends.ts";
@@ -113,12 +113,7 @@ export interface OverlayHosts {
  * runs another server that listens only on that address.
  */
 export function proxyRules({ publicIp: self, peers }: OverlayHosts = { publicIp: null, peers: [] }): string {
-  const gateways = new Map(
-    peers.map(({ publicIp, subnet }) => {
-      const { address } = prefixParts(subnet)!;
-      return [publicIp, addressText(address.with(3, address[3]! + 1))];
-    }),
-  );
+  const gateways = new Map(peers.map(({ publicIp, subnet }) => [publicIp, subnetAddress(subnet, 1)]));
   const flush = ["to_proxy", "past_proxy", "from_overlay"]
     .map((chain) => `flush chain ${table} ${chain}\n`)
     .join("");

@@ -4,8 +4,9 @@ import { errno } from "../../../host/errno.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
 import { AF_INET, attribute, decodeAttributes, nestedFlag } from "../../../network/host/netlink/message.ts";
 import { RequestSocket } from "../../../network/host/netlink/request-socket.ts";
-import { isRefusal } from "../../../network/host/netlink/rtnetlink.ts";
+import { unlessRefused } from "../../../network/host/netlink/rtnetlink.ts";
 import { NETLINK_NETFILTER } from "../../../network/host/netlink/socket.ts";
+import { socketAddress } from "../../../network/host/probe/socket-address.ts";
 import { challengePacket } from "../core/challenge.ts";
 import type { Flow } from "../core/stale-flows.ts";
 
@@ -51,12 +52,8 @@ export function* deleteFlows(libc: Libc, isStale: (flow: Flow) => boolean): Step
     return flow && isStale(flow) ? { flow, identity: identityOf(entry) } : null;
   });
   for (const { flow, identity } of stale) {
-    const parts = [header, ...identity];
-    try {
-      socket.change({ operation: "delete conntrack entry", type: message.delete, flags: 0, parts });
-    } catch (error) {
-      if (!isRefusal(error, errno.ENOENT)) throw error;
-    }
+    const deletion = { operation: "delete conntrack entry", type: message.delete, flags: 0 };
+    unlessRefused([errno.ENOENT], () => socket.change({ ...deletion, parts: [header, ...identity] }));
     if (flow.protocol === "tcp" && flow.isReplied) challenge(libc, flow);
     yield;
   }
@@ -67,9 +64,8 @@ export function* deleteFlows(libc: Libc, isStale: (flow: Flow) => boolean): Step
 function challenge(libc: Libc, flow: Flow): void {
   const socket = libc.socket(AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_RAW);
   if (socket < 0) return;
-  const [packet, destination] = [challengePacket(flow), Buffer.alloc(16)];
-  destination.writeUInt16LE(AF_INET);
-  destination.set(flow.clientAddress.split(".").map(Number), 4);
+  const packet = challengePacket(flow);
+  const destination = socketAddress(flow.clientAddress);
   libc.sendto(socket, packet, packet.length, 0, destination, destination.length);
   libc.close(socket);
 }

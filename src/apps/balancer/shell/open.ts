@@ -4,8 +4,9 @@ import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import type { NetworkSource } from "../../../network/api/network.ts";
+import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import { openLibc } from "../../../network/host/netlink/libc.ts";
-import { hasServiceTable } from "../../../network/host/service-routing.ts";
+import { hasTable } from "../../../network/host/service-routing.ts";
 import { type OverlayAttacher, readOverlayAddresses } from "../../../network/shell/cni/attacher.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
 import type { UnitsModule } from "../../../units/shell/units.ts";
@@ -85,7 +86,7 @@ export class BalancerOfAgent {
     if (!this.#report) this.#publish({ revision: 0, busyPorts: [] });
     try {
       const libc = await openLibc();
-      this.#hasOldTable ??= hasServiceTable(libc);
+      this.#hasOldTable ??= hasTable(libc, serviceTable);
       if (directory.revision === 0) return;
       if (directory.services.size === 0 && !this.#hasOldTable)
         return this.#publish({ revision: directory.revision, busyPorts: [] });

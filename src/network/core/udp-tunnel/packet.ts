@@ -47,7 +47,7 @@ export function takeHop(packet: Uint8Array, start = 0): boolean {
 }
 
 /** The Internet checksum (RFC 1071) of `length` bytes from `start`. */
-export function checksum(bytes: Uint8Array, start: number, length: number): number {
+export function checksum(bytes: Uint8Array, start = 0, length = bytes.length): number {
   let sum = 0;
   for (let i = 0; i < length; i++) sum += i % 2 === 0 ? bytes[start + i]! << 8 : bytes[start + i]!;
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);

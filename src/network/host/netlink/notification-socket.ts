@@ -4,7 +4,15 @@ import { errno, errnoName } from "../../../host/errno.ts";
 import { NetlinkError } from "./errors.ts";
 import type { Libc } from "./libc.ts";
 import { decodeMessages, type Message } from "./message.ts";
-import { NETLINK_NETFILTER, NETLINK_ROUTE, openSocket, option, receiveBytes, setOption } from "./socket.ts";
+import {
+  NETLINK_NETFILTER,
+  NETLINK_ROUTE,
+  openSocket,
+  option,
+  receiveBytes,
+  SOL_NETLINK,
+  setOption,
+} from "./socket.ts";
 
 /** Multicast groups of rtnetlink. */
 const group = {
@@ -61,7 +69,7 @@ export class NotificationSocket {
     this.#sink = sink;
     this.#fd = openSocket(libc, subscription.protocol);
     for (const membership of subscription.groups) {
-      if (setOption(libc, this.#fd, option.ADD_MEMBERSHIP, membership)) continue;
+      if (setOption(libc, this.#fd, SOL_NETLINK, option.ADD_MEMBERSHIP, membership)) continue;
       const code = libc.errno();
       libc.close(this.#fd);
       throw new NetlinkError(`failed to subscribe to netlink notifications: ${errnoName(code)}`, {
@@ -69,9 +77,7 @@ export class NotificationSocket {
         errno: code,
       });
     }
-    const room = Buffer.alloc(4);
-    room.writeUInt32LE(backlogBytes);
-    libc.setsockopt(this.#fd, SOL_SOCKET, SO_RCVBUFFORCE, room, room.length);
+    setOption(libc, this.#fd, SOL_SOCKET, SO_RCVBUFFORCE, backlogBytes);
     this.#readable = libc.onReadable(this.#fd, () => this.#drain());
   }
 

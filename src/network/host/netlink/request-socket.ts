@@ -17,7 +17,7 @@ import {
   flag,
   type Message,
 } from "./message.ts";
-import { NETLINK_ROUTE, openSocket, option, receiveBytes, setOption } from "./socket.ts";
+import { NETLINK_ROUTE, openSocket, option, receiveBytes, SOL_NETLINK, setOption } from "./socket.ts";
 
 /** Interrupted dumps in a row after which the table counts as unsteady. */
 const dumpTriesMax = 5;
@@ -46,7 +46,7 @@ export class RequestSocket {
     this.#fd = openSocket(libc, protocol);
     // Old kernels lack these; requests then come back longer and dumps unfiltered, which readers expect.
     for (const name of [option.CAP_ACK, option.EXT_ACK, option.GET_STRICT_CHK])
-      setOption(libc, this.#fd, name, 1);
+      setOption(libc, this.#fd, SOL_NETLINK, name, 1);
   }
 
   /** Does one thing. Throws netlink.refused with the kernel's errno and its explanation. */

@@ -11,7 +11,7 @@ const SOCK_CLOEXEC = 0o2000000;
 export const NETLINK_ROUTE = 0;
 export const NETLINK_NETFILTER = 12;
 export const NETLINK_GENERIC = 16;
-const SOL_NETLINK = 270;
+export const SOL_NETLINK = 270;
 export const option = { ADD_MEMBERSHIP: 1, CAP_ACK: 10, EXT_ACK: 11, GET_STRICT_CHK: 12 } as const;
 
 /** The kernel fills at most 32 KiB per part of a dump when the reader offers as much. */
@@ -32,8 +32,8 @@ export function openSocket(libc: Libc, protocol: number): number {
 }
 
 /** Whether the kernel knows the option. */
-export function setOption(libc: Libc, fd: number, name: number, value: number): boolean {
+export function setOption(libc: Libc, fd: number, level: number, name: number, value: number): boolean {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32LE(value);
-  return libc.setsockopt(fd, SOL_NETLINK, name, bytes, bytes.length) === 0;
+  return libc.setsockopt(fd, level, name, bytes, bytes.length) === 0;
 }

@@ -1,6 +1,6 @@
 /** ICMP and ICMPv6 as pings need them (RFC 792, 4443): the request, its answer, and what a router says that could not pass it on. */
 import type { Family } from "../../core/address.ts";
-import { internetChecksum } from "./checksum.ts";
+import { checksum } from "../../core/udp-tunnel/packet.ts";
 
 interface Numbers {
   /** Bytes of an IP header without options. */
@@ -34,7 +34,7 @@ export function encodeEcho(family: Family, { id, sequence }: EchoId, packetBytes
   bytes.set([icmp[family].request, 0, 0, 0]);
   bytes.writeUInt16BE(id, 4);
   bytes.writeUInt16BE(sequence, 6);
-  if (family === "ipv4") bytes.writeUInt16BE(internetChecksum(bytes), 2);
+  if (family === "ipv4") bytes.writeUInt16BE(checksum(bytes), 2);
   return bytes;
 }
 

@@ -6,8 +6,9 @@
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Random } from "../../../base/ports.ts";
 import { type AddressText, familyOf } from "../../core/address.ts";
+import { checksum } from "../../core/udp-tunnel/packet.ts";
 import type { ProbeCalls } from "./calls.ts";
-import { internetChecksum } from "./checksum.ts";
+
 import { icmp } from "./echo-message.ts";
 import type { EchoOutcome } from "./echo-socket.ts";
 import { RawSocket } from "./raw-socket.ts";
@@ -70,6 +71,6 @@ export function encodeSyn(
   segment[13] = synFlag;
   segment.writeUInt16BE(64_240, 14);
   const rest = Buffer.from([0, tcpProtocol, segment.length >> 8, segment.length & 255]);
-  segment.writeUInt16BE(internetChecksum(addresses.from, addresses.to, rest, segment), 16);
+  segment.writeUInt16BE(checksum(Buffer.concat([addresses.from, addresses.to, rest, segment])), 16);
   return segment;
 }

@@ -4,12 +4,12 @@ import type { BatchPort } from "../../core/udp-tunnel/batch-pump.ts";
 import { virtio } from "../../core/udp-tunnel/headers.ts";
 import { type PacketMemory, receiveSlots, region, slotBytes } from "../../core/udp-tunnel/packet-memory.ts";
 import { type Message, messagesMax } from "../../core/udp-tunnel/send-batch.ts";
+import { AF_INET } from "../netlink/message.ts";
 import { EAGAIN, read, write } from "./descriptor-io.ts";
 import { DontFragment } from "./dont-fragment.ts";
 import type { Poller } from "./poller.ts";
 import type { TunnelTask } from "./protocol.ts";
 import { SOL_UDP, UDP_GRO, UDP_SEGMENT } from "./socket.ts";
-import { AF_INET } from "./socket-address.ts";
 
 const EIO = 5;
 const EINVAL = 22;

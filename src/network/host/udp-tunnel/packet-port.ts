@@ -1,11 +1,10 @@
 /** The one-packet path's device and socket, through koffi. Each call is one system call and allocates nothing. */
 import { errno, libc } from "../../../host/libc.ts";
-import { Ipv4 } from "../../core/ipv4.ts";
 import type { PacketPort } from "../../core/udp-tunnel/pump.ts";
+import { socketAddress } from "../probe/socket-address.ts";
 import { EAGAIN, read, write } from "./descriptor-io.ts";
 import type { Poller } from "./poller.ts";
 import type { TunnelTask } from "./protocol.ts";
-import { socketAddress } from "./socket-address.ts";
 
 export class KernelPacketPort implements PacketPort {
   readonly #device: number;
@@ -27,7 +26,7 @@ export class KernelPacketPort implements PacketPort {
   constructor({ device, socket, port }: TunnelTask, poller: Poller) {
     this.#device = device;
     this.#socket = socket;
-    this.#host = socketAddress({ address: Ipv4(0), port });
+    this.#host = socketAddress("0.0.0.0", port);
     this.#poller = poller;
   }
 

@@ -1,11 +1,13 @@
 /** The tunnel's UDP socket: a plain descriptor, since the thread that reads it has no use for an object of Node. */
 
 import { errnoName } from "../../../host/errno.ts";
-import { formatIpv4 } from "../../core/ipv4.ts";
+import type { AddressText } from "../../core/address.ts";
 import type { Offload } from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
+import { AF_INET } from "../netlink/message.ts";
+import { setOption } from "../netlink/socket.ts";
+import { socketAddress } from "../probe/socket-address.ts";
 import { TunnelError } from "./errors.ts";
-import { AF_INET, socketAddress, type TunnelAddress } from "./socket-address.ts";
 
 /** SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC */
 const datagrams = 0o2004002;
@@ -31,21 +33,20 @@ const refusals = new Map([
  * A socket bound to `at`. Its path-MTU mode stays the default, so packets leave with "don't fragment" set (flannel.md 4.3).
  * The caller closes it. Throws TunnelError.
  */
-export function openTunnelSocket(at: TunnelAddress, libc: Libc): number {
+export function openTunnelSocket(at: { address: AddressText; port: number }, libc: Libc): number {
   const descriptor = libc.socket(AF_INET, datagrams, 0);
-  setOption(descriptor, SOL_SOCKET, SO_REUSEADDR, 1, libc);
+  setOption(libc, descriptor, SOL_SOCKET, SO_REUSEADDR, 1);
   for (const { forced, limited } of bufferOptions) {
-    if (!setOption(descriptor, SOL_SOCKET, forced, bufferBytes, libc))
-      setOption(descriptor, SOL_SOCKET, limited, bufferBytes, libc);
+    if (!setOption(libc, descriptor, SOL_SOCKET, forced, bufferBytes))
+      setOption(libc, descriptor, SOL_SOCKET, limited, bufferBytes);
   }
-  const address = socketAddress(at);
+  const address = socketAddress(at.address, at.port);
   if (descriptor >= 0 && libc.bind(descriptor, address, address.length) === 0) return descriptor;
   const errno = libc.errno();
   if (descriptor >= 0) libc.close(descriptor);
-  const place = { address: formatIpv4(at.address), port: at.port };
-  throw new TunnelError(`UDP ${place.address}:${place.port}: ${refusals.get(errno) ?? errnoName(errno)}`, {
+  throw new TunnelError(`UDP ${at.address}:${at.port}: ${refusals.get(errno) ?? errnoName(errno)}`, {
     code: "tunnel.address",
-    ...place,
+    ...at,
     errno,
   });
 }
@@ -54,13 +55,7 @@ export function openTunnelSocket(at: TunnelAddress, libc: Libc): number {
 export function enableSocketOffloads(descriptor: number, wanted: readonly Offload[], libc: Libc): Offload[] {
   return wanted.filter((offload) => {
     // A segment size of 0 only probes: each message states its own.
-    if (offload === "gso") return setOption(descriptor, SOL_UDP, UDP_SEGMENT, 0, libc);
-    return offload === "gro" && setOption(descriptor, SOL_UDP, UDP_GRO, 1, libc);
+    if (offload === "gso") return setOption(libc, descriptor, SOL_UDP, UDP_SEGMENT, 0);
+    return offload === "gro" && setOption(libc, descriptor, SOL_UDP, UDP_GRO, 1);
   });
-}
-
-function setOption(descriptor: number, level: number, option: number, value: number, libc: Libc): boolean {
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32LE(value);
-  return libc.setsockopt(descriptor, level, option, bytes, bytes.length) === 0;
 }

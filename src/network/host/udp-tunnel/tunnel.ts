@@ -49,7 +49,7 @@ export class Tunnel {
     try {
       const isBatched = wanted.length > 0 && hasVirtioHeaders(libc);
       const tun = keep(openTun(name, libc, { virtioHeaders: isBatched }));
-      const socket = keep(openTunnelSocket({ address: ipv4(local), port }, libc));
+      const socket = keep(openTunnelSocket({ address: local, port }, libc));
       this.#offloads = isBatched
         ? shareOffloads([
             ...enableTunOffloads(tun, wanted, libc),

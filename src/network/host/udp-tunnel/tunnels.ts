@@ -1,6 +1,6 @@
 /** The tunnels that this process has open, by the names of their devices: what the kernel does not know of a TUN device. */
 import type { Logger } from "../../../base/ports.ts";
-import type { TunDevice, TunnelPeer } from "../../core/kernel-state.ts";
+import type { TunDevice } from "../../core/kernel-state.ts";
 import type { TunnelStatistics } from "../../core/udp-tunnel/counters.ts";
 import type { Offload } from "../../core/udp-tunnel/offloads.ts";
 import type { Libc } from "../netlink/libc.ts";
@@ -54,14 +54,6 @@ export class Tunnels {
   async closeAll(): Promise<void> {
     for (const name of [...this.#open.keys()]) this.close(name);
     await Promise.all(this.#closing);
-  }
-
-  setPeer(peer: TunnelPeer): void {
-    this.#open.get(peer.device)?.setPeer(peer);
-  }
-
-  deletePeer(peer: TunnelPeer): void {
-    this.#open.get(peer.device)?.deletePeer(peer);
   }
 
   /** The kernel would give the port to both, and all packets to one (socket.ts). */

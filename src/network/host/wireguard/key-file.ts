@@ -5,11 +5,15 @@
 import { createPrivateKey, createPublicKey, randomBytes } from "node:crypto";
 import { linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { messageOf } from "../../../base/errors.ts";
+import { AgentError, messageOf } from "../../../base/errors.ts";
 import { readOrNull } from "../../../host/read-file.ts";
 import { syncPathBlocking } from "../../../host/sync-directory.ts";
 import type { KeyRotation } from "../../core/backends/backend.ts";
-import { WireguardError } from "./errors.ts";
+
+/** The file of the private key cannot be read or made, or holds something else. */
+class WireguardError extends AgentError<{ readonly code: "wireguard.key"; readonly path: string }> {
+  override readonly name = "WireguardError";
+}
 
 /** Both base64 of 32 bytes. */
 export interface WireguardKey {

@@ -58,7 +58,8 @@ export interface WireguardAccess {
   readonly port: number;
 }
 
-function access({ name, privateKey, port }: WireguardAccess): Buffer[] {
+/** By itself, it replaces the device's key and keeps its peers. */
+export function encodeAccess({ name, privateKey, port }: WireguardAccess): Buffer[] {
   return [
     header(command.SET_DEVICE),
     zeroEnded(DEVICE.IFNAME, name),
@@ -69,12 +70,7 @@ function access({ name, privateKey, port }: WireguardAccess): Buffer[] {
 
 /** A new device: its key and port, and no peers. */
 export function encodeDeviceSetup(device: WireguardAccess): Buffer[] {
-  return [...access(device), u32(DEVICE.FLAGS, REPLACE_PEERS)];
-}
-
-/** Replaces the device's key, and keeps its peers. */
-export function encodeKeyChange(device: WireguardAccess): Buffer[] {
-  return access(device);
+  return [...encodeAccess(device), u32(DEVICE.FLAGS, REPLACE_PEERS)];
 }
 
 /** One peer, in the place of what the device knows under its key. */
@@ -91,12 +87,12 @@ export function encodePeer(device: WireguardAccess, peer: Omit<WireguardPeer, "d
     u16(PEER.KEEPALIVE, peer.keepalive),
     list(PEER.ALLOWEDIPS, peer.subnets.map(allowedIp)),
   ];
-  return [...access(device), list(DEVICE.PEERS, [list(0, parts)])];
+  return [...encodeAccess(device), list(DEVICE.PEERS, [list(0, parts)])];
 }
 
 export function encodePeerRemoval(device: WireguardAccess, publicKey: string): Buffer[] {
   const parts = [attribute(PEER.PUBLIC_KEY, Buffer.from(publicKey, "base64")), u32(PEER.FLAGS, REMOVE_ME)];
-  return [...access(device), list(DEVICE.PEERS, [list(0, parts)])];
+  return [...encodeAccess(device), list(DEVICE.PEERS, [list(0, parts)])];
 }
 
 function allowedIp(subnet: PrefixText): Buffer {

@@ -8,10 +8,10 @@ import { rotatedKey, type WireguardKey, wireguardKey } from "./key-file.ts";
 import {
   decodeFamily,
   decodeWireguard,
+  encodeAccess,
   encodeDeviceQuery,
   encodeDeviceSetup,
   encodeFamilyQuery,
-  encodeKeyChange,
   encodePeer,
   encodePeerRemoval,
   mergePeers,
@@ -56,7 +56,7 @@ export class Wireguard {
 
   setKey(name: string, publicKey: string): void {
     this.#useKey(name, publicKey);
-    this.#set(`replace the key of ${name}`, encodeKeyChange(this.#access(name)));
+    this.#set(`replace the key of ${name}`, encodeAccess(this.#access(name)));
   }
 
   /** Gives a new device its key and port. */

@@ -1,7 +1,7 @@
 /** Packets of the probes against bytes written down by hand. */
 import fc from "fast-check";
 import { test } from "tap";
-import { internetChecksum } from "../../../../../src/network/host/probe/checksum.ts";
+import { checksum } from "../../../../../src/network/core/udp-tunnel/packet.ts";
 import { decodeEchoNews, encodeEcho } from "../../../../../src/network/host/probe/echo-message.ts";
 import { socketAddress } from "../../../../../src/network/host/probe/socket-address.ts";
 import { encodeSyn } from "../../../../../src/network/host/probe/tcp-syn.ts";
@@ -10,17 +10,17 @@ const bytes = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "h
 
 test("the checksum over a packet that carries its own is 0", async (t) => {
   // The example of RFC 1071, section 3.
-  t.equal(internetChecksum(bytes("0001 f203 f4f5 f6f7")), ~0xddf2 & 0xffff);
+  t.equal(checksum(bytes("0001 f203 f4f5 f6f7")), ~0xddf2 & 0xffff);
   const size = fc.integer({ min: 28, max: 1500 });
   fc.assert(
     fc.property(size, fc.nat(0xffff), (length, sequence) => {
       const message = encodeEcho("ipv4", { id: 7, sequence }, length);
-      return message.length === length - 20 && internetChecksum(message) === 0;
+      return message.length === length - 20 && checksum(message) === 0;
     }),
   );
   const [from, to] = [bytes("0a050100"), bytes("0a050200")];
   const segment = encodeSyn({ from: 61_000, to: 1 }, 0x01020304, { from, to });
-  t.equal(internetChecksum(from, to, bytes("0006 0014"), segment), 0);
+  t.equal(checksum(Buffer.concat([from, to, bytes("0006 0014"), segment])), 0);
   t.equal(segment.subarray(0, 16).toString("hex"), "ee48000101020304000000005002faf0");
 });
 

@@ -4,16 +4,16 @@
  *
  *     container (a TUN device) ◄─► routing ◄─► flannel0 ◄─► tunnel ◄─► loopback ◄─► peer (a UDP socket)
  */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync, writeSync } from "node:fs";
 import { test } from "tap";
 import { libc as c } from "../../../../../src/host/libc.ts";
-import { parseIpv4 } from "../../../../../src/network/core/ipv4.ts";
 import { allOffloads } from "../../../../../src/network/core/udp-tunnel/offloads.ts";
 import { openLibc } from "../../../../../src/network/host/netlink/libc.ts";
+import { socketAddress } from "../../../../../src/network/host/probe/socket-address.ts";
 import { enableTunOffloads, openTun } from "../../../../../src/network/host/tun/tun-device.ts";
 import { openTunnelSocket, SOL_UDP, UDP_SEGMENT } from "../../../../../src/network/host/udp-tunnel/socket.ts";
-import { socketAddress } from "../../../../../src/network/host/udp-tunnel/socket-address.ts";
 import { Tunnel } from "../../../../../src/network/host/udp-tunnel/tunnel.ts";
 import { until } from "../../../../support/until.ts";
 import { build, complete, data, flag, offloaded, run } from "../../core/udp-tunnel/flows.ts";
@@ -28,7 +28,7 @@ writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
 const container = openTun("container", libc, { virtioHeaders: true });
 const hasUso = enableTunOffloads(openTun("probe", libc, { virtioHeaders: true }), ["uso"], libc).length > 0;
 ip("link set lo mtu 1500 up", "link set container txqueuelen 5000 up", "addr add 10.5.1.1/24 dev container");
-const peer = openTunnelSocket({ address: parseIpv4("127.0.0.2")!, port }, libc);
+const peer = openTunnelSocket({ address: "127.0.0.2", port }, libc);
 
 /** Reads until `count` packets have arrived. */
 async function capture(descriptor: number, count: number) {
@@ -48,7 +48,7 @@ function fromPeer(packets: Buffer[]) {
   const size = Buffer.from(Uint32Array.of(packets[0]!.length).buffer);
   libc.setsockopt(peer, SOL_UDP, UDP_SEGMENT, size, 4);
   const bytes = Buffer.concat(packets);
-  sendto(peer, bytes, bytes.length, 0, socketAddress({ address: parseIpv4("127.0.0.1")!, port }), 16);
+  sendto(peer, bytes, bytes.length, 0, socketAddress("127.0.0.1", port), 16);
 }
 
 /** One line per packet. */
