@@ -1,7 +1,7 @@
 /** Turns a query into a response, for both transports: from the cache, from the zones, or through the forwarder. */
 import type { Clock } from "../../../base/ports.ts";
 import { machinesDomain } from "../core/cluster-zone.ts";
-import { type DnsRecord, isDomainName, relativeName } from "../core/records.ts";
+import { addressRecord, type DnsRecord, isDomainName, relativeName, shortTtl } from "../core/records.ts";
 import { type Resolution, rcodes, resolve, type Zones } from "../core/resolve.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { decode, encodeResponse, newQuery, parseQuery, type Query, rcodeOf } from "./wire.ts";
@@ -9,6 +9,8 @@ import { decode, encodeResponse, newQuery, parseQuery, type Query, rcodeOf } fro
 export interface ResponderModules {
   readonly zones: Zones;
   readonly forwarder: Pick<Forwarder, "forward">;
+  /** The address for a name of this host that its resolver would answer with a loopback address. */
+  readonly ownAddressOf?: (name: string) => string | undefined;
   /** Resolves when the list of machines is as fresh as it can quickly be made. Never rejects. */
   readonly refreshMachines: () => Promise<void>;
   readonly clock: Clock;
@@ -90,6 +92,12 @@ export class Responder {
     // Queries would be a way out of an internal network.
     if (scope.isInternal && (!resolution || resolution.external))
       return encodeResponse(query, { rcode: rcodes.nameError });
+    const own = resolution || scope.dnsServers.length > 0 ? undefined : this.#modules.ownAddressOf?.(name);
+    if (own && (type === "A" || type === "AAAA")) {
+      this.queries.local++;
+      const answers = [addressRecord(name, own, shortTtl)].filter((record) => record.type === type);
+      return encodeResponse(query, { rcode: rcodes.ok, answers });
+    }
     if (!resolution) return this.#forward(query, client, scope.dnsServers);
     if (resolution.external) return this.#completeAlias(query, resolution, client);
     this.queries.local++;

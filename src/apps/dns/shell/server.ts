@@ -1,12 +1,13 @@
 /** This host's DNS server. It follows the overlay's gateway address and the host's resolvers. */
 import { isIP } from "node:net";
-import { networkInterfaces } from "node:os";
+import { hostname, networkInterfaces } from "node:os";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { repeatAligned } from "../../../base/repeat.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
 import { familyOf, isWithin } from "../../../network/core/address.ts";
+import { loopbackNames } from "../../replicas/core/hosts-file.ts";
 import { nameserversOf, timeoutsOf } from "../../replicas/core/resolver.ts";
 import { serviceDomain } from "../../spec/endpoints.ts";
 import { rcodes } from "../core/resolve.ts";
@@ -55,6 +56,7 @@ export class DnsServer {
   readonly #refreshing = new SerialQueue();
   #stop: (() => void) | null = null;
   #resolverText = "";
+  #ownNames: readonly string[] = [];
   #problem: string | null = null;
 
   constructor(options: DnsOptions, modules: DnsModules) {
@@ -67,6 +69,7 @@ export class DnsServer {
     this.#responder = new Responder({
       zones: { cluster: feed.cluster, skydns: feed.skydns, networks: this.#networks },
       forwarder: this.#cache,
+      ownAddressOf: (name) => (this.#ownNames.includes(name) ? this.#listening?.place.gateway : undefined),
       refreshMachines: () => feed.refreshMachines(),
       clock: modules.clock,
     });
@@ -139,6 +142,7 @@ export class DnsServer {
     cluster.usesVirtualIps = usesVirtualIps;
     if (!cluster.machines) void this.#feed.refreshMachines();
     this.#readResolvers(place);
+    this.#ownNames = loopbackNames(readOrEmpty("/etc/hosts"), hostname());
     if (JSON.stringify(place) === JSON.stringify(this.#listening?.place)) return;
     await this.#listening?.listener.close();
     this.#listening = null;

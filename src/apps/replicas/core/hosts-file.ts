@@ -22,6 +22,13 @@ const standardEntries = [
   "ff02::2\tip6-allrouters",
 ];
 
+/** The host's own full names that its /etc/hosts maps to a loopback address, as cloud-init does. */
+export function loopbackNames(hostText: string, hostName: string): string[] {
+  const lines = hostText.toLowerCase().match(/^[ \t]*127\.[^#\n]*/gm) ?? [];
+  const prefix = `${hostName.toLowerCase().split(".")[0]}.`;
+  return lines.flatMap((line) => line.trim().split(/\s+/).slice(1)).filter((name) => name.startsWith(prefix));
+}
+
 /**
  * Docker's entries, then those that podman adds. Of the host's entries, a loopback address would lead to the container itself, and the
  * name of a service would hide that service.
