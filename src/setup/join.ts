@@ -112,8 +112,8 @@ export async function joinCluster(
   try {
     await check(() => tcpProblem(setup, found.servers));
     status = await startAndWait({ ...setup, name: settings.name });
-    hasOverlay = await reportOverlay(setup);
-    if (hasOverlay) await check(() => overlayProblem(setup, status));
+    hasOverlay = !settings.isWitness && (await reportOverlay(setup));
+    if (hasOverlay) await check(() => overlayProblem(setup, found.servers));
   } catch (error) {
     if (isNew) await withdraw(setup, found, hasOverlay);
     throw error;

@@ -5,8 +5,7 @@ import { listenOn } from "../base/listen.ts";
 import { silent } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
 import { systemClock as clock } from "../host/clock.ts";
-import type { AgentStatus } from "../status/document.ts";
-import { portsOf } from "../trust/core/records.ts";
+import { clientUrlOf, portsOf } from "../trust/core/records.ts";
 import { callAny } from "../trust/host/call.ts";
 import type { Setup } from "./steps.ts";
 
@@ -14,7 +13,6 @@ import type { Setup } from "./steps.ts";
 const arrivalMs = 1000;
 /** The other hosts need a moment to add the new subnet. */
 const overlayMs = 15_000;
-const peersMax = 3;
 
 /** Listens on the agent's ports, and has a server connect to them. Call it before the agent starts. Rejects with AgentError. */
 export async function tcpProblem({ files }: Setup, servers: readonly string[]): Promise<string | null> {
@@ -51,20 +49,19 @@ export async function tcpProblem({ files }: Setup, servers: readonly string[]): 
   );
 }
 
-/** One working peer clears this host. Rejects with AgentError. */
+/** One server that responds over the overlay is enough, because the others may be down. Rejects with AgentError. */
 export async function overlayProblem(
   { agent, progress }: Setup,
-  { self, hosts }: AgentStatus,
+  servers: readonly string[],
 ): Promise<string | null> {
-  const others = hosts.filter(({ name, state }) => name !== self.name && state === "up");
-  const subnets = (await agent.leases())
-    .filter(({ publicIp }) => others.some(({ address }) => address === publicIp))
-    .slice(0, peersMax)
-    .map(({ subnet }) => subnet);
+  const leases = (await agent.leases()).filter(({ self }) => !self);
+  const subnets = servers.flatMap(
+    (url) => leases.find(({ publicIp }) => clientUrlOf(publicIp) === url)?.subnet ?? [],
+  );
   if (subnets.length === 0) return null;
   for (const end = clock.now() + overlayMs; ; await sleep(clock, 100)) {
     const checks = await agent.check(subnets);
-    const [first] = checks;
+    const first = checks.find(({ subnet }) => subnet === subnets[0]);
     if (first && checks.some(({ state }) => state !== "unreachable")) {
       for (const { publicIp, advice, state } of checks)
         if (state === "mtu" || state === "checksum")
