@@ -36,6 +36,8 @@ export async function findMachine(
     throw failure(`machine "${word}" not found; see agent machine list`);
   if (fitting.size > 1)
     throw failure(`machine ${word} is ambiguous: it matches ${fitting.size} machines; use the full ID`);
+  if (!withDown && status?.hosts?.some(({ machineId, isWitness }) => isWitness && machineId === first))
+    throw failure(`${word} is a witness, which runs nothing; choose another host`);
   return first;
 }
 

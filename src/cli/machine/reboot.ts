@@ -1,9 +1,9 @@
 /** `agent machine reboot` and `reboot-window`. */
 import { escaping } from "../../base/printable.ts";
+import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
-import { FleetApi } from "../fleet-api.ts";
 import { followOperation, resultOf } from "../operation/follow.ts";
 import { forSteps, show, timeText } from "../output.ts";
 import { findMachine } from "./find.ts";
@@ -13,7 +13,7 @@ export const handleReboot: Handler = async (given, terminal) => {
   if (given.flag("all") === names.length > 0) throw usageError("pass either machines or --all");
   const client = await connect(given, terminal);
   const machines = given.flag("all")
-    ? [...(await new FleetApi(client).names()).keys()]
+    ? await allMachines(client)
     : await Promise.all(names.map((name) => findMachine(name, client)));
   const started = await client.call("POST /argosy/v1/reboots", {
     body: { machines, dryRun: given.flag("dry-run") },
@@ -24,6 +24,13 @@ export const handleReboot: Handler = async (given, terminal) => {
     resultOf(await followOperation(started.operation, { client, given, terminal }));
   return show(given, terminal, started, () => "");
 };
+
+/** Hosts that are down count, so that the leader refuses. A witness follows no order to reboot. */
+async function allMachines(client: ApiClient): Promise<string[]> {
+  const { machines, hosts } = await client.call("GET /argosy/v1/status");
+  const joined = hosts.flatMap(({ machineId, isWitness }) => (isWitness || !machineId ? [] : machineId));
+  return [...new Set([...machines.map(({ id }) => id), ...joined])];
+}
 
 export const handleRebootWindow: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
