@@ -192,7 +192,10 @@ test("two hosts behind NAT and a witness", { skip }, async (t) => {
       await isServedBy(primary);
       primary = survivor;
     }
-    await passesChecks(h1, h2, witness);
+    await until("only the notice of the failover remains", async () => {
+      const { stderr } = await attempt(h1, "agent status --check-all");
+      return /^check failed: app failed over .*\n$/.test(stderr);
+    });
   });
 
   steps.add("a reset removes the public address", async (t) => {

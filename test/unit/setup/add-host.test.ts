@@ -34,7 +34,7 @@ async function add(
   const lines = Object.entries({ ...fresh, ...facts }).map(([name, value]) => `argosy-fact ${name} ${value}`);
   const run = async (script: string, input: unknown) => {
     if (script === factsScript) return { code: 0, stdout: `Welcome!\n${lines.join("\n")}\n`, stderr: "" };
-    const step = /podman|btrfs|(?<=')join(?=')/.exec(script)?.[0] ?? "copy";
+    const step = /podman|btrfs|update|(?<=')join(?=')/.exec(script)?.[0] ?? "copy";
     if (step === "podman" && clock.now() < lockedMs) {
       setImmediate(() => clock.agenda.runUntil(clock.now() + 60_000));
       return { code: 7, stdout: "", stderr: "locked by 12\n" };
@@ -58,7 +58,10 @@ async function add(
     { ...defaults, ...options },
     {
       shell: { run },
-      progress: { working() {}, note: (line) => void (/^(Waiting|u@h2)/.test(line) && steps.push(line)) },
+      progress: {
+        working() {},
+        note: (line) => void (/^(Waiting|u@h2|Could not)/.test(line) && steps.push(line)),
+      },
       clock,
       hosts: async () => (isMember ? [member] : []),
       withToken: (_role, use) => use("TOKEN"),
@@ -74,7 +77,15 @@ test("steps", async (t) => {
   const service = { service: "/usr/bin/agent" };
   t.equal(await add({}), "copy, join, joined");
   t.equal(await add({}, { installsPodman: true }), "copy, podman, btrfs, join, joined");
-  t.equal(await add({}, { installsPodman: true }, { failing: "btrfs" }), "copy, podman, btrfs, join, joined");
+  t.equal(await add({}, { installsPodman: true, role: "witness" }), "copy, join, joined");
+  t.match(
+    await add(
+      { podman: "/p", nft: "/n", packageManager: "/bin/apt-get" },
+      { installsPodman: true },
+      { failing: "btrfs" },
+    ),
+    /^copy, update, btrfs, Could not install btrfs-progs \(agent: it broke\).*, join, joined$/,
+  );
   t.equal(
     await add({ sha256: "ab", podman: "/p", nft: "/n", btrfs: "/b" }, { installsPodman: true }),
     "join, joined",

@@ -26,7 +26,9 @@ const standardEntries = [
 export function loopbackNames(hostText: string, hostName: string): string[] {
   const lines = hostText.toLowerCase().match(/^[ \t]*127\.[^#\n]*/gm) ?? [];
   const prefix = `${hostName.toLowerCase().split(".")[0]}.`;
-  return lines.flatMap((line) => line.trim().split(/\s+/).slice(1)).filter((name) => name.startsWith(prefix));
+  return lines
+    .flatMap((line) => line.trim().split(/\s+/).slice(1))
+    .filter((name) => name.startsWith(prefix) && prefix !== "localhost.");
 }
 
 /**

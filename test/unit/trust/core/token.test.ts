@@ -24,6 +24,11 @@ test("a token survives copying", async (t) => {
     t.strictSame(parseToken(copy), token);
 });
 
+test("a witness's token is that of a server", async (t) => {
+  const witness = { ...token, role: "server", isWitness: true };
+  t.strictSame(parseToken(formatToken(witness)), witness);
+});
+
 test("every change of one character, and every truncation, is detected", async (t) => {
   const isAccepted = (candidate) => {
     try {
