@@ -146,7 +146,7 @@ export class BackupOperations {
   async backUpProject(project: string, user?: string, grant?: Grant): Promise<JobView> {
     const { catalog } = this.#leader.volumes.cluster;
     assertProject(grant, project, project);
-    const volumes = catalog.allVolumes().filter(({ owner }) => projectOf(owner) === project);
+    const volumes = catalog.volumesIn(project);
     for (const volume of volumes) assertWithinGrant(volume, grant, catalog);
     // Before its first deploy, CI has nothing to save. An operator has more likely mistyped the name.
     if (!grant && volumes.length + catalog.inProject(project).length === 0)

@@ -332,9 +332,7 @@ export class ProjectProcedures {
   /** A volume that has been imported since the user confirmed stays. */
   async #deleteVolumes(operation: Removal): Promise<void> {
     const { subject: project, request } = operation.record;
-    const saved = this.#catalog
-      .allVolumes()
-      .filter(({ owner, name }) => projectOf(owner) === project && savedPathOf({ owner, name }));
+    const saved = this.#catalog.volumesIn(project).filter(savedPathOf);
     for (const id of new Set([...request.volumes, ...saved.map(volumeId)])) {
       const { removedVolumes } = operation.record.result;
       if (removedVolumes.includes(id)) continue;

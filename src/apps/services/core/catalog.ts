@@ -23,6 +23,7 @@ import {
   hasSource,
   isState,
   isVersion,
+  namesUnder,
   type Remains,
   recordKeys,
   type ServiceState,
@@ -139,6 +140,16 @@ export class Catalog {
       : this.#read<Version>(recordKeys.version(service, version), isVersion);
   }
 
+  /** The version of the last rollout that succeeded. */
+  stableVersion(service: string): Version | undefined {
+    return this.version(service, this.state(service)?.stable?.version);
+  }
+
+  /** Oldest first. */
+  keptVersions(service: string): Version[] {
+    return this.state(service)?.versions.flatMap((each) => this.version(service, each) ?? []) ?? [];
+  }
+
   /** The service and the others of its deploy. One that has been removed or deployed again since no longer counts. */
   deployOf(state: ServiceState): ServiceState[] {
     const peers = state.rollout.peers.flatMap((name) => this.state(name) ?? []);
@@ -189,6 +200,10 @@ export class Catalog {
     return [...this.#owners].flatMap((owner) => this.volumes(owner)?.volumes ?? []);
   }
 
+  volumesIn(project: string): Volume[] {
+    return this.allVolumes().filter(({ owner }) => projectOf(owner) === project);
+  }
+
   endpoints(service: string): Endpoints | undefined {
     return this.#read<Endpoints>(recordKeys.endpoints(service), isEndpoints);
   }
@@ -202,11 +217,8 @@ export class Catalog {
     return this.namesUnder(recordKeys.removed(""));
   }
 
-  /** The rest of each record's key that has this prefix. */
   namesUnder(prefix: string): string[] {
-    return [...this.registry.records.keys()].flatMap((key) =>
-      key.startsWith(prefix) ? key.slice(prefix.length) : [],
-    );
+    return namesUnder(prefix, this.registry.records.keys());
   }
 
   remains(service: string): Remains | undefined {
@@ -259,7 +271,5 @@ export class Catalog {
 
 /** For an agent that keeps no Catalog. */
 export function serviceNames({ records }: Registry): Set<string> {
-  return new Set(
-    [...records.keys()].flatMap((key) => (key.startsWith(statePrefix) ? key.slice(statePrefix.length) : [])),
-  );
+  return new Set(namesUnder(statePrefix, records.keys()));
 }

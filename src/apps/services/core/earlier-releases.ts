@@ -30,11 +30,7 @@ export function projectRecord(project: string, cluster: Cluster): ProjectRecord 
   if (unrecorded.length === 0) return record;
   const id = Math.max(...unrecorded.map(({ changedBy }) => Number(changedBy)));
   const changed = unrecorded.filter(({ changedBy }) => Number(changedBy) === id);
-  const {
-    createdAt: time,
-    cause,
-    deployedBy: user,
-  } = catalog.version(changed[0]!.name, changed[0]!.stable!.version)!;
+  const { createdAt: time, cause, deployedBy: user } = catalog.stableVersion(changed[0]!.name)!;
   const undo = changed.flatMap((state) => undoToPrevious(state, catalog));
   const deploys = [{ id, time, cause, user, source: null, undo }, ...record.deploys].slice(0, deploysMax);
   return { ...record, deploys, latest: id };
@@ -78,10 +74,7 @@ export function beforeLastChange(
   );
   if (undo.length === 0 || last === record.deploys[0]?.id) return undefined;
   const timeOf = (name: string): number | undefined =>
-    (
-      undo.find((each) => each.name === name)?.version ??
-      catalog.version(name, catalog.state(name)?.stable?.version)
-    )?.createdAt;
+    (undo.find((each) => each.name === name)?.version ?? catalog.stableVersion(name))?.createdAt;
   const release = record.releases?.find(
     ({ result, services }) =>
       result === "succeeded" &&

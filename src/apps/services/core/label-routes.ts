@@ -66,7 +66,7 @@ export function withLabelRoutes(
 
 /** Any new version runs a job again, and replaces replicas that were deployed before `runtime` existed. */
 function wouldRestart({ name, mode, container }: ServiceSpec, { catalog }: Cluster): boolean {
-  const running = catalog.version(name, catalog.state(name)?.stable?.version);
+  const running = catalog.stableVersion(name);
   if (!running || (running.runtime && mode !== "job")) return false;
   return container!.labels!.every((label) => running.spec.container?.labels?.includes(label));
 }

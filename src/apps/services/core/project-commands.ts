@@ -4,7 +4,7 @@ import { isGone } from "../../../units/core/host-state.ts";
 import type { Undo, WayBack } from "../../releases/core/rollback.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { defaultProject } from "../../spec/names.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, deployedSpec } from "./commands.ts";
@@ -111,9 +111,7 @@ export function imageHostsOf(project: string, catalog: Catalog): string[] {
 
 /** A removal must not fail at a volume after it has deleted others. */
 export function assertDeletable(project: string, cluster: Cluster): void {
-  const volumes = cluster.catalog
-    .allVolumes()
-    .filter((each) => projectOf(each.owner) === project && !isHostPath(each));
+  const volumes = cluster.catalog.volumesIn(project).filter((each) => !isHostPath(each));
   for (const volume of volumes)
     for (const { machine, host } of [volume, ...volume.copies])
       if (isGone(machine, cluster) || cluster.table.isRemoved(machine))

@@ -120,14 +120,11 @@ export function prunedIn(record: ProjectRecord, catalog: Catalog): string[] {
 
 /** What to keep of a service that is being pruned, also from an earlier time that it was. */
 export function prunedForm(
-  { name, versions, provenance }: ServiceState,
+  { name, provenance }: ServiceState,
   record: ProjectRecord,
   catalog: Catalog,
 ): PrunedService {
-  const all = [
-    ...(prunedService(name, catalog)?.versions ?? []),
-    ...versions.flatMap((each) => catalog.version(name, each) ?? []),
-  ];
+  const all = [...(prunedService(name, catalog)?.versions ?? []), ...catalog.keptVersions(name)];
   const needed = new Map(
     all.filter((each) => isRecorded(each, record)).map((each) => [each.createdAt, each]),
   );

@@ -160,8 +160,9 @@ function withPorts(
 
 /** The kept versions of a service, newest first. */
 export function keptSpecs(service: string, catalog: Catalog): ServiceSpec[] {
-  return (catalog.state(service)?.versions ?? [])
-    .flatMap((each) => catalog.version(service, each)?.spec ?? [])
+  return catalog
+    .keptVersions(service)
+    .map(({ spec }) => spec)
     .reverse();
 }
 

@@ -1,7 +1,9 @@
 /** The records of pushed tags. See docs/internals/format-images.md. */
+
 import { type RecordKey, recordIn } from "../../../records/core/record.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { type ImagePin, isDigest } from "../../spec/image.ts";
+import { namesUnder } from "./records.ts";
 
 export interface PushedTag extends Pick<ImagePin, "digest" | "size" | "architectures"> {
   readonly format: 1;
@@ -23,12 +25,10 @@ export function pushedTag(registry: Registry, name: string): PushedTag | undefin
 }
 
 export function pushedTags(registry: Registry): Map<string, PushedTag> {
-  const prefix = tagKey("");
-  const names = [...registry.records.keys()].filter((key) => key.startsWith(prefix));
   return new Map(
-    names.flatMap((key) => {
-      const tag = pushedTag(registry, key.slice(prefix.length));
-      return tag ? [[key.slice(prefix.length), tag] as const] : [];
+    namesUnder(tagKey(""), registry.records.keys()).flatMap((name) => {
+      const tag = pushedTag(registry, name);
+      return tag ? [[name, tag] as const] : [];
     }),
   );
 }

@@ -30,6 +30,11 @@ export const recordKeys = {
   events: (slot: number): string => `events/${slot}`,
 };
 
+/** The rest of each key that has this prefix. */
+export function namesUnder(prefix: string, keys: Iterable<string>): string[] {
+  return [...keys].flatMap((key) => (key.startsWith(prefix) ? key.slice(prefix.length) : []));
+}
+
 export function storeKey(recordKey: string): string {
   return recordsPrefix + recordKey;
 }

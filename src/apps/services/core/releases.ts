@@ -57,7 +57,7 @@ function releasedVersion(service: string, catalog: Catalog): Version | undefined
   );
   const released = catalog.version(service, job?.version);
   const isKept = released !== undefined && released.createdAt === job?.createdAt;
-  return isKept ? released : catalog.version(service, catalog.state(service)?.stable?.version);
+  return isKept ? released : catalog.stableVersion(service);
 }
 
 /** A job that shares its image with a service is left out, because only the service shows which build is live. */
@@ -79,11 +79,7 @@ export function liveReleaseOf(record: ProjectRecord, catalog: Catalog): LiveRele
     running?.createdAt === createdAt ||
     (running !== undefined && running.cause !== "deploy" && running.image?.digest === digest);
   const changed = live.services
-    .filter(
-      (each) =>
-        !each.runsOnce &&
-        !isSame(each, catalog.version(each.name, catalog.state(each.name)?.stable?.version)),
-    )
+    .filter((each) => !each.runsOnce && !isSame(each, catalog.stableVersion(each.name)))
     .map(({ name }) => name);
   return { number: live.number, time: live.time, ...originOf(live), changed };
 }

@@ -11,7 +11,7 @@ import { projectOfStandbyOwner } from "../../spec/standby.ts";
 import type { Catalog } from "./catalog.ts";
 import { prunedVersions } from "./project-record.ts";
 import { pushedTags, tagKey } from "./pushed-tags.ts";
-import { type Claims, keptMs, type Remains, recordKeys, type ServiceState, type Version } from "./records.ts";
+import { type Claims, keptMs, type Remains, recordKeys, type ServiceState } from "./records.ts";
 import { remainsOf } from "./slots/migration.ts";
 import { publishedPortsOf } from "./template.ts";
 
@@ -28,15 +28,9 @@ export function projectsIn(catalog: Catalog): Set<string> {
   return new Set([...catalog.names, ...catalog.allVolumes().map(({ owner }) => owner)].map(projectOf));
 }
 
-function keptVersionsOf(states: readonly ServiceState[], catalog: Catalog): Version[] {
-  return states.flatMap(({ name, versions }) =>
-    versions.flatMap((each) => catalog.version(name, each) ?? []),
-  );
-}
-
 /** A version that failed has no claim, so a mistake in a deploy holds no name. */
 function claimsOf(state: ServiceState, catalog: Catalog): Claims {
-  const versions = keptVersionsOf([state], catalog).filter(({ version }) => !state.failed.includes(version));
+  const versions = catalog.keptVersions(state.name).filter(({ version }) => !state.failed.includes(version));
   return {
     hosts: [...new Set(versions.flatMap(({ spec }) => spec.routes?.map(({ host }) => host) ?? []))],
     ports: [...new Set(versions.flatMap(({ spec }) => publishedPortsOf(spec)))],
@@ -45,7 +39,7 @@ function claimsOf(state: ServiceState, catalog: Catalog): Claims {
 
 export function remainsAt(removedAt: number, state: ServiceState, catalog: Catalog): Remains {
   const builtName = `${projectOf(state.name)}-${localName(state.name)}`.replace(/[_-]+/g, "-");
-  const builtTags = keptVersionsOf([state], catalog).flatMap(({ spec, image }) => {
+  const builtTags = catalog.keptVersions(state.name).flatMap(({ spec, image }) => {
     const name = image?.source === "pushed" && parseImage(spec.container!.image);
     return name && pushedRepository(name) === builtName ? pushedName(name) : [];
   });
@@ -128,7 +122,8 @@ function tagExpiries(removed: Removed, catalog: Catalog, toolImages: readonly st
     return at === undefined ? [] : { tag, at };
   });
   if (expiries.length === 0) return [];
-  const versions = [...keptVersionsOf(catalog.states(), catalog), ...prunedVersions(catalog)];
+  const kept = catalog.states().flatMap(({ name }) => catalog.keptVersions(name));
+  const versions = [...kept, ...prunedVersions(catalog)];
   const images = new Set([...toolImages, ...versions.flatMap(({ spec }) => spec.container?.image ?? [])]);
   const used = new Set([...images].flatMap((image) => parseImage(image) ?? []).map(pushedName));
   return expiries.filter(({ tag }) => !used.has(tag)).map(({ tag, at }) => ({ key: tagKey(tag), at }));

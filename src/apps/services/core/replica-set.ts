@@ -132,12 +132,7 @@ export function awaitedMember(
   const { catalog } = cluster;
   // It has stopped to hand its volume to this service, and may wait for it.
   const hasHandedOver = ({ service, replica }: SetMember): boolean =>
-    !replica &&
-    contested(
-      catalog.version(service, catalog.state(service)?.stable?.version),
-      catalog.goalVersion(state),
-      catalog,
-    ) !== undefined;
+    !replica && contested(catalog.stableVersion(service), catalog.goalVersion(state), catalog) !== undefined;
   return replicaSetOf(state, cluster).find(
     (each) => each.state !== "stable" && !ignored.includes(each.id) && !hasHandedOver(each),
   );

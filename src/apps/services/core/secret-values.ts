@@ -38,7 +38,7 @@ export function withCurrentSecrets(
   if (oldSecretsOf(version, undefined, current).length === 0) return version;
   const { unitsOf: _unitsOf, expires: _expires, restrictions: _restrictions, ...rest } = version;
   const state = catalog.state(version.spec.name);
-  const kept = state?.versions.flatMap((each) => catalog.version(state.name, each) ?? []) ?? [];
+  const kept = catalog.keptVersions(version.spec.name);
   const { restrictions } = kept.at(-1) ?? version;
   const pins = Object.entries(version.secretVersions).map(([name, pin]) => [name, current.get(name) ?? pin]);
   return {

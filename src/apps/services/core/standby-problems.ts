@@ -1,5 +1,3 @@
-/** What is wrong with a project's standby, for its volumes' status and for the cluster's problems. */
-import { projectOf } from "../../spec/names.ts";
 import { lossText, volumeId } from "../../spec/volumes.ts";
 import { type Cluster, hostName } from "./observe.ts";
 import { storedProject } from "./project-record.ts";
@@ -26,7 +24,7 @@ const drillListedMs = 7 * 86_400_000;
 export function standbyProblems(project: string, cluster: Cluster): StandbyProblem[] {
   const { catalog, wallMs } = cluster;
   const record = catalog.standby(project);
-  const volumes = catalog.allVolumes().filter(({ owner }) => projectOf(owner) === project);
+  const volumes = catalog.volumesIn(project);
   const first = volumes.find(({ subvolume }) => subvolume);
   if (!record || !(first ?? settingOf(latestSpecsOf(project, catalog)))) return [];
   const { state, problem, primary, standby, lowSpace, failover } = record;

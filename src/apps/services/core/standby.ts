@@ -43,8 +43,8 @@ export function belongsInPool(volume: Volume, catalog: Catalog): boolean {
 export function misplacedVolumes(project: string, cluster: Cluster): Volume[] {
   const { catalog } = cluster;
   return catalog
-    .allVolumes()
-    .filter(({ owner, machine }) => projectOf(owner) === project && isReporting(machine, cluster))
+    .volumesIn(project)
+    .filter(({ machine }) => isReporting(machine, cluster))
     .filter(
       (each) =>
         belongsInPool(each, catalog) !== Boolean(each.subvolume) && !cluster.table.isRemoved(each.machine),

@@ -25,7 +25,7 @@ import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { Catalog } from "../core/catalog.ts";
 import { eventRedactions, nextEventSlot } from "../core/events.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
-import { eventSlots, recordKeys } from "../core/records.ts";
+import { eventSlots, namesUnder, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
 import { Timeline } from "../core/timeline.ts";
 import { Write } from "../core/writes.ts";
@@ -156,9 +156,8 @@ export class Controller implements EngineCompanion {
       this.#touch(service);
       if (delta.records.has(recordKeys.state(service))) this.#touchPeers(service);
     }
-    for (const key of delta.records)
-      if (key.startsWith(standbyPrefix))
-        for (const service of this.#catalog.inProject(key.slice(standbyPrefix.length))) this.#touch(service);
+    for (const project of namesUnder(standbyPrefix, delta.records))
+      for (const service of this.#catalog.inProject(project)) this.#touch(service);
     this.operations.recordsChanged(delta.records);
     if (!this.isClosed) for (const listener of this.#listeners) listener(delta.records);
     if (delta.metadata.size > 0 || delta.everywhere || delta.records.has(hostStatesKey))

@@ -182,11 +182,9 @@ export class DeployContents {
   }
 
   #pinnedVersions(secret: string): number[] {
-    const kept = this.#catalog
-      .states()
-      .flatMap(({ name, versions }) => versions.map((each) => this.#catalog.version(name, each)));
+    const kept = [...this.#catalog.names].flatMap((name) => this.#catalog.keptVersions(name));
     return [...kept, ...prunedVersions(this.#catalog)].flatMap(
-      (version) => version?.secretVersions[secret] ?? [],
+      (version) => version.secretVersions[secret] ?? [],
     );
   }
 

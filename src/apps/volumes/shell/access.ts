@@ -14,7 +14,7 @@ import type { Registry } from "../../../units/core/registry.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
 import { recordsOf } from "../../replicas/core/volume-gate.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
-import { recordKeys } from "../../services/core/records.ts";
+import { namesUnder, recordKeys } from "../../services/core/records.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
@@ -72,12 +72,11 @@ export class VolumeAccess {
   /** Before a host's removal: resolves when no project with a standby runs on it, or with the reason to refuse. */
   async handOver(host: string, registry: Registry): Promise<string | null> {
     const { clock } = this.#modules.services.modules;
-    const isPrimary = (key: string): boolean => {
-      const volumes =
-        key.startsWith(volumeKeyPrefix) && recordsOf(registry, key.slice(volumeKeyPrefix.length));
+    const isPrimary = (owner: string): boolean => {
+      const volumes = recordsOf(registry, owner);
       return Array.isArray(volumes) && volumes.some((each: Volume) => each.subvolume && each.host === host);
     };
-    if (![...registry.records.keys()].some(isPrimary)) return null;
+    if (!namesUnder(volumeKeyPrefix, registry.records.keys()).some(isPrimary)) return null;
     const refusal = (cause: string): string =>
       `${host} has writes that its standby lacks, and cannot hand them over: ${cause}; try again, or pass --force to lose them`;
     try {

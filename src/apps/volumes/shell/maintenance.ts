@@ -3,7 +3,7 @@ import { AgentError, messageOf } from "../../../base/errors.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { within } from "../../../base/within.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { recordKeys } from "../../services/core/records.ts";
+import { namesUnder, recordKeys } from "../../services/core/records.ts";
 import { expiredVolumes } from "../../services/core/slots/image-data.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
@@ -57,10 +57,9 @@ function maintainImageData(leader: VolumeLeader): void {
     for (const { unit, machine } of [...recorded, ...running])
       if (machine) watched.set(`${unit} ${machine}`, { owner, unit, machine, surveys: 0 });
   };
-  const prefix = recordKeys.state("");
   for (const service of catalog.names) watch(service);
   leader.controller.onRecords((keys) => {
-    for (const key of keys) if (key.startsWith(prefix)) watch(key.slice(prefix.length));
+    for (const service of namesUnder(recordKeys.state(""), keys)) watch(service);
   });
   const step = async (): Promise<number> => {
     for (const [key, left] of watched) {

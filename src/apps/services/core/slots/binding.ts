@@ -110,8 +110,8 @@ function volumesOfProject(project: string, { application, orphans = [] }: Files,
     );
   };
   return catalog
-    .allVolumes()
-    .filter(({ owner }) => owner !== externalOwner && projectOf(owner) === project)
+    .volumesIn(project)
+    .filter(({ owner }) => owner !== externalOwner)
     .filter(
       (volume) =>
         isOwn(volume.owner) || (!isLent(volume.owner, volume.name, catalog) && volume.services.some(isOwn)),

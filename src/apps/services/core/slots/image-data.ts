@@ -88,7 +88,7 @@ export function expiringWith(added: Version, specs: readonly ServiceSpec[], cata
 
 /** Rule 3: those to delete now. */
 export function expiredVolumes(service: string, catalog: Catalog): Volume[] {
-  const { expires } = catalog.version(service, catalog.state(service)?.stable?.version) ?? {};
+  const { expires } = catalog.stableVersion(service) ?? {};
   return expires ? outdatedVolumes(service, catalog).filter(({ name }) => expires.includes(name)) : [];
 }
 

@@ -99,9 +99,9 @@ export function assertMembersApart(
   const after = { ...comparison.after, replicas: comparison.after.replicas || (command.stoppedFrom ?? 0) };
   // binding.ts has checked the host paths of a version that was deployed with several members.
   const { catalog } = placement.cluster;
-  const kept = catalog.state(after.name)?.versions.map((each) => catalog.version(after.name, each)) ?? [];
+  const kept = catalog.keptVersions(after.name);
   // A copy with the current secrets is not stored yet, and has the time of its original.
-  const stored = catalog.version(after.name, version) ?? kept.find((each) => each?.createdAt === createdAt);
+  const stored = catalog.version(after.name, version) ?? kept.find((each) => each.createdAt === createdAt);
   const deployed = stored?.spec.replicas;
   const wasSingle = Boolean(onlyScales || isRollback) && Number(deployed) <= 1;
   const [mount] = isReplicated(after)

@@ -29,7 +29,7 @@ import { copyLike } from "../../core/commands.ts";
 import { isLive, obstacleOn, usersOfAll } from "../../core/groups.ts";
 import { idsOf } from "../../core/tasks.ts";
 import { newestOf, outdatedIn, type PoolReport } from "./pool.ts";
-import { isDraining, isLost, pooledVolumes, standbyServices, volumesOf } from "./project.ts";
+import { isDraining, isLost, pooledVolumes, standbyServices } from "./project.ts";
 
 export const standbyTimings = {
   round: 5000,
@@ -131,7 +131,7 @@ export function failoverNow(project: string, { failover }: StandbyRecord, cluste
 /** One task takes the volumes of all hosts, so that the project stops only once. */
 export function poolMove(project: string, cluster: Cluster): Change | null {
   const { catalog } = cluster;
-  const [record, all] = [catalog.standby(project), volumesOf(project, catalog)];
+  const [record, all] = [catalog.standby(project), catalog.volumesIn(project)];
   if (!record || all.some(({ task }) => isRunning(task)) || !isSound(record.primary, project, cluster))
     return null;
   const volumes = misplacedVolumes(project, cluster);
@@ -193,7 +193,7 @@ export function* routineSteps(
   const { catalog, table } = cluster;
   const specs = latestSpecsOf(project, catalog);
   const [record, setting] = [catalog.standby(project), settingOf(specs)];
-  const all = volumesOf(project, catalog);
+  const all = catalog.volumesIn(project);
   const pooled = all.filter(({ subvolume }) => subvolume);
   if (all.some(({ task }) => isRunning(task))) return;
   if (
@@ -253,9 +253,7 @@ export function candidatesFor(
   cluster: Cluster,
 ): { machine: string; obstacle: string | null }[] {
   const { catalog, table } = cluster;
-  const volumes = volumesOf(project, catalog).filter(
-    (each) => each.subvolume || belongsInPool(each, catalog),
-  );
+  const volumes = catalog.volumesIn(project).filter((each) => each.subvolume || belongsInPool(each, catalog));
   const held = (id: string): number =>
     volumes.reduce((sum, { machine, sizeBytes }) => sum + (machine === id ? (sizeBytes ?? 0) + 1 : 0), 0);
   const hasPool = (id: string): number => Number(catalog.standby(project)?.former.includes(id) ?? false);

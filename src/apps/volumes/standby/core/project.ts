@@ -4,15 +4,10 @@ import type { Catalog } from "../../../services/core/catalog.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import type { ServiceState } from "../../../services/core/records.ts";
 import { latestSpec } from "../../../services/core/slots/placement.ts";
-import { projectOf } from "../../../spec/names.ts";
 import type { Volume } from "../../../spec/volumes.ts";
 
-export function volumesOf(project: string, catalog: Catalog): Volume[] {
-  return catalog.allVolumes().filter(({ owner }) => projectOf(owner) === project);
-}
-
 export function pooledVolumes(project: string, catalog: Catalog): Volume[] {
-  return volumesOf(project, catalog).filter(({ subvolume }) => subvolume);
+  return catalog.volumesIn(project).filter(({ subvolume }) => subvolume);
 }
 
 /** The services that have asked for a standby. */

@@ -13,7 +13,7 @@ import { fillFromCopies } from "../../shell/kept-copies.ts";
 import type { TaskRecorder, TaskRequest, VolumeLeader } from "../../shell/leader.ts";
 import { finishTask } from "../../shell/task-operation.ts";
 import { type Change, poolMove, urgentStep } from "../core/plan.ts";
-import { pooledVolumes, volumesOf } from "../core/project.ts";
+import { pooledVolumes } from "../core/project.ts";
 import type { Handover } from "./handover.ts";
 import type { Rounds } from "./rounds.ts";
 
@@ -67,7 +67,7 @@ export class Changes {
     const { leader } = this.#modules;
     const type = operation.record.kind as Change["type"];
     const isBusy = (): boolean =>
-      volumesOf(this.#project, leader.cluster.catalog).some(({ task }) => isRunning(task));
+      leader.cluster.catalog.volumesIn(this.#project).some(({ task }) => isRunning(task));
     try {
       for (let count = 1; ; count++) {
         const problem = await this.#attempt(type, operation);

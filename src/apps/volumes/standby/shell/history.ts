@@ -71,11 +71,7 @@ export class History {
       since: Math.min(wallMs, ...pooledVolumes(this.#project, catalog).map(({ createdAt }) => createdAt)),
       deploys: catalog
         .inProject(this.#project)
-        .flatMap(
-          (name) =>
-            catalog.state(name)?.versions.flatMap((each) => catalog.version(name, each)?.createdAt ?? []) ??
-            [],
-        ),
+        .flatMap((name) => catalog.keptVersions(name).map(({ createdAt }) => createdAt)),
       // An idle project's snapshot may be much older than the change.
       marks: marks.filter((time, index) => this.now - time < dayMs || index >= marks.length - 2),
       needed: [...needed, ...calm.map(({ name }) => name)],

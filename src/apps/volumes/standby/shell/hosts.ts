@@ -14,7 +14,6 @@ import { isLive, obstacleOn, poolObstacleOn } from "../../core/groups.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import { survey } from "../../shell/maintenance.ts";
 import { poolObstacle } from "../core/plan.ts";
-import { volumesOf } from "../core/project.ts";
 
 const inspectMs = 4000;
 const measureMs = 5000;
@@ -59,7 +58,7 @@ export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: 
   const project = projectOf(own[0]?.name ?? "");
   const { cluster } = leader;
   const record = cluster.catalog.standby(project);
-  const isInUse = volumesOf(project, cluster.catalog).some(({ subvolume }) => subvolume);
+  const isInUse = cluster.catalog.volumesIn(project).some(({ subvolume }) => subvolume);
   if (!own[0] || (isInUse && sizeBytes <= record!.sizeBytes)) return;
   const hosts = isInUse
     ? // One that is down grows its pool when it returns.

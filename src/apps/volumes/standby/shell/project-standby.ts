@@ -23,7 +23,7 @@ import {
   urgentStep,
 } from "../core/plan.ts";
 import { isLowOnSpace } from "../core/pool.ts";
-import { pooledVolumes, standbyServices, volumesOf } from "../core/project.ts";
+import { pooledVolumes, standbyServices } from "../core/project.ts";
 import { withRoles } from "../core/roles.ts";
 import { obstacleToStart } from "./admission.ts";
 import { Changes, type Move } from "./changes.ts";
@@ -188,9 +188,9 @@ export class ProjectStandby {
     if (waitsFor !== null) return { state: "waiting", problem: waitsFor, lowSpace };
     if (record.standby === null)
       return { state: "missing", problem: this.#attempts.get("choose-standby")?.problem ?? null, lowSpace };
-    const outside = volumesOf(this.#project, catalog).filter(
-      (each) => !each.subvolume && belongsInPool(each, catalog),
-    );
+    const outside = catalog
+      .volumesIn(this.#project)
+      .filter((each) => !each.subvolume && belongsInPool(each, catalog));
     if (outside.length > 0) {
       const failure = this.#failureOf("pool-move");
       return {
@@ -252,7 +252,7 @@ export class ProjectStandby {
 
   async #maintain(): Promise<number> {
     const { cluster } = this.#leader;
-    if (volumesOf(this.#project, cluster.catalog).some(({ task }) => isRunning(task))) return routineMs;
+    if (cluster.catalog.volumesIn(this.#project).some(({ task }) => isRunning(task))) return routineMs;
     const troubledMs = cluster.now - this.#copier.observe().usableAt;
     const unfitMs = cluster.now - (this.#unfitSince ?? cluster.now);
     const steps = [...routineSteps(this.#project, { troubledMs, unfitMs }, cluster)];
