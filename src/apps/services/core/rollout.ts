@@ -198,17 +198,16 @@ function awaitsImage(plan: Plan, version: Version | undefined): boolean {
   if (plan.state.rollout.phase !== "rolling" || version?.spec.mode !== "service") return false;
   const pull = pullImages(plan, version);
   if (pull.type === "done") return false;
-  const { deadlineMs, onFailure } = version.spec.rollout;
-  const late = `the image was not fetched within ${shortDurationText(deadlineMs)}`;
-  if (pull.type === "failed" || isPastDeadline(plan, version))
-    fail(plan, pull.type === "failed" ? pull.failure : { reason: late, unit: null }, onFailure === "pause");
+  const late = `the image was not fetched within ${shortDurationText(version.spec.rollout.deadlineMs)}`;
+  if (pull.type === "failed") failVersion(plan, version, pull.failure.reason, pull.failure.unit);
+  else if (isPastDeadline(plan, version)) failVersion(plan, version, late);
   return true;
 }
 
 function failsEarly(plan: Plan, version: Version): boolean {
   if (plan.state.rollout.phase !== "rolling") return false;
   const failure = badReleaseOf(plan, version, isPastDeadline(plan, version));
-  if (failure) fail(plan, failure, version.spec.rollout.onFailure === "pause");
+  if (failure) failVersion(plan, version, failure.reason, failure.unit);
   return failure !== null;
 }
 
@@ -269,6 +268,11 @@ function fail(plan: Plan, failure: { reason: string; unit: string | null }, paus
   plan.setRollout({ phase: pauses ? "paused" : "rolling-back", failure }, event);
 }
 
+/** `fail`, with the version's own OnFailure=. */
+function failVersion(plan: Plan, { spec }: Version, reason: string, unit: string | null = null): void {
+  fail(plan, { reason, unit }, spec.rollout.onFailure === "pause");
+}
+
 function isPastDeadline(plan: Plan, version: Version): boolean {
   const { rollout } = plan.state;
   // A delay that the engine imposes says nothing about the version.
@@ -289,20 +293,18 @@ function isPastDeadline(plan: Plan, version: Version): boolean {
 }
 
 function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, version: Version): void {
-  const { deadlineMs, onFailure } = version.spec.rollout;
   const blame = (replica: Replica, what: string): void => {
     const advice =
       replica.machine === null && hasOutdated && version.spec.rollout.order !== "stop-first"
         ? `; ${stopFirstAdvice}`
         : "";
     const problem = problemOf(replica, plan.cluster)?.concat(advice);
-    fail(
+    const place = replica.machine ? ` on ${hostName(replica.machine, plan.cluster)}` : "";
+    failVersion(
       plan,
-      {
-        reason: `${replica.name}${replica.machine ? ` on ${hostName(replica.machine, plan.cluster)}` : ""} ${what}${problem ? `: ${problem}` : ""}`,
-        unit: replica.name,
-      },
-      onFailure === "pause",
+      version,
+      `${replica.name}${place} ${what}${problem ? `: ${problem}` : ""}`,
+      replica.name,
     );
   };
   const unproven = current.filter(({ health }) => health !== "stable");
@@ -310,7 +312,7 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
   const crashing = unproven.find(
     (replica) => isCrashing(replica) && (plan.isEmpty || !replica.report!.cannotStart),
   );
-  const limit = shortDurationText(deadlineMs);
+  const limit = shortDurationText(version.spec.rollout.deadlineMs);
   // With every host draining or down, Replicas=all wants no replica, and that proves nothing about the version.
   const hasNoHost = wanted === 0 && version.spec.replicas === "all";
   const stuck = hasNoHost ? "no host became eligible" : "no old replica could be replaced";
@@ -323,11 +325,7 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
     const problem =
       stoppingProblem(plan.state.name, plan.cluster) ??
       awaitedMember(plan.state, 0, plan.cluster, plan.state.rollout.skipped)?.text;
-    fail(
-      plan,
-      { reason: `${stuck} within ${limit}${problem ? `: ${problem}` : ""}`, unit: null },
-      onFailure === "pause",
-    );
+    failVersion(plan, version, `${stuck} within ${limit}${problem ? `: ${problem}` : ""}`);
   }
 }
 
@@ -337,14 +335,13 @@ function awaitPrimary(plan: Plan, version: Version): void {
   const fault = rollout.needsPrimary && primaryFault(name, plan.replicas, plan.cluster);
   if (!fault) awaitProxy(plan, version);
   else if (plan.hasLasted("election", rollout.id, Math.min(electionMs, spec.rollout.deadlineMs)))
-    fail(plan, { reason: `${name} ${fault.text}`, unit: null }, spec.rollout.onFailure === "pause");
+    failVersion(plan, version, `${name} ${fault.text}`);
 }
 
 function awaitProxy(plan: Plan, version: Version): void {
   const verdict = proxyVerdict(plan, version, isPastDeadline(plan, version));
   if (verdict === "reached") succeed(plan);
-  else if (verdict !== "waiting")
-    fail(plan, { ...verdict, unit: null }, version.spec.rollout.onFailure === "pause");
+  else if (verdict !== "waiting") failVersion(plan, version, verdict.reason);
 }
 
 /** A rollback ends even if the old version is not healthy either. Replicas keep converging afterwards. */
@@ -405,6 +402,6 @@ function stepJob(plan: Plan, version: Version): void {
   else if (run.state === "succeeded") succeed(plan);
   else {
     const reason = `${run.unit} ${run.state === "lost" ? "was lost" : run.state} on attempt ${run.attempt}: ${run.problem}`;
-    fail(plan, { reason, unit: run.unit }, version.spec.rollout.onFailure === "pause");
+    failVersion(plan, version, reason, run.unit);
   }
 }
