@@ -14,7 +14,7 @@ import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
-import type { OperationPorts } from "./shell/deploys.ts";
+import type { OperationPorts, VolumePorts } from "./shell/deploys.ts";
 import { EventFeed } from "./shell/event-feed.ts";
 import { LeaderAccess } from "./shell/leader-access.ts";
 
@@ -32,21 +32,7 @@ interface Context extends AgentContext {
 
 /** What a deploy asks of the volumes and the images. */
 export interface DeployExtensions {
-  readonly volumeSearch: ExtensionPoint<
-    Required<
-      Pick<
-        OperationPorts,
-        | "findVolumes"
-        | "hasFiles"
-        | "removeVolume"
-        | "saveImageData"
-        | "prepareStandby"
-        | "measureVolumes"
-        | "failoverObstacle"
-        | "drillCopy"
-      >
-    >
-  >;
+  readonly volumeSearch: ExtensionPoint<Required<VolumePorts>>;
   readonly imageLookup: ExtensionPoint<NonNullable<OperationPorts["lookUpImage"]>>;
   readonly toolImages: ExtensionPoint<NonNullable<OperationPorts["toolImages"]>>;
 }

@@ -1,8 +1,8 @@
 /** Waits on the leader until a condition holds. All conditions are checked together, shortly after the cluster has changed. */
+import { Appointment } from "../../../base/appointment.ts";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import { Instant } from "../../../base/ids.ts";
-import type { Clock, Timer } from "../../../base/ports.ts";
+import type { Clock } from "../../../base/ports.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { operationLimits } from "../core/records.ts";
 
@@ -23,14 +23,14 @@ export class Changes {
   readonly #clock: Clock;
   readonly #leadership: AbortSignal;
   readonly #waiters = new Set<() => void>();
-  #timer: Timer | null = null;
-  #dueAt = Number.POSITIVE_INFINITY;
+  readonly #timer: Appointment;
   #gapMs: number = pauseMs.min;
   #clients = 0;
 
   constructor(clock: Clock, leadership: AbortSignal) {
     this.#clock = clock;
     this.#leadership = leadership;
+    this.#timer = new Appointment({ act: () => this.#checkAll() }, { clock });
     leadership.addEventListener("abort", () => this.#checkAll());
   }
 
@@ -75,18 +75,14 @@ export class Changes {
   }
 
   #checkWithin(ms: number): void {
-    if (this.#waiters.size === 0 || this.#clock.now() + ms >= this.#dueAt) return;
-    this.#timer?.cancel();
-    this.#dueAt = this.#clock.now() + ms;
-    this.#timer = this.#clock.at(Instant(this.#dueAt), () => this.#checkAll());
+    if (this.#waiters.size > 0) this.#timer.within(ms);
   }
 
   #checkAll(): void {
     const start = this.#clock.now();
     for (const waiter of this.#waiters) waiter();
     this.#gapMs = Math.max(pauseMs.min, (this.#clock.now() - start) / loadShare);
-    this.#timer?.cancel();
-    this.#dueAt = Number.POSITIVE_INFINITY;
+    this.#timer.cancel();
     this.#checkWithin(pauseMs.max);
   }
 }

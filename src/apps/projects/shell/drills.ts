@@ -1,7 +1,5 @@
 /** Runs the drills of core/drill.ts, on request and on a schedule. */
 import { messageOf, unlessAgentError } from "../../../base/errors.ts";
-import { silent } from "../../../base/ports.ts";
-import { TaskLoop } from "../../../base/task-loop.ts";
 import { isActive } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { hostName } from "../../services/core/observe.ts";
@@ -37,15 +35,10 @@ export class Drills {
 
   /** Runs until this agent stops leading. */
   start(): void {
-    const { operations, signal } = this.#controller;
-    operations.handle("drill", (operation: Operation) => this.#run(operation));
-    const { clock, logger = silent } = this.#ports;
-    const loop = new TaskLoop(
-      { action: "start scheduled drills", step: () => this.#beginDue() },
-      { clock, logger, signal },
-    );
-    this.#controller.onRecords(
-      (keys) => [...keys].some((key) => key.startsWith(projectKey(""))) && loop.wake(),
+    this.#controller.operations.handle("drill", (operation: Operation) => this.#run(operation));
+    const step = (): Promise<number> => this.#beginDue();
+    this.#controller.runTask({ action: "start scheduled drills", step }, (key) =>
+      key.startsWith(projectKey("")),
     );
   }
 

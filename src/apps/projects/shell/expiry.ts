@@ -1,6 +1,3 @@
-/** On the leader: removes the projects whose lifetime has ended, and deletes the records that have expired (core/remains.ts). */
-import { silent } from "../../../base/ports.ts";
-import { TaskLoop } from "../../../base/task-loop.ts";
 import { isReliable } from "../../services/core/lifetime.ts";
 import { type Lifetime, projectKey, putProject, storedProject } from "../../services/core/project-record.ts";
 import { tagKey } from "../../services/core/pushed-tags.ts";
@@ -29,20 +26,16 @@ export class Expiry {
 
   /** Runs until this agent stops leading. */
   start(): void {
-    const [controller, { clock, logger = silent }] = [this.#controller, this.#ports];
     const step = async (): Promise<number> => {
-      await controller.ready;
+      await this.#controller.ready;
       const next = Math.min(await this.#endLifetimes(), await this.#deleteExpired());
-      const left = next - clock.wallMs();
+      const left = next - this.#ports.clock.wallMs();
       return left > 0 && left < waitMs.max ? left : Number.isFinite(next) ? waitMs.max : next;
     };
-    const loop = new TaskLoop(
+    this.#controller.runTask(
       { action: "remove expired projects and records", gapMs: waitMs.min, step },
-      { clock, logger, signal: controller.signal },
+      (key) => watchedPrefixes.some((prefix) => key.startsWith(prefix)),
     );
-    controller.onRecords((keys) => {
-      if ([...keys].some((key) => watchedPrefixes.some((prefix) => key.startsWith(prefix)))) loop.wake();
-    });
   }
 
   /** Returns the time at which the next one ends. */

@@ -8,7 +8,7 @@ import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { TaskLoop } from "../../../base/task-loop.ts";
+import { TaskLoop, type TaskOptions } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
 import type { CallOptions, KvClient } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
@@ -117,6 +117,12 @@ export class Controller implements EngineCompanion {
   /** Calls `listener` with the keys of the changed records, for as long as this agent leads. */
   onRecords(listener: (keys: ReadonlySet<string>) => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** Runs a background task for as long as this agent leads. A change of a record that `isWatched` wakes it. */
+  runTask(options: TaskOptions, isWatched: (key: string) => boolean): void {
+    const loop = new TaskLoop(options, { ...this.#modules, signal: this.signal });
+    this.onRecords((keys) => [...keys].some(isWatched) && loop.wake());
   }
 
   get prober(): EngineContext["prober"] {

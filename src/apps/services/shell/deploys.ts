@@ -1,7 +1,7 @@
 /** A deploy on the leader: gathers images, secrets and the hosts' files, and commits what core/deploy.ts decides. */
 
 import type { Grant } from "../../../api/core/access.ts";
-import type { Clock, Logger } from "../../../base/ports.ts";
+import type { Clock } from "../../../base/ports.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { promotedPins } from "../../releases/core/images.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
@@ -45,25 +45,10 @@ import {
 } from "./project-intents.ts";
 import { writeOutcome } from "./write-outcome.ts";
 
-export interface OperationPorts extends PathSearchPorts {
-  readonly clock: Clock;
-  readonly logger?: Logger;
-  /** The raft cluster ID. */
-  readonly storeId?: string | undefined;
-  readonly agentPorts: readonly number[];
-  readonly serverNames: () => readonly string[];
-  /** Absent names do not exist. Rejects in a cluster without secrets. */
-  readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
-  readonly secrets: SecretStore;
-  readonly lacksClusterKey?: boolean;
-  readonly hasExternalEtcd?: boolean;
-  readonly hasSecret: (name: string, version: number) => Promise<boolean>;
-  /** Whether an overlay network is configured, even if no host has joined it yet. */
-  readonly hasOverlay: () => Promise<boolean>;
+/** What a command asks of the volumes. */
+export interface VolumePorts extends Omit<PathSearchPorts, "joinedHosts"> {
   /** Updates the recorded sizes of as many of these volumes as a command can wait for. */
   readonly measureVolumes?: (volumes: readonly Volume[]) => Promise<void>;
-  /** The names of the images that the agents themselves run. */
-  readonly toolImages?: () => readonly string[];
   /** Deletes a volume as a step of the operation. */
   readonly removeVolume: (operation: RunningOperation, id: string, forget: boolean) => Promise<void>;
   /** Resolves when the host has turned the data that removed services left in an image's VOLUME into volumes. */
@@ -78,6 +63,24 @@ export interface OperationPorts extends PathSearchPorts {
     machine: string,
     isWanted: boolean,
   ) => Promise<ReadonlyMap<string, string>>;
+}
+
+export interface OperationPorts extends PathSearchPorts, VolumePorts {
+  readonly clock: Clock;
+  /** The raft cluster ID. */
+  readonly storeId?: string | undefined;
+  readonly agentPorts: readonly number[];
+  readonly serverNames: () => readonly string[];
+  /** Absent names do not exist. Rejects in a cluster without secrets. */
+  readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
+  readonly secrets: SecretStore;
+  readonly lacksClusterKey?: boolean;
+  readonly hasExternalEtcd?: boolean;
+  readonly hasSecret: (name: string, version: number) => Promise<boolean>;
+  /** Whether an overlay network is configured, even if no host has joined it yet. */
+  readonly hasOverlay: () => Promise<boolean>;
+  /** The names of the images that the agents themselves run. */
+  readonly toolImages?: () => readonly string[];
   /** Without it, no version is pinned to an image. */
   readonly lookUpImage?:
     | ((

@@ -1,8 +1,6 @@
 /** Brings the new value of a secret to the services that use it. */
 
 import type { Grant } from "../../../api/core/access.ts";
-import { silent } from "../../../base/ports.ts";
-import { TaskLoop } from "../../../base/task-loop.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { deployedSpec, stateOf } from "../core/commands.ts";
@@ -42,15 +40,11 @@ export class SecretRollouts {
   /** Finishes what `roll` has had to leave, for as long as this agent leads. */
   start(): void {
     const controller = this.#controller;
-    const loop = new TaskLoop(
-      { action: "roll out a secret", step: () => this.#rollPending() },
-      { clock: this.#ports.clock, logger: this.#ports.logger ?? silent, signal: controller.signal },
-    );
     const prefix = recordKeys.state("");
     const isPending = (key: string): boolean =>
       key.startsWith(prefix) &&
       Boolean(controller.cluster.catalog.state(key.slice(prefix.length))?.pendingSecret);
-    controller.onRecords((keys) => [...keys].some(isPending) && loop.wake());
+    controller.runTask({ action: "roll out a secret", step: () => this.#rollPending() }, isPending);
   }
 
   /** Each service rolls by itself. One that cannot does not keep the others from it, and follows later. Rejects with ServiceError then. */
