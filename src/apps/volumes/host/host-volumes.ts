@@ -11,7 +11,7 @@ import { imageProblem, imageSourceOf } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
 import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts";
-import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
 import { Snapshots } from "../standby/host/snapshots.ts";
@@ -29,6 +29,7 @@ import {
   sizeOf,
   usersOf,
 } from "./sender.ts";
+import { Writers } from "./writers.ts";
 
 export interface HostVolumesModules extends DiskModules {
   readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused" | "saveImageData">;
@@ -61,10 +62,7 @@ export class HostVolumes {
   readonly #snapshots: Snapshots;
   readonly #pulls = new Map<string, Promise<Failure | null>>();
   /** The operation that writes to each staged directory. */
-  readonly #writers = new Map<
-    string,
-    { readonly abort: AbortController; readonly ended: Promise<unknown> }
-  >();
+  readonly #writers = new Writers();
   #running = 0;
 
   readonly #handlers: Handlers = {
@@ -144,19 +142,9 @@ export class HostVolumes {
     }
   }
 
-  /** A new writer ends the previous one, whose caller has given up on it without this host having noticed. */
   #write(staged: Staged, call: Call, work: (call: Call) => Promise<undefined>): Promise<undefined> {
     const key = `${volumeId(staged)} ${staged.generation}`;
-    const previous = this.#writers.get(key);
-    previous?.abort.abort(conflict(`another operation on ${volumeId(staged)} has started`));
-    const abort = new AbortController();
-    const signal = AbortSignal.any([call.signal, abort.signal]);
-    const result = Promise.resolve(previous?.ended).then(() => work({ ...call, signal }));
-    const forget = (): void => {
-      if (this.#writers.get(key)?.abort === abort) this.#writers.delete(key);
-    };
-    this.#writers.set(key, { abort, ended: result.then(forget, forget) });
-    return result;
+    return this.#writers.run(key, `another operation on ${volumeId(staged)} has started`, call, work);
   }
 
   async #survey(only: string | null, measures: boolean, signal: AbortSignal): Promise<FoundDirectory[]> {

@@ -72,7 +72,7 @@ export async function importArchive(
       await runScript(
         unpackScript,
         [path],
-        { signal: guarded, ...(input && { input: decompressed(input) }), isStrict: false },
+        { signal: guarded, input: input && decompressed(input), isStrict: false },
         modules,
       );
       if (((await stat(path)).mode & 0o7777) === unsetMode) await takeAfterEntries(path);

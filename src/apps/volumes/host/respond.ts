@@ -5,17 +5,18 @@ import type { FastifyReply } from "fastify";
 import { errnoOf } from "../../../base/errors.ts";
 import { DiskReserveError } from "../../../host/disk-reserve.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
+import type { Transfer } from "../shell/ports.ts";
 import { defaultTiming, FrameWriter, readUpload, type Timing } from "./frames.ts";
 
 /** The same for an operation and for its caller, so a call to the own host needs no HTTP. */
 export interface Call {
   readonly signal: AbortSignal;
   /** Called with each further number of bytes. */
-  readonly progress?: (bytes: number) => void;
+  readonly progress?: ((bytes: number) => void) | undefined;
   /** What the caller sends. It throws if the data is incomplete. */
-  readonly input?: AsyncIterable<Buffer>;
+  readonly input?: AsyncIterable<Buffer> | undefined;
   /** Takes what the operation produces, and resolves when it is ready for more. */
-  readonly write?: (bytes: Buffer) => Promise<void>;
+  readonly write?: ((bytes: Buffer) => Promise<void>) | undefined;
 }
 
 const progressMs = 200;
@@ -23,7 +24,7 @@ const progressMs = 200;
 /** `body` is the request's, on a route with stream bodies. The signal is aborted when the caller disconnects. */
 export function respond(
   reply: FastifyReply,
-  work: (call: Required<Call>) => Promise<unknown>,
+  work: (call: Call & Transfer) => Promise<unknown>,
   { body, timing = defaultTiming }: { body?: Readable | undefined; timing?: Timing } = {},
 ): FastifyReply {
   const writer = new FrameWriter(timing);
@@ -45,7 +46,7 @@ export function respond(
     if (body) setTimeout(() => stream.destroy(), timing.silenceMs).unref();
     else stream.end();
   };
-  const call: Required<Call> = {
+  const call: Call & Transfer = {
     signal,
     progress: (bytes) => {
       unreported += bytes;

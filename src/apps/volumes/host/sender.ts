@@ -78,24 +78,20 @@ export async function sendRemoved(
 
 export async function sendChanged(
   request: RequestOf<"send-changed">,
-  call: Call,
+  { signal, write }: Call,
   modules: DiskModules,
 ): Promise<undefined> {
   const list = `${listsOf(request, modules)}/${request.pass}/changed`;
-  await runScript(packScript, [await sourcePath(request, modules), list], withoutInput(call), modules);
+  await runScript(packScript, [await sourcePath(request, modules), list], { signal, write }, modules);
 }
 
 export async function exportArchive(
   request: RequestOf<"export">,
-  call: Call,
+  { signal, write }: Call,
   modules: DiskModules,
 ): Promise<undefined> {
-  await runScript(
-    exportScript,
-    [await sourcePath({ ...request, snapshot: undefined }, modules)],
-    withoutInput(call),
-    modules,
-  );
+  const path = await sourcePath({ ...request, snapshot: undefined }, modules);
+  await runScript(exportScript, [path], { signal, write }, modules);
 }
 
 export async function digestSource(request: Source, call: Call, modules: DiskModules): Promise<string> {
@@ -173,8 +169,4 @@ export async function sourcePath(volume: Omit<Source, "to">, { directories }: Di
     "services.not-found",
     `the directory of volume ${volumeId(volume)} is missing; see agent volume status ${volumeId(volume)}`,
   );
-}
-
-function withoutInput({ signal, write }: Call): Call {
-  return { signal, ...(write && { write }) };
 }

@@ -25,16 +25,12 @@ const messageLengthMax = 500;
 const tooOld = "its agent is too old for this operation; upgrade it";
 
 export class HostCalls {
-  readonly #hosts: HostCallsModules["hosts"];
-  readonly #nameOf: (machine: string) => string;
-  readonly #pass: PassHolder;
+  readonly #modules: HostCallsModules;
   readonly #timing: Timing;
 
-  constructor({ hosts, nameOf = (machine) => machine, pass, timing = defaultTiming }: HostCallsModules) {
-    this.#hosts = hosts;
-    this.#nameOf = nameOf;
-    this.#pass = pass;
-    this.#timing = timing;
+  constructor(modules: HostCallsModules) {
+    this.#modules = modules;
+    this.#timing = modules.timing ?? defaultTiming;
   }
 
   /**
@@ -42,11 +38,11 @@ export class HostCalls {
    * names the host, with the signal's reason, or with the error of the call's `input` or `write`.
    */
   async run(machine: string, path: string, json: unknown, call: Call): Promise<unknown> {
-    const host = (await this.#hosts()).find(({ machineId }) => machineId === machine);
+    const host = (await this.#modules.hosts()).find(({ machineId }) => machineId === machine);
     if (!host)
       throw new ServiceError(
         "services.not-found",
-        `machine ${this.#nameOf(machine)} is not in the cluster; see agent machine list`,
+        `machine ${this.#modules.nameOf?.(machine) ?? machine} is not in the cluster; see agent machine list`,
       );
     const ended = new AbortController();
     const signal = AbortSignal.any([call.signal, ended.signal]);
@@ -89,7 +85,7 @@ export class HostCalls {
       method: "POST",
       path,
       tls,
-      pass: this.#pass,
+      pass: this.#modules.pass,
       timeoutMs: this.#timing.silenceMs,
       signal,
     } as const;

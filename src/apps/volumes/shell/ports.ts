@@ -26,12 +26,6 @@ export interface Transfer {
   readonly progress: (bytes: number) => void;
 }
 
-export interface VersionImage {
-  readonly image: string;
-  readonly service: string;
-  readonly version: number;
-}
-
 export interface VolumeHosts {
   /** The directories of one owner, or of all. Measuring them, the default, takes long for large ones. */
   survey(
@@ -51,7 +45,7 @@ export interface VolumeHosts {
   ): Promise<ResultOf<Name>>;
   /** Resolves when the target has the snapshot on disk. */
   sendSnapshot(request: RequestOf<"pool-copy">, transfer: Transfer): Promise<void>;
-  pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void>;
+  pullImage(machine: string, image: RequestOf<"pull">, signal: AbortSignal): Promise<void>;
   /** Whether a host path is a file, or a directory that is not empty. With `orEmpty`, whether it exists. */
   hasFiles(machine: string, path: string, signal: AbortSignal, orEmpty?: boolean): Promise<boolean>;
   /** Resolves when the host has saved the data in an image's VOLUME that no replica can inherit as of `revision`. */

@@ -14,14 +14,7 @@ import {
 } from "../host/requests.ts";
 import type { Call } from "../host/respond.ts";
 import { type HostCalls, onHost } from "./host-calls.ts";
-import type {
-  Directory,
-  FoundDirectory,
-  PoolOperation,
-  Transfer,
-  VersionImage,
-  VolumeHosts,
-} from "./ports.ts";
+import type { Directory, FoundDirectory, PoolOperation, Transfer, VolumeHosts } from "./ports.ts";
 
 export interface RemoteHostsModules {
   readonly own: HostVolumes;
@@ -76,7 +69,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
     await this.#call(machine, "check-target", { owner, name }, { signal });
   }
 
-  async pullImage(machine: string, image: VersionImage, signal: AbortSignal): Promise<void> {
+  async pullImage(machine: string, image: RequestOf<"pull">, signal: AbortSignal): Promise<void> {
     await this.#call(machine, "pull", image, { signal });
   }
 
@@ -181,7 +174,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
     await relay(
       (call) => this.#call(from, "pool-send", { project, snapshot, parent }, call),
       (call) => this.#call(to, "pool-receive", { project, snapshot }, call),
-      { signal, ...(progress && { progress }) },
+      { signal, progress },
     );
   }
 
@@ -222,7 +215,7 @@ export class RemoteVolumeHosts implements VolumeHosts {
     await relay(
       (call) => this.#call(from.machine, "send-changed", { ...source, pass }, call),
       (call) => this.#call(to.machine, "receive-changed", { ...bare(to), isFull, bytes }, call),
-      { signal, ...(progress && { progress }) },
+      { signal, progress },
     );
     return listed;
   }

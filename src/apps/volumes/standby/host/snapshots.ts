@@ -1,4 +1,5 @@
 /** Takes, sends, receives and promotes the snapshots in this host's pools (replicas/core/pool-layout.ts). */
+
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { uptime } from "node:os";
@@ -24,6 +25,7 @@ import type { RequestOf, ResultOf } from "../../host/requests.ts";
 import type { Call } from "../../host/respond.ts";
 import { runScript } from "../../host/run-script.ts";
 import { type DiskModules, sourcePath } from "../../host/sender.ts";
+import { Writers } from "../../host/writers.ts";
 import { covers, newestOf, type PooledDirectory, type PoolReport } from "../core/pool.ts";
 import { directoryInSnapshot, manifestName, manifestOf } from "./manifest.ts";
 
@@ -33,6 +35,7 @@ interface Modules extends DiskModules {
 
 /** What a promoted snapshot had besides the volumes. */
 const trashName = ".trash";
+const superseded = "another transfer has started";
 
 export class Snapshots {
   readonly #modules: Modules;
@@ -40,10 +43,7 @@ export class Snapshots {
   /** It does not outlast a reboot, and neither does the meaning of an uptime. */
   readonly #runDirectory: string;
   /** Aborts the transfer into each pool. */
-  readonly #receivers = new Map<
-    string,
-    { readonly abort: AbortController; readonly ended: Promise<unknown> }
-  >();
+  readonly #receivers = new Writers();
 
   constructor(modules: Modules, runDirectory: string) {
     this.#modules = modules;
@@ -133,25 +133,12 @@ export class Snapshots {
   ): Promise<undefined> {
     const path = `${await this.#pools.open(project)}/snapshots`;
     const args = [...(parent ? ["-p", `${path}/${parent}`] : []), `${path}/${snapshot}`];
-    await runScript(
-      'exec btrfs send -q "$@"',
-      args,
-      { signal, ...(write && { write }), isStrict: false },
-      this.#modules,
-    );
+    await runScript('exec btrfs send -q "$@"', args, { signal, write, isStrict: false }, this.#modules);
   }
 
   /** A new transfer ends the previous one, whose caller has given up on it. */
   receive({ project, snapshot }: RequestOf<"pool-receive">, call: Call): Promise<undefined> {
-    const abort = new AbortController();
-    const signal = AbortSignal.any([call.signal, abort.signal]);
-    const result = this.#endReceive(project).then(() =>
-      this.#receive(project, snapshot, { ...call, signal }),
-    );
-    const forget = (): boolean =>
-      this.#receivers.get(project)?.abort === abort && this.#receivers.delete(project);
-    this.#receivers.set(project, { abort, ended: result.then(forget, forget) });
-    return result;
+    return this.#receivers.run(project, superseded, call, (own) => this.#receive(project, snapshot, own));
   }
 
   async confirm({ project, snapshot, uptimeMs }: RequestOf<"pool-confirm">): Promise<PoolReport> {
@@ -185,7 +172,7 @@ export class Snapshots {
   }: RequestOf<"pool-promote">): Promise<VolumeName[]> {
     const { directories } = this.#modules;
     const pools = this.#pools;
-    await this.#endReceive(project);
+    await this.#receivers.end(project, superseded);
     const source = `${await pools.open(project)}/snapshots/${snapshot}`;
     const live = subvolumePath(pools.root, project, generation);
     const found = await pools.exclusively(project, async () => {
@@ -272,7 +259,7 @@ export class Snapshots {
   async delete(project: string): Promise<boolean> {
     const { registry, machine } = this.#modules.cluster;
     if (standbyIn(registry, project)?.standby === machine) return false;
-    await this.#endReceive(project);
+    await this.#receivers.end(project, superseded);
     return this.#pools.destroy(project);
   }
 
@@ -323,12 +310,6 @@ export class Snapshots {
       );
       for (const { name } of others) await rm(`${path}/${name}`, { force: true });
     });
-  }
-
-  async #endReceive(project: string): Promise<void> {
-    const previous = this.#receivers.get(project);
-    previous?.abort.abort(conflict("another transfer has started"));
-    await previous?.ended;
   }
 
   async #list(project: string): Promise<string[]> {
