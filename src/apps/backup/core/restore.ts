@@ -4,7 +4,6 @@ import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
 import { isHostPath, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
-import { viewOf } from "../../volumes/core/describe.ts";
 import {
   assertNotTied,
   findVolume,
@@ -18,7 +17,6 @@ import {
   writtenWith,
 } from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
-import { keptCopyLines, type TaskStart } from "../../volumes/core/views.ts";
 import type { RestorePart } from "./operations.ts";
 import { type FoundBackup, listedId, underPresentIds } from "./renames.ts";
 import { type Backup, backupOf, chooseBackups, isoTime } from "./snapshots.ts";
@@ -167,14 +165,4 @@ export function planLines({ backups, others, volumes }: RestorePlan, host: strin
     ...backups.map(usingText),
     ...others.map((other) => `${volumeId(other)}: ${fateOf(other)}`),
   ];
-}
-
-export function restoredLines({ volumes, host }: TaskStart, outcome: string, cluster: Cluster): string[] {
-  return cluster.catalog
-    .allVolumes()
-    .filter((each) => volumes.includes(volumeId(each)))
-    .flatMap((each) => [
-      `${volumeId(each)}: ${outcome} on ${host}`,
-      ...keptCopyLines(viewOf(each, null, cluster)),
-    ]);
 }

@@ -1,18 +1,15 @@
 /** Runs a service's backup command, or one that loads its dump, in its replica, as an exec health check is run. */
+
 import { randomUUID } from "node:crypto";
 import type { Logger } from "../../../base/ports.ts";
-import type { Commands } from "../../../host/command/commands.ts";
 import type { Program } from "../../../host/command/program.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { killChecks } from "../../replicas/host/checks.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
 import { unavailable } from "../../spec/errors.ts";
+import type { FreezerHost } from "./freezer.ts";
 
-export interface DumpHost {
-  readonly runDirectory: string;
-  /** Null under systemd. */
-  readonly groupName: string | null;
-  readonly commands: Commands;
+export interface DumpHost extends FreezerHost {
   readonly logger: Logger;
 }
 

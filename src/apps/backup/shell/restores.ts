@@ -7,6 +7,7 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
+import { outcomeLines } from "../../volumes/core/describe.ts";
 import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";
 import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
@@ -25,7 +26,6 @@ import {
   planLines,
   planRestore,
   type RestorePlan,
-  restoredLines,
 } from "../core/restore.ts";
 import {
   chooseSnapshot,
@@ -246,7 +246,7 @@ export class VolumeRestore {
     };
     const problem = await this.#problemOf(finishTask(step, volumes, startAgain));
     if (problem === null)
-      await step.update({ problem }, ...restoredLines(part.task!, "restored", volumes.cluster));
+      await step.update({ problem }, ...outcomeLines(part.task!, "restored on", volumes.cluster));
     else await step.update({ problem: `the restore of ${part.task!.volumes[0]} failed: ${problem}` });
   }
 

@@ -1,4 +1,5 @@
 /** Runs the operation that restores all members of a database together. Its phases are in core/service-restore.ts. */
+
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import { servicePrefixOf } from "../../../trust/core/service-access.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
@@ -11,6 +12,7 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { operationsFeature } from "../../spec/replica-unit.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
+import { outcomeLines } from "../../volumes/core/describe.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
 import { assertNoTask, type Change } from "../../volumes/core/tasks.ts";
 import { noTask } from "../../volumes/core/views.ts";
@@ -18,7 +20,7 @@ import { fillFromCopies } from "../../volumes/shell/kept-copies.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
 import { backupLimits, backupView } from "../core/operations.ts";
-import { restoredLines, usingText } from "../core/restore.ts";
+import { usingText } from "../core/restore.ts";
 import {
   chooseMember,
   chooseServiceBackups,
@@ -174,7 +176,7 @@ export class ServiceRestore {
           this.#fill(running),
         ),
       );
-      lines.push(...restoredLines(task, command ? "starts empty" : "restored", volumes.cluster));
+      lines.push(...outcomeLines(task, command ? "starts empty on" : "restored on", volumes.cluster));
     }
     await this.#operation.update({ ...noTask, replaced: this.#result.replaced + 1 }, ...lines);
   }

@@ -3,7 +3,6 @@
  * them together, compares their directories (slots/compare.ts), and returns the edits. The rollout itself is rollout.ts.
  */
 
-import type { Grant } from "../../../api/core/access.ts";
 import { type PlanItem, planOf, type Transition } from "../../releases/core/plan.ts";
 import { diffOf } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
@@ -41,10 +40,9 @@ import {
 } from "./records.ts";
 import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
 import { assertLoginsRouted } from "./routes.ts";
-import type { Files } from "./slots/binding.ts";
 import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
-import { type PathSearch, recordFirstHosts } from "./slots/first-hosts.ts";
+import { recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
 import { expiringWith } from "./slots/image-data.ts";
 import { recordImports } from "./slots/imported-paths.ts";
@@ -56,19 +54,13 @@ import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
 
-export interface PlanFacts extends Files {
+export interface PlanFacts extends Omit<Command, "placement" | "specs" | "stoppedFrom" | "onlyScales"> {
   readonly cause: string;
-  /** Of the deployer that gave the command. */
-  readonly grant?: Grant | undefined;
+
   /** The TCP ports of the agents. */
   readonly agentPorts: readonly number[];
   readonly serverNames: readonly string[];
-  readonly paths?: PathSearch;
-  /** The drafts have stored versions, and the orphans are removed afterwards. */
-  readonly isRollback?: boolean;
-  /** The user's --force: healthy members of a replica set may stop although others are down. */
-  readonly skipsDownMembers?: boolean;
-  readonly dryRun?: boolean;
+
   readonly provenance?: Provenance;
 }
 

@@ -13,7 +13,7 @@ import {
   waysOut,
 } from "../../spec/volumes.ts";
 import { activeUsersOf, isLive } from "./groups.ts";
-import type { VolumeView } from "./views.ts";
+import { keptCopyLines, type TaskStart, type VolumeView } from "./views.ts";
 
 export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): VolumeView {
   const { owner, name, machine, sizeBytes, lastBackupAt, backupProblem, task } = volume;
@@ -64,4 +64,15 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
       ...{ startedAt: task.startedAt, bytes, problem: task.problem },
     },
   };
+}
+
+/** What a finished task has done to each of its volumes, such as `moved to`. */
+export function outcomeLines({ volumes, host }: TaskStart, outcome: string, cluster: Cluster): string[] {
+  return cluster.catalog
+    .allVolumes()
+    .filter((each) => volumes.includes(volumeId(each)))
+    .flatMap((each) => [
+      `${volumeId(each)}: ${outcome} ${host}`,
+      ...keptCopyLines(viewOf(each, null, cluster)),
+    ]);
 }

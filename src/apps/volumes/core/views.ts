@@ -1,31 +1,20 @@
 /** The JSON bodies of the volume routes under /argosy/v1. Times are milliseconds since 1970. */
 import {
   type Failover,
+  type KeptCopy,
   type StandbyRecord,
   switchoverCause,
-  type TaskKind,
-  type TaskPhase,
+  type Task,
 } from "../../spec/volumes.ts";
 
-export interface TaskView {
-  readonly id: number;
-  readonly kind: TaskKind;
-  readonly phase: TaskPhase;
+export interface TaskView extends Pick<Task, "id" | "kind" | "phase" | "startedAt" | "problem"> {
   /** The host that has the volume if the task succeeds. */
   readonly host: string;
-  readonly startedAt: number;
   /** Copied so far, while it runs. */
   readonly bytes: number | null;
-  readonly problem: string | null;
 }
 
-export interface CopyView {
-  readonly id: number;
-  readonly host: string;
-  readonly keptAt: number;
-  readonly cause: string;
-  readonly sizeBytes: number | null;
-}
+export type CopyView = Pick<KeptCopy, "id" | "host" | "keptAt" | "cause" | "sizeBytes">;
 
 /** The same for all volumes of a pool. */
 export interface StandbyView {

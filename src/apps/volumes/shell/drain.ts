@@ -9,8 +9,8 @@ import { healthText, isBackUp } from "../../services/core/verdict.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { volumeId } from "../../spec/volumes.ts";
-import { viewOf } from "../core/describe.ts";
-import { type DrainResult, keptCopyLines, noTask, type TaskStart } from "../core/views.ts";
+import { outcomeLines } from "../core/describe.ts";
+import { type DrainResult, noTask, type TaskStart } from "../core/views.ts";
 import type { TaskRecorder, VolumeLeader } from "./leader.ts";
 import { finishTask } from "./task-operation.ts";
 
@@ -81,7 +81,9 @@ async function moveOff(id: string, operation: Drain, leader: VolumeLeader, move:
   };
   try {
     const task = await finishTask(operation, leader, (recorder) => move(id, recorder));
-    const [lines, problems] = [movedLines(task, leader), [] as string[]];
+    const warnings = (task.warnings ?? []).map((warning) => `warning: ${warning}`);
+    const lines = [...warnings, ...outcomeLines(task, "moved to", leader.cluster)];
+    const problems: string[] = [];
     for (const name of task.services) {
       operation.show(`${name}: waiting for its replicas`);
       const { status, problem } = await awaitService(
@@ -98,15 +100,4 @@ async function moveOff(id: string, operation: Drain, leader: VolumeLeader, move:
     if (!(error instanceof ServiceError) || operation.signal.aborted) throw error;
     await record(null, error.message, []);
   }
-}
-
-function movedLines({ volumes, host, warnings = [] }: TaskStart, { cluster }: VolumeLeader): string[] {
-  const moved = cluster.catalog.allVolumes().filter((each) => volumes.includes(volumeId(each)));
-  return [
-    ...warnings.map((warning) => `warning: ${warning}`),
-    ...moved.flatMap((each) => [
-      `${volumeId(each)}: moved to ${host}`,
-      ...keptCopyLines(viewOf(each, null, cluster)),
-    ]),
-  ];
 }

@@ -12,13 +12,13 @@ export interface Command extends Files {
   /** All services of the command, as it leaves them. */
   readonly specs: readonly ServiceSpec[];
   readonly paths?: PathSearch;
-  /** Of a deployer, whose warnings name no other project. */
+  /** Of the deployer that gave the command. Its warnings name no other project. */
   readonly grant?: Grant | undefined;
-  /** It deploys a stored version, with the volumes that were bound back then. */
+  /** It deploys a stored version, with the volumes that were bound back then. The orphans are removed afterwards. */
   readonly isRollback?: boolean;
   /** For a stopped service, the number of replicas that a start gives it after this command. */
   readonly stoppedFrom?: ServiceSpec["replicas"] | undefined;
-  /** The user's --force. */
+  /** The user's --force: healthy members of a replica set may stop although others are down. */
   readonly skipsDownMembers?: boolean;
   readonly dryRun?: boolean;
   /** It replaces no replica. */
