@@ -3,10 +3,9 @@
 import { once } from "node:events";
 import { lstat, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Commands } from "../../../host/command/commands.ts";
 import { startThread } from "../../../host/thread/start-thread.ts";
+import { runUntimed } from "../../replicas/host/programs.ts";
 import { unavailable } from "../../spec/errors.ts";
 import type { Captured } from "../core/captured.ts";
 import { type Freeze, type FreezerHost, whileFrozen } from "./freezer.ts";
@@ -69,7 +68,7 @@ export class Capture {
       const time = await settledTime();
       for (const path of this.#paths) {
         const clone = ["cp", "--archive", "--reflink=always", "--", path, clonesOf(path)];
-        if ((await run(this.#host.commands, clone, freeze.signal)).status !== 0) return null;
+        if ((await runUntimed(this.#host.commands, clone, freeze.signal)).status !== 0) return null;
       }
       await this.#verify(freeze, time);
       return time;
@@ -161,18 +160,17 @@ export class Capture {
         .then(() => writeFile(probe, "x"))
         .catch(() => {});
       const clone = ["cp", "--reflink=always", probe, `${probe}-clone`];
-      if ((await run(this.#host.commands, clone, this.#request.signal)).status !== 0) return false;
+      if ((await runUntimed(this.#host.commands, clone, this.#request.signal)).status !== 0) return false;
     }
     return true;
   }
 
   async #removeClones(): Promise<void> {
-    const words = ["rm", "-rf", "--one-file-system", "--", ...this.#paths.map(clonesOf)];
-    await this.#run(words, new AbortController().signal);
+    await this.#run(["rm", "-rf", "--one-file-system", "--", ...this.#paths.map(clonesOf)]);
   }
 
-  async #run(words: readonly string[], signal: AbortSignal): Promise<string> {
-    const { status, output, errors } = await run(this.#host.commands, words, signal);
+  async #run(words: readonly string[], signal?: AbortSignal): Promise<string> {
+    const { status, output, errors } = await runUntimed(this.#host.commands, words, signal);
     if (status === 0) return output;
     throw unavailable(`${words[0]} failed: ${errors.trim().split("\n").at(-1)}`);
   }
@@ -220,16 +218,4 @@ async function mappedInodes(pids: readonly number[]): Promise<string[]> {
       inodes.add(inode!);
   }
   return [...inodes].slice(0, mappedFilesMax);
-}
-
-async function run(
-  commands: Commands,
-  [program, ...args]: readonly string[],
-  signal: AbortSignal,
-): Promise<{ status: number | null; output: string; errors: string }> {
-  const { stdin, stdout, ended } = await commands.start(program!, args, { signal });
-  stdin.end();
-  const [output, result] = await Promise.all([text(stdout).catch(() => ""), ended]);
-  signal.throwIfAborted();
-  return { ...result, output };
 }

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import type { Logger } from "../../../base/ports.ts";
 import type { Program } from "../../../host/command/program.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
-import { killChecks } from "../../replicas/host/checks.ts";
+import { killChecks, markVariable } from "../../replicas/host/checks.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
 import { unavailable } from "../../spec/errors.ts";
 import type { FreezerHost } from "./freezer.ts";
@@ -12,9 +12,6 @@ import type { FreezerHost } from "./freezer.ts";
 export interface DumpHost extends FreezerHost {
   readonly logger: Logger;
 }
-
-/** `killChecks` finds processes by this variable. */
-const markVariable = "ARGOSY_HEALTH_CHECK";
 
 /** The command's standard output. It throws at the end unless the command has succeeded, and kills the command if it is left early. */
 export async function* dumpOf(

@@ -1,4 +1,5 @@
 /** Runs restic: the host's own, or else its image. Credentials reach it through its environment or a tmpfs, never as arguments. */
+
 import { mkdir, mkdtemp, readFile, rm, statfs, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import type { Readable } from "node:stream";
@@ -9,6 +10,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import type { Program } from "../../../host/command/program.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
 import type { FetchTool } from "../../images/core/tools.ts";
+import { memoryFileSystems, kill as sendSignal } from "../../replicas/host/programs.ts";
 import { unavailable } from "../../spec/errors.ts";
 import { type Access, locationOf, resticError } from "../core/repository.ts";
 
@@ -36,8 +38,6 @@ export interface Invocation {
   readonly mayBeIncomplete?: boolean;
 }
 
-/** TMPFS_MAGIC and RAMFS_MAGIC. */
-const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
 const inheritedVariables = /^(?:https?|no)_proxy$/i;
 const pollMs = 1000;
 /** More than a failing retry loop reads. */
@@ -78,11 +78,7 @@ async function supervise(
   const stop = async (): Promise<void> => {
     killing ??= setTimeout(() => kill.abort(), stopGraceMs);
     const target = await pid();
-    try {
-      if (target > 1 && !hasEnded) process.kill(target, "SIGINT");
-    } catch {
-      // It has ended.
-    }
+    if (target > 1 && !hasEnded) sendSignal(target, "SIGINT");
   };
   const poll = setInterval(async () => {
     const counters = await readFile(`/proc/${await pid()}/io`, "utf8").catch(() => "");

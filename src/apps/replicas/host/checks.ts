@@ -21,11 +21,11 @@ import {
 } from "../core/http-check.ts";
 import { containerNameOf, type ReplicaUnit } from "../core/unit.ts";
 import { likeUnit, mainPidOf } from "./like-unit.ts";
-import { podman } from "./programs.ts";
+import { kill, podman } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 
 /** Marks the processes of one exec check, so that all of them can be found after a timeout. */
-const markVariable = "ARGOSY_HEALTH_CHECK";
+export const markVariable = "ARGOSY_HEALTH_CHECK";
 /** Levels of processes that are killed one after the other, and the time that their parents get to reap them. */
 const reaping = { rounds: 5, ms: 100 } as const;
 const primaryTimeoutMs = 3000;
@@ -286,14 +286,6 @@ async function markedProcesses(markPrefix: string): Promise<Map<number, number>>
       parents.set(Number(pid), Number(/^PPid:\s*(\d+)/m.exec(await read("status"))?.[1]));
   }
   return parents;
-}
-
-export function kill(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch {
-    // The process has ended.
-  }
 }
 
 function timedOut(timeoutMs: number): Omit<Failure, "status"> {

@@ -1,8 +1,10 @@
 /** Measures what replicas have written. */
+
 import type { Commands } from "../../../host/command/commands.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
 import type { Sizes } from "../core/disk-pressure.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
+import { unescaped } from "./disks.ts";
 import { containerPidOf } from "./run-files.ts";
 
 /** du fails if a file vanishes meanwhile, and still prints the sizes. Rejects with CommandError. */
@@ -26,10 +28,6 @@ function mountExclusions(path: string): string[] {
     .map((line) => root + unescaped(line.split(" ")[4] ?? "/"))
     .filter((point) => point.startsWith(path.replace(/\/?$/, "/")) && !point.endsWith("/"))
     .map((point) => `--exclude=${point.replace(/[*?[\\]/g, "\\$&")}`);
-}
-
-function unescaped(field: string): string {
-  return field.replace(/\\(\d{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
 
 /** With the overlay driver, a container's own files are in the upper directory of its root. With vfs, the root is a plain directory. */

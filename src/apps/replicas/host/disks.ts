@@ -157,14 +157,17 @@ async function resolution(path: string): Promise<{ visited: Set<string>; realPat
 
 /** The type of the file system on each mount point. See proc_pid_mountinfo(5). */
 export async function mountTable(): Promise<Map<string, string>> {
-  const unescaped = (field: string): string =>
-    field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
   const lines = (await readFile("/proc/self/mountinfo", "utf8")).trimEnd().split("\n");
   return new Map(
     lines
       .map((line) => line.split(" "))
       .map((fields) => [unescaped(fields[4]!), fields[fields.indexOf("-") + 1]!]),
   );
+}
+
+/** A path in /proc/PID/mountinfo. */
+export function unescaped(field: string): string {
+  return field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
 
 /** True for a file too. Throws if the path cannot be read, because it may then have files. */

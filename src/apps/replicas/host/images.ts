@@ -49,12 +49,6 @@ export function imageSourceOf(
   }
 }
 
-/** For a version without a pin. Null once the image is on this host. */
-export async function imageProblem(...request: Parameters<typeof localImage>): Promise<Failure | null> {
-  const found = await localImage(...request);
-  return typeof found === "string" ? null : found;
-}
-
 /** podman's ID or full name of the image of a version without a pin. Calls `pulling` if it has to be pulled. */
 export async function localImage(
   source: LocalSource & { readonly image: string },

@@ -1,5 +1,6 @@
 /** The replicas of this host and their volumes, as other subsystems see them. It outlasts a driver that is lost and opened again. */
 
+import { lazy } from "../../../base/lazy.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../../spec/volumes.ts";
@@ -37,19 +38,15 @@ export class LocalReplicas {
   readonly #cluster: ClusterView | undefined;
   readonly #listeners = new Set<() => void>();
   #replicas: Replicas | null = null;
-  #directories: Promise<VolumeDirectories> | null = null;
+  /** Loaded at the first use. */
+  readonly directories: () => Promise<VolumeDirectories> = lazy(async () => {
+    const { VolumeDirectories } = await import("./volume-directories.ts");
+    return new VolumeDirectories(this.root, this.#cluster);
+  });
 
   constructor(root: string = volumesDirectory, cluster?: ClusterView) {
     this.root = root;
     this.#cluster = cluster;
-  }
-
-  /** Loaded at the first use. */
-  directories(): Promise<VolumeDirectories> {
-    this.#directories ??= import("./volume-directories.ts").then(
-      ({ VolumeDirectories }) => new VolumeDirectories(this.root, this.#cluster),
-    );
-    return this.#directories;
   }
 
   /** Throws `services.unavailable` while no driver has said what runs on this host. */

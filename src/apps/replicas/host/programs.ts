@@ -1,12 +1,17 @@
 /** Runs the host's programs for replicas. */
+
 import { readFile, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { text } from "node:stream/consumers";
 import { unlessMissing } from "../../../base/errors.ts";
 import type { CommandResult, Commands } from "../../../host/command/commands.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
 
 /** podman gets the agent's proxy and registry settings, but not the rest of its environment. */
 const podmanVariables = /^(?:(?:https?|no)_proxy|REGISTRY_AUTH_FILE|HOME)$/i;
+
+/** TMPFS_MAGIC and RAMFS_MAGIC. */
+export const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
 
 export function podmanEnvironment(): Record<string, string> {
   const inherited = Object.entries(process.env).filter(([name]) => podmanVariables.test(name));
@@ -33,22 +38,39 @@ export async function mustRun(commands: Commands, program: string, args: readonl
   return output;
 }
 
-/** Runs a program without a time limit, and discards its output. Throws if it fails. */
-export async function runToEnd(
+/** Runs a program without a time limit. Rejects with the signal's reason. */
+export async function runUntimed(
   commands: Commands,
-  [program, ...args]: readonly [string, ...string[]],
+  [program, ...args]: readonly string[],
   signal: AbortSignal = new AbortController().signal,
-): Promise<void> {
-  const { stdin, stdout, ended } = await commands.start(program, args, { signal });
+): Promise<CommandResult> {
+  const { stdin, stdout, ended } = await commands.start(program!, args, { signal });
   stdin.end();
-  stdout.resume();
-  const { status, errors } = await ended;
+  const [output, result] = await Promise.all([text(stdout).catch(() => ""), ended]);
   signal.throwIfAborted();
-  if (status !== 0) throw new Error(`${program} failed: ${lastLine(errors)}`);
+  return { ...result, output };
 }
 
-function lastLine(text: string): string {
-  const trimmed = text.trim();
+/** As `runUntimed`, but throws if the program fails. */
+export async function runToEnd(
+  commands: Commands,
+  words: readonly string[],
+  signal?: AbortSignal,
+): Promise<void> {
+  const { status, errors } = await runUntimed(commands, words, signal);
+  if (status !== 0) throw new Error(`${words[0]} failed: ${lastLine(errors)}`);
+}
+
+export function kill(pid: number, signal: NodeJS.Signals = "SIGKILL"): void {
+  try {
+    process.kill(pid, signal);
+  } catch {
+    // The process has ended.
+  }
+}
+
+function lastLine(errors: string): string {
+  const trimmed = errors.trim();
   return trimmed.slice(trimmed.lastIndexOf("\n") + 1).replace(/^Error: /, "");
 }
 

@@ -38,8 +38,7 @@ export class ReplicaDriver implements UnitDriver {
   readonly #host: ReplicaHost;
   readonly #replicas = new Map<string, Replica>();
   readonly #collector: ImageVolumeCollector;
-  readonly #stopCollecting: () => void;
-  readonly #stopProbing: () => void;
+  readonly #stopListening: () => void;
   #listener: ((event: DriverEvent) => void) | null = null;
   /** Events that arrive during the inventory, which may be newer than its result. */
   #deferred: DriverEvent[] | null = null;
@@ -69,8 +68,8 @@ export class ReplicaDriver implements UnitDriver {
       stateChanged: (unit, state) => this.#listener?.({ type: "state", unit, state }),
     };
     this.#collector = new ImageVolumeCollector(this.#host, (unit) => this.#replicas.has(unit));
-    this.#stopCollecting = this.#host.local.listen(() => void this.#collector.collect());
-    this.#stopProbing = this.#host.local.listen(() => {
+    this.#stopListening = this.#host.local.listen(() => {
+      void this.#collector.collect();
       for (const replica of this.#replicas.values()) replica.probeRoutes();
     });
     this.#inner.listen((event) => this.#take(event));
@@ -144,8 +143,7 @@ export class ReplicaDriver implements UnitDriver {
 
   async close(): Promise<void> {
     for (const replica of this.#replicas.values()) replica.close();
-    this.#stopCollecting();
-    this.#stopProbing();
+    this.#stopListening();
     this.#closed.abort();
     this.#host.local.forget(this.#replicas);
     await Promise.all([this.#inner.close(), this.#host.records.close(), this.#host.jobs.close()]);

@@ -13,13 +13,14 @@ import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
 import { configuresNetwork, type ImageVolume, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { recordsOf } from "../core/volume-gate.ts";
-import { type CheckState, checkHealth, checkPrimary, checkRoutePorts, kill } from "./checks.ts";
+import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { checkImageMetadata } from "./image-facts.ts";
 import { Launch } from "./launch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
 import { rememberDisks } from "./mounts.ts";
 import { hasLink } from "./network.ts";
+import { kill } from "./programs.ts";
 import type { ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
 import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
@@ -30,7 +31,7 @@ import { containerPidOf, createdContainer, ranOutOfMemory } from "./run-files.ts
 const problemLengthMax = 500;
 
 export class Replica implements LocalReplica {
-  readonly #unit: ReplicaUnit;
+  readonly unit: ReplicaUnit;
   readonly #host: ReplicaHost;
   readonly #monitor: ReplicaMonitor;
   readonly #primary: PrimaryCheck | undefined;
@@ -51,7 +52,7 @@ export class Replica implements LocalReplica {
   #setupFailure: Pick<SystemdState, "health" | "problem" | "restarts" | "cannotStart"> | null = null;
 
   constructor(unit: ReplicaUnit, host: ReplicaHost) {
-    this.#unit = unit;
+    this.unit = unit;
     this.#host = host;
     this.#resources = new ReplicaResources(unit, host);
     this.#primary = unit.settings.primary && new PrimaryCheck(unit.settings.primary);
@@ -72,10 +73,6 @@ export class Replica implements LocalReplica {
     });
   }
 
-  get unit(): ReplicaUnit {
-    return this.#unit;
-  }
-
   get imageData(): ImageData | null {
     return this.#resources.imageData;
   }
@@ -92,7 +89,7 @@ export class Replica implements LocalReplica {
   /** Without a check, only time shows that a tunnel is up. */
   get isReady(): boolean {
     const { health } = this.#monitor.state;
-    const needsTime = this.#resources.healthCheck === null && configuresNetwork(this.#unit.settings);
+    const needsTime = this.#resources.healthCheck === null && configuresNetwork(this.unit.settings);
     return health === "stable" || (health === "healthy" && !needsTime);
   }
 
@@ -116,14 +113,14 @@ export class Replica implements LocalReplica {
   }
 
   #killContainer(): void {
-    const pid = containerPidOf(this.#unit);
+    const pid = containerPidOf(this.unit);
     if (pid) kill(pid);
   }
 
   /** True if a failover has given its volumes to another host, so that whatever it still acknowledges is lost. */
   get #isReplaced(): boolean {
     const { registry, machine } = this.#host.cluster;
-    const { service, volumes } = this.#unit.settings;
+    const { service, volumes } = this.unit.settings;
     const isLeftHere = ({ copies, machine: home }: Volume): boolean =>
       home !== machine && copies.some((copy) => copy.machine === machine && copy.cause === "failover");
     return volumes.some((mount) => {
@@ -137,19 +134,19 @@ export class Replica implements LocalReplica {
 
   async checkImage(): Promise<Failure | null> {
     const { image, imageVolumes = [] } = this.#resources.record;
-    const id = image ?? this.#unit.settings.container?.image;
+    const id = image ?? this.unit.settings.container?.image;
     if (!id) return null;
-    const refusal = hasUntrustedImage(this.#unit) && (await checkImageMetadata(id, this.#host));
+    const refusal = hasUntrustedImage(this.unit) && (await checkImageMetadata(id, this.#host));
     if (refusal) return refusal;
     return checkImageDevices(
-      this.#unit,
+      this.unit,
       { id, volumes: imageVolumes.map(({ target }) => target) },
       this.#host,
     );
   }
 
   get hasExecCheck(): boolean {
-    return this.#resources.healthCheck?.probe.type === "exec" || this.#unit.settings.primary?.type === "exec";
+    return this.#resources.healthCheck?.probe.type === "exec" || this.unit.settings.primary?.type === "exec";
   }
 
   get isAttached(): boolean {
@@ -157,7 +154,7 @@ export class Replica implements LocalReplica {
   }
 
   get found(): FoundUnit {
-    const { name } = this.#unit;
+    const { name } = this.unit;
     const launched = !this.#monitor.isStopped;
     const { record, fenced } = this.#resources;
     return { name, text: record.text, fenced, launched, order: this.#order, state: this.#state() };
@@ -175,7 +172,7 @@ export class Replica implements LocalReplica {
     const now = this.#host.clock.now();
     this.#resources.adopt(found);
     this.#primary?.adopt();
-    if (found.launched) rememberDisks(this.#unit, this.#host).catch(this.#resources.warn);
+    if (found.launched) rememberDisks(this.unit, this.#host).catch(this.#resources.warn);
     const { job, record } = this.#resources;
     this.#order = job?.order ?? found.order;
     const state = this.#withRunFacts(found.state);
@@ -194,7 +191,7 @@ export class Replica implements LocalReplica {
   /** Resolves before the launch, whose problems appear in the state. */
   async start(order: number): Promise<void> {
     if (!this.#monitor.isStopped && order === this.#order) return;
-    if (this.#unit.settings.mode === "job" || this.#unit.settings.mayComplete)
+    if (this.unit.settings.mode === "job" || this.unit.settings.mayComplete)
       await this.#setUp(() => this.#resources.orderJob(order));
     this.#order = order;
     if (this.#resources.job) this.#monitor.finish(this.#resources.job.result ?? interrupted);
@@ -213,7 +210,7 @@ export class Replica implements LocalReplica {
   async unload(): Promise<void> {
     // After a power loss, the unit that would have removed the container is gone. A stop during a restart can miss a half-created one.
     const wasInterrupted = this.#reported.load === "not-found" || Boolean(this.found.state.restarts);
-    const mayHaveContainer = wasInterrupted && this.#unit.settings.container !== null;
+    const mayHaveContainer = wasInterrupted && this.unit.settings.container !== null;
     this.#monitor.stop();
     this.#advance();
     await this.#resources.step(() => this.#resources.unload(mayHaveContainer));
@@ -227,7 +224,7 @@ export class Replica implements LocalReplica {
   /** Gives the replica a new link to the overlay if its own was deleted. False if that failed. */
   async repairLink(): Promise<boolean> {
     try {
-      if (await hasLink(this.#unit, this.#host)) return true;
+      if (await hasLink(this.unit, this.#host)) return true;
       await this.#resources.step(async () => this.isAttached && this.#resources.connect());
       this.#advance();
       return true;
@@ -269,8 +266,8 @@ export class Replica implements LocalReplica {
   }
 
   #withRunFacts(state: SystemdState): RunState {
-    if (state.exitStatus === 125) return { ...state, wasCreated: createdContainer(this.#unit) };
-    return state.exitStatus && ranOutOfMemory(this.#unit) ? { ...state, result: "oom-kill" } : state;
+    if (state.exitStatus === 125) return { ...state, wasCreated: createdContainer(this.unit) };
+    return state.exitStatus && ranOutOfMemory(this.unit) ? { ...state, result: "oom-kill" } : state;
   }
 
   /** A step before the launch. Its failure is reported too, or the replica would seem to be starting for ever. */
@@ -333,7 +330,7 @@ export class Replica implements LocalReplica {
       this.#resources.finishJob({ order: this.#order, result }).then(() => this.#advance(), warn);
     this.probeRoutes();
     this.#report();
-    if (this.#unit.settings.volumes.length > 0) this.#host.local.changed();
+    if (this.unit.settings.volumes.length > 0) this.#host.local.changed();
     if (action === "launch") void this.#launch(signal);
     else if (action === "check") void this.#check(signal);
     else if (action === "stop") void this.#stopForRestart(signal);
@@ -343,17 +340,17 @@ export class Replica implements LocalReplica {
     this.#pulledBytes = Math.max(this.#pulledBytes, pulledBytes);
     const state = this.#state();
     if (sameState(state, this.#reported)) return;
-    const { name: unit } = this.#unit;
+    const { name: unit } = this.unit;
     if (state.health === "unhealthy" && this.#reported.health !== "unhealthy")
       this.#host.logger.warn({ unit, problem: state.problem }, "replica is unhealthy");
-    if (state.health === "stable" && this.#reported.health !== "stable" && this.#unit.settings.mayComplete)
+    if (state.health === "stable" && this.#reported.health !== "stable" && this.unit.settings.mayComplete)
       this.#resources.step(() => this.#resources.save({ wasStable: true })).catch(this.#resources.warn);
     this.#reported = state;
     this.#host.stateChanged(unit, state);
   }
 
   async #launch(signal: AbortSignal): Promise<void> {
-    const [unit, host, monitor, resources] = [this.#unit, this.#host, this.#monitor, this.#resources];
+    const [unit, host, monitor, resources] = [this.unit, this.#host, this.#monitor, this.#resources];
     const launch = new Launch(signal, { unit, host, monitor, resources, report: this.#report.bind(this) });
     let isTransient = false;
     this.#launches.add(launch);
@@ -377,13 +374,13 @@ export class Replica implements LocalReplica {
     const [address = null] = addresses;
     const needed = this.#monitor.portsNeeded(this.#host.clock.now());
     const failure = await checkHealth(
-      this.#unit,
+      this.unit,
       healthCheck,
       address,
       this.#host,
       this.#checkState("checkHost"),
     )
-      .then((failed) => failed ?? checkRoutePorts(this.#unit, address, needed))
+      .then((failed) => failed ?? checkRoutePorts(this.unit, address, needed))
       .catch((error) => failureOf("failed to run the health check", error));
     if (failure !== null && this.#wasCheckSuspended) {
       if (!signal.aborted) this.#monitor.repeatCheck(this.#host.clock.now());
@@ -400,12 +397,9 @@ export class Replica implements LocalReplica {
     const [address = null] = this.#resources.addresses;
     // A check that could not run, or met a frozen container, says as little as one without a response.
     const unknown: Failure = { problem: "the check could not run", isTimeout: true };
-    const failure = await checkPrimary(
-      this.#unit,
-      address,
-      this.#host,
-      this.#checkState("primaryHost"),
-    ).catch(() => unknown);
+    const failure = await checkPrimary(this.unit, address, this.#host, this.#checkState("primaryHost")).catch(
+      () => unknown,
+    );
     if (signal.aborted) return;
     this.#primary!.checked(this.#suspensions.size > 0 ? unknown : failure, this.#host.clock.now());
     this.#advance();

@@ -10,12 +10,10 @@ import type { SecretUse } from "../../spec/spec.ts";
 import { hostTmpfsMounts, isInSecretsDirectory, separateSecretsPath } from "../core/podman-command.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { type Owner, processSettingsOf } from "./process-settings.ts";
-import { isMountPoint, mustRun } from "./programs.ts";
+import { isMountPoint, memoryFileSystems, mustRun } from "./programs.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { makeReachable } from "./run-parent.ts";
 
-/** TMPFS_MAGIC and RAMFS_MAGIC. */
-const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
 const etcSpareBytes = 2 ** 20;
 
 /** The secrets by name, and the stored files by mount point. Throws while they are unavailable. A restart keeps its files instead, and so needs no quorum. */

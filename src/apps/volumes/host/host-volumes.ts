@@ -7,7 +7,7 @@ import { parsePooledPath } from "../../replicas/core/pool-layout.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
 import { hasFiles } from "../../replicas/host/disks.ts";
-import { imageProblem, imageSourceOf } from "../../replicas/host/images.ts";
+import { imageSourceOf, localImage } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
 import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts";
@@ -181,9 +181,9 @@ export class HostVolumes {
     const pull =
       pin && images
         ? (await images()).fetch({ image, service, version, pin, signal, progress: () => {} })
-        : imageProblem({ ...source, image }, { commands, pulls: this.#pulls, hasExternalEtcd }, () => {});
-    const failure = await unlessAborted(pull, signal);
-    if (failure === null) return;
+        : localImage({ ...source, image }, { commands, pulls: this.#pulls, hasExternalEtcd }, () => {});
+    const failure = await unlessAborted<Failure | string | null>(pull, signal);
+    if (failure === null || typeof failure === "string") return;
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");
     throw unavailable(`${failure.problem}${failure.output ? "; see the agent's log on that host" : ""}`);
   }
