@@ -16,6 +16,7 @@ import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { conflict, ServiceError } from "../../../spec/errors.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
+import type { RequestOf } from "../../host/requests.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import type { Transfer } from "../../shell/ports.ts";
 import { newestOf, type PoolReport, wantedSize } from "../core/pool.ts";
@@ -58,13 +59,7 @@ export class Rounds {
   }
 
   async inspect(machine: string, signal: AbortSignal): Promise<PoolReport> {
-    const report = await this.#leader.modules.hosts.pool(
-      machine,
-      "pool-inspect",
-      { project: this.#project },
-      signal,
-    );
-    this.reports.set(machine, report);
+    const report = await this.#request(machine, "pool-inspect", { project: this.#project }, signal);
     this.history.noteReport(report);
     return report;
   }
@@ -101,7 +96,7 @@ export class Rounds {
 
   /** Step 2 alone. */
   async snapshot(signal: AbortSignal): Promise<PoolReport> {
-    const { cluster, modules } = this.#leader;
+    const { cluster } = this.#leader;
     const { primary, subvolume } = this.record;
     const volumes = pooledVolumes(this.#project, cluster.catalog).map(
       ({ owner, name, generation, hasData }) => ({
@@ -112,8 +107,7 @@ export class Rounds {
       }),
     );
     const request = { project: this.#project, subvolume, time: this.history.now, volumes };
-    const report = await modules.hosts.pool(primary, "pool-snapshot", request, signal);
-    this.reports.set(primary, report);
+    const report = await this.#request(primary, "pool-snapshot", request, signal);
     this.history.noteSnapshot(report);
     return report;
   }
@@ -149,13 +143,8 @@ export class Rounds {
           this.#failures = 0;
         });
       this.#bases.set(to, snapshot);
-      const report = await hosts.pool(
-        to,
-        "pool-confirm",
-        { project, snapshot, uptimeMs: target.uptimeMs },
-        signal,
-      );
-      this.reports.set(to, report);
+      const confirmation = { project, snapshot, uptimeMs: target.uptimeMs };
+      const report = await this.#request(to, "pool-confirm", confirmation, signal);
       if (newestOf(report)?.name === snapshot) return snapshot;
       throw conflict("the standby does not report the snapshot that it has received");
     }, to);
@@ -180,10 +169,18 @@ export class Rounds {
     const pins = (): string[] => [...this.#pins].map(({ name }) => name);
     const expired = await this.history.expiredIn(machine, report, [...pins(), base ?? ""]);
     const request = { project: this.#project, snapshots: expired.filter((name) => !pins().includes(name)) };
-    if (request.snapshots.length > 0)
-      this.reports.set(
-        machine,
-        await this.#leader.modules.hosts.pool(machine, "pool-prune", request, signal),
-      );
+    if (request.snapshots.length > 0) await this.#request(machine, "pool-prune", request, signal);
+  }
+
+  /** Remembers the report with which the host responds. */
+  async #request<Name extends `pool-${"inspect" | "snapshot" | "confirm" | "prune"}`>(
+    machine: string,
+    name: Name,
+    request: RequestOf<Name>,
+    signal: AbortSignal,
+  ): Promise<PoolReport> {
+    const report = await this.#leader.modules.hosts.pool(machine, name, request, signal);
+    this.reports.set(machine, report);
+    return report;
   }
 }
