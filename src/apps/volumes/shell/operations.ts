@@ -196,24 +196,14 @@ export class VolumeOperations {
     if (command.kind === "promote")
       return this.standbys.of(findVolume(id, this.leader.cluster.catalog)).handover.promote(command, record);
     const { kind, to, dryRun } = command;
-    const replace = (
-      choose: Choose,
-      fill: (task: RunningTask) => Promise<readonly Volume[]>,
-    ): Promise<TaskStart> => this.leader.replace({ kind, dryRun, choose, record }, fill);
-    if (kind === "move")
-      return replace(
-        (change) => chooseMove(id, command, change),
-        (task) => this.#copy(task),
-      );
-    if (kind === "reset")
-      return replace(
-        (change) => chooseReset(id, to, change),
-        async () => [],
-      );
-    return replace(
-      (change) => chooseImport(id, to, change),
-      (task) => this.archives.receive(task),
-    );
+    const choose: Choose = (change) => {
+      if (kind === "move") return chooseMove(id, command, change);
+      return kind === "reset" ? chooseReset(id, to, change) : chooseImport(id, to, change);
+    };
+    return this.leader.replace({ kind, dryRun, choose, record }, async (task) => {
+      if (kind === "move") return this.#copy(task);
+      return kind === "reset" ? [] : this.archives.receive(task);
+    });
   }
 
   #revert(id: string, copyId: number, { to, dryRun }: MoveRequest, record: TaskRecorder): Promise<TaskStart> {

@@ -25,6 +25,12 @@ interface Candidate {
   readonly obstacle: string | null;
 }
 
+/** The message of an operating error. Throws any other. */
+export function problemOf(error: unknown): string {
+  if (error instanceof AgentError) return error.message;
+  throw error;
+}
+
 /** The first `count` candidates that can have a pool of this size, and what rules out the others. */
 export async function suitableHosts(
   project: string,
@@ -41,10 +47,7 @@ export async function suitableHosts(
         .briefly(machine, inspectMs, (signal) =>
           leader.modules.hosts.pool(machine, "pool-inspect", { project }, signal),
         )
-        .then(
-          (report) => poolObstacle(report, sizeBytes),
-          (error: unknown) => (error instanceof AgentError ? error.message : Promise.reject(error)),
-        ));
+        .then((report) => poolObstacle(report, sizeBytes), problemOf));
     if (obstacle === null) machines.push(machine);
     else obstacles.push(`${hostName(machine, leader.cluster)}: ${obstacle}`);
   }

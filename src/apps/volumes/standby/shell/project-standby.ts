@@ -1,7 +1,7 @@
 /** Keeps one project's standby: performs the steps of core/plan.ts, and records its state. A hanging host in one loop delays no other. */
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../../base/backoff.ts";
-import { AgentError, unlessAgentError } from "../../../../base/errors.ts";
+import { unlessAgentError } from "../../../../base/errors.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { goalOf } from "../../../services/core/records.ts";
@@ -29,7 +29,7 @@ import { obstacleToStart } from "./admission.ts";
 import { Changes, type Move } from "./changes.ts";
 import { Copier } from "./copier.ts";
 import { Handover } from "./handover.ts";
-import { suitableHosts } from "./hosts.ts";
+import { problemOf, suitableHosts } from "./hosts.ts";
 import { Rounds } from "./rounds.ts";
 
 type Health = Pick<StandbyRecord, "state" | "problem" | "lowSpace">;
@@ -92,9 +92,7 @@ export class ProjectStandby {
   /** Why the project would not come back by itself if its primary were lost now. `needsCommand`: a promotion would bring it back. */
   async failoverObstacle(): Promise<FailoverObstacle | null> {
     const host = hostName(this.#record?.standby ?? "", this.#leader.cluster);
-    const problem = await this.handover
-      .obstacle()
-      .catch((error: unknown) => (error instanceof AgentError ? error.message : Promise.reject(error)));
+    const problem = await this.handover.obstacle().catch(problemOf);
     if (this.#record?.obstacle)
       return { problem: `${host} cannot run the services: ${this.#record.obstacle}`, needsCommand: false };
     if (problem !== null) return { problem, needsCommand: true };
@@ -161,13 +159,7 @@ export class ProjectStandby {
     const { clock, logger } = this.#leader.modules;
     const { count = 0, notBefore = 0, problem: before = null } = this.#attempts.get(type) ?? {};
     if (clock.now() < notBefore) return;
-    const problem = await work().then(
-      () => null,
-      (error: unknown) => {
-        if (!(error instanceof AgentError)) throw error;
-        return error.message;
-      },
-    );
+    const problem = await work().then(() => null, problemOf);
     if (problem !== null && before === null && !this.#signal.aborted)
       logger.warn({ project: this.#project, step: type, problem }, "standby step failed; retrying");
     const pauses = Object.hasOwn(retryMs, type) ? retryMs[type as keyof typeof retryMs] : retryMs.other;

@@ -1,6 +1,5 @@
 /** The standbys of all projects, on the leader. */
 
-import { AgentError } from "../../../../base/errors.ts";
 import { isGone } from "../../../../units/core/host-state.ts";
 import { registryKeys } from "../../../../units/core/registry.ts";
 import { put } from "../../../../units/core/registry-writes.ts";
@@ -20,7 +19,7 @@ import type { StandbyView } from "../../core/views.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
 import { snapshotsOfVolume } from "../core/history.ts";
 import { type ChangeOperation, changeKinds, type Move } from "./changes.ts";
-import { assertHostsSuffice } from "./hosts.ts";
+import { assertHostsSuffice, problemOf } from "./hosts.ts";
 import { ProjectStandby } from "./project-standby.ts";
 
 const snapshotMs = 5000;
@@ -71,11 +70,8 @@ export class Standbys {
       await leader
         .briefly(primary, snapshotMs, (signal) => standby.rounds.snapshot(signal))
         .catch((error: unknown) => {
-          if (!(error instanceof AgentError)) throw error;
-          leader.modules.logger.warn(
-            { project, problem: error.message },
-            "failed to take a snapshot before a deploy",
-          );
+          const problem = problemOf(error);
+          leader.modules.logger.warn({ project, problem }, "failed to take a snapshot before a deploy");
         });
     }
   }
