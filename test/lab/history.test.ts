@@ -1,4 +1,4 @@
-/** What happened last night: the timeline, the search of logs, logs that outlive their host, and the guide to changing a password. */
+/** What happened last night: the timeline, the search of logs, logs that outlive their host, and the guides for PostgreSQL. */
 import { existsSync, readFileSync } from "node:fs";
 import tap, { test } from "tap";
 import { skipReason } from "./cluster.ts";
@@ -41,6 +41,7 @@ const missing = ["/usr/sbin/haproxy", "/lib/systemd/systemd-journal-upload"].fin
   (path) => !existsSync(path),
 );
 const skip = missing ? `needs ${missing}` : ((await skipReason()) ?? (await imagesSkipReason()) ?? false);
+const noPostgres17 = skip || ((await imagesSkipReason("debian-13")) ?? false);
 
 test("last night", { skip }, async (t) => {
   await using lab = await Lab.up(4);
@@ -109,6 +110,48 @@ test("last night", { skip }, async (t) => {
       "agent service rollback web.shop 1 --detach; agent service rollback web.shop --detach",
     );
     t.match(stderr, /^agent: warning: this rollback brings back an old value of database-url.shop/);
+    await run(h1, "agent project remove shop");
+  });
+
+  steps.add("the guide upgrades PostgreSQL to a new major version", { skip: noPostgres17 }, async (t) => {
+    const guide = "docs/guide/postgres-upgrade.md";
+    await installImages([h1], ["python", "postgres", "postgres-17"]);
+    const settings = `    deploy: { placement: { constraints: [node.hostname == h1] } }
+    x-argosy: { HealthyFor: 200ms, DrainFor: 0 }\n`;
+    const web = "  web:\n    image: python:3.11-slim\n    command: sleep 9999\n    stop_signal: SIGKILL\n";
+    const file = blocksOf(guide, "yaml")[0] + settings + web + settings;
+    const inFolder = (script: string) => run(h1, `set -e; cd /root/upgrade\n${script}`);
+    const psql = "agent exec db.shop -- psql -U shop -At -v ON_ERROR_STOP=1";
+    const state = () =>
+      inFolder(`agent exec -n -e PGPASSWORD=first db.shop -- psql -h db -U clerk -At shop \
+        -c "select current_setting('server_version_num')::int / 10000, count(*), max(id) from orders"`);
+    h1.write("/root/upgrade/.env", "DB_PASSWORD=admin\n");
+    h1.write("/root/upgrade/compose.yaml", file);
+    await inFolder(`agent deploy -p shop
+      echo "create table orders (id serial); insert into orders select from generate_series(1, 1000);
+        create role clerk login password 'first' in role shop" | ${psql}`);
+    const [live] = JSON.parse(await inFolder("agent project releases shop -o json"));
+
+    h1.write("/root/upgrade/compose.yaml", file.replace("postgres:15", "postgres:17"));
+    t.match(
+      await attempt(h1, "cd upgrade; agent deploy -p shop"),
+      { code: 1 },
+      "the image alone is not enough",
+    );
+    t.match(await state(), "15|1000|1000");
+
+    const [dump, load, start, back] = blocksOf(guide, "sh");
+    await inFolder(dump);
+    h1.write(
+      "/root/upgrade/compose.yaml",
+      file.replace("postgres:15", "postgres:17").replaceAll("data:", "data17:"),
+    );
+    await inFolder(`${load}${start}echo "insert into orders default values" | ${psql}`);
+    t.match(await state(), "17|1001|1001", "with the rows, the sequence and the password");
+    t.match(await inFolder("agent service list"), /web.shop .* 1\/1 .*healthy/);
+
+    await inFolder(back.replace("--to 1", `--to ${live.number}`));
+    t.match(await state(), "15|1000|1000");
     await run(h1, "agent project remove shop");
   });
 

@@ -109,9 +109,9 @@ const debian: Recipe = {
   tag: "docker.io/library/debian:12-slim",
   packages: [...patroniPackages, "libc-bin", "tzdata"],
   paths: [
-    "usr/lib/postgresql/*/bin/{postgres,initdb,psql,pg_{ctl,dump,dumpall,isready,amcheck,basebackup,controldata,rewind,waldump}}",
-    "usr/lib/postgresql/*/lib/{plpgsql,dict_snowball,amcheck,libpqwalreceiver}.so",
-    "usr/share/postgresql/*/{*.*,extension,timezonesets,tsearch_data}",
+    "usr/lib/postgresql/15/bin/{postgres,initdb,psql,pg_{ctl,dump,dumpall,isready,amcheck,basebackup,controldata,rewind,waldump}}",
+    "usr/lib/postgresql/15/lib/{plpgsql,dict_snowball,amcheck,libpqwalreceiver}.so",
+    "usr/share/postgresql/15/{*.*,extension,timezonesets,tsearch_data}",
     "usr/share/zoneinfo/{UTC,Etc/UTC}",
     "usr/bin/{python3*,patroni,patronictl}",
     "usr/lib/locale/C.utf8",
@@ -144,31 +144,33 @@ const haproxy: Recipe = {
   },
 };
 
-export const recipes = {
-  postgres: {
-    tag: "docker.io/library/postgres:15",
-    packages: ["postgresql", "util-linux", "tzdata"],
-    paths: [
-      "usr/lib/postgresql/*/bin/{postgres,initdb,pg_ctl,psql,pg_dump,pg_dumpall,pg_restore,pg_isready,pg_amcheck}",
-      "usr/lib/postgresql/*/lib/{plpgsql,dict_snowball,amcheck}.so",
-      "usr/share/postgresql/*/{*.*,extension,timezonesets,tsearch_data}",
-      "usr/share/zoneinfo/{UTC,Etc/UTC}",
-      "usr/bin/setpriv",
-    ],
-    files: { "usr/local/bin/docker-entrypoint.sh": postgresEntryPoint },
-    user: ["postgres", 999],
-    script: `ln -sr usr/lib/postgresql/*/bin/* usr/local/bin
+const postgres = (version: number): Recipe => ({
+  tag: `docker.io/library/postgres:${version}`,
+  packages: [`postgresql-${version}`, "util-linux", "tzdata"],
+  paths: [
+    `usr/lib/postgresql/${version}/bin/{postgres,initdb,pg_ctl,psql,pg_dump,pg_dumpall,pg_restore,pg_isready,pg_amcheck}`,
+    `usr/lib/postgresql/${version}/lib/{plpgsql,dict_snowball,amcheck}.so`,
+    `usr/share/postgresql/${version}/{*.*,extension,timezonesets,tsearch_data}`,
+    "usr/share/zoneinfo/{UTC,Etc/UTC}",
+    "usr/bin/setpriv",
+  ],
+  files: { "usr/local/bin/docker-entrypoint.sh": postgresEntryPoint },
+  user: ["postgres", 999],
+  script: `ln -sr usr/lib/postgresql/*/bin/* usr/local/bin
       install -d -o 999 -g 999 -m 1777 run/postgresql var/lib/postgresql/data
       printf "listen_addresses = '*'\\njit = off\\n" >>$(echo usr/share/postgresql/*/postgresql.conf.sample)`,
-    config: {
-      Env: ["PGDATA=/var/lib/postgresql/data"],
-      Entrypoint: ["docker-entrypoint.sh"],
-      Cmd: ["postgres"],
-      Volumes: { "/var/lib/postgresql/data": {} },
-      ExposedPorts: { "5432/tcp": {} },
-      StopSignal: "SIGINT",
-    },
+  config: {
+    Env: ["PGDATA=/var/lib/postgresql/data"],
+    Entrypoint: ["docker-entrypoint.sh"],
+    Cmd: ["postgres"],
+    Volumes: { "/var/lib/postgresql/data": {} },
+    ExposedPorts: { "5432/tcp": {} },
+    StopSignal: "SIGINT",
   },
+});
+
+export const recipes = {
+  postgres: postgres(15),
   debian,
   redis: {
     tag: "docker.io/library/redis:7",
@@ -291,6 +293,7 @@ export const recipes = {
 /** These are built from Debian 13's packages, and from Debian 12's where it lacks one. */
 export const debian13Recipes = {
   "debian-13": { ...debian, tag: "docker.io/library/debian:13-slim" },
+  "postgres-17": postgres(17),
   "haproxy-3": { ...haproxy, tag: "docker.io/library/haproxy:3.0" },
 } as const satisfies Record<string, Recipe>;
 

@@ -291,6 +291,12 @@ test("upgrade of a secured cluster", { skip: released.skip }, async (t) => {
 
   await step("the old credentials, secret and volume still work", async (t) => {
     t.match(await run(h1, "agent service list --credentials eve.credentials"), /web .*healthy/);
+    t.match(
+      await run(h1, "agent get --prefix /_coreos.com/fleet/unit/ --credentials eve.credentials"),
+      /\/fleet\/unit\//,
+      "a viewer from before the upgrade keeps its reads",
+    );
+    t.match(await run(h1, "agent credentials list"), /eve .*reads variables/);
     for (const server of servers)
       t.equal(
         (
