@@ -13,6 +13,7 @@ import type { JoinToken } from "../trust/core/token.ts";
 import { newKeyPair, signRejoin } from "../trust/host/ca.ts";
 import { callHost, isCertificateRejected } from "../trust/host/call.ts";
 import type { HostSettings } from "../trust/host/host-files.ts";
+import { removeSshUser } from "../trust/host/ssh-user.ts";
 import {
   addressBehind,
   assertHostFree,
@@ -100,10 +101,10 @@ export async function joinCluster(
     );
     return null;
   };
-  // The command that adds the rules needs a host that has joined, and a returning worker may have data.
+  // The command that adds the rules needs a host that has joined, and a host that has joined before may have data.
   const check = async (find: () => Promise<string | null>): Promise<void> => {
     const problem = options.checksNetwork ? await find().catch(notChecked) : null;
-    if (problem !== null && isNew && !needsRules)
+    if (problem !== null && isNew && !isAccepted && !needsRules)
       throw failure(`${problem}. To join anyway, pass --skip-network-check`);
     if (problem !== null) progress.note(`warning: ${problem}`);
   };
@@ -247,6 +248,7 @@ async function withdraw(setup: Setup, found: FoundCluster, hasOverlay: boolean):
       isForced: true,
       report() {},
     });
+  await removeSshUser(found.cluster);
   await deleteHostFiles(files);
   progress.note("Undid the join; you can repeat it with the same token");
 }

@@ -42,6 +42,7 @@ async function askServers(
   // The settings learn of a new server only at the next check-in.
   const known = new Set([...servers, ...(local?.members.flatMap(({ clientURLs }) => clientURLs) ?? [])]);
   known.delete(clientUrlOf(address));
+  for (const host of local?.hosts ?? []) if (host.isWitness) known.delete(clientUrlOf(host.address));
   if (known.size === 0)
     return {
       type: "blocked",

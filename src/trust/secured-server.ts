@@ -131,13 +131,13 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
   };
   connections.attach({ records, hasUser: (user) => kindOf(user) !== null });
   let sshProblem: string | null = null;
+  let witnesses: readonly HostRecord[] = [];
   const applyRecords = async (): Promise<number> => {
     // A joining server has no records at first.
     if (!(await records.findAuthority("local"))) return Number.POSITIVE_INFINITY;
     const state = await records.state("local");
-    authority.witnesses = new Set(
-      state.hosts.flatMap(({ isWitness, address }) => (isWitness ? address : [])),
-    );
+    witnesses = state.hosts.filter(({ isWitness }) => isWitness);
+    authority.witnesses = new Set(witnesses.map(({ address }) => address));
     if (!settings.isWitness)
       await writeSshKeys(settings.cluster, authorizedKeys(state)).catch((error: Error) => {
         sshProblem = `${error.message}; run the agent as root on a host with useradd`;
@@ -172,6 +172,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       return caller === null ? null : ((await records.get("hosts", caller, "local"))?.machineId ?? null);
     },
     roleOf: (request) => kindOf(callerOf(request)),
+    witnesses: () => new Map(witnesses.map(({ name }) => [name, isConnected(name, server) === true])),
     credentials: async () => (await records.state("local")).credentials,
     hostAddresses: async () =>
       (await records.state("local")).hosts.map((host) => ({
@@ -309,12 +310,15 @@ async function hostsAsSeenByLeader(modules: {
     throw error;
   });
   return hosts.map((host) => {
-    const member = server.store.members.list().find(({ name }) => name === host.name);
-    if (host.state !== "unknown" || member === undefined) return host;
-    const isConnected =
-      member.ID === server.identity.memberId || server.transport.active().has(MemberId(member.ID));
-    return { ...host, state: isConnected ? "up" : "down" };
+    const isUp = host.state === "unknown" ? isConnected(host.name, server) : undefined;
+    return isUp === undefined ? host : { ...host, state: isUp ? "up" : "down" };
   });
+}
+
+/** Undefined for a host that is not a member. */
+function isConnected(host: string, { store, identity, transport }: Server): boolean | undefined {
+  const member = store.members.list().find(({ name }) => name === host);
+  return member && (member.ID === identity.memberId || transport.active().has(MemberId(member.ID)));
 }
 
 /** A server cannot finish its own removal, so it asks another one. */

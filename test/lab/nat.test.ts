@@ -159,6 +159,16 @@ test("two hosts behind NAT and a witness", { skip }, async (t) => {
       const now = (await call(h1, "/argosy/v1/status")).cluster;
       return now.term >= cluster.term + 2 && now.leader !== null && now.leader !== id;
     });
+    t.match(await attempt(witness, "agent machine remove h2"), { code: 1, stderr: /on another server/ });
+    h1.write(
+      "/root/new/compose.yaml",
+      "x-argosy: { ImportPaths: /srv/new }\nservices: { db: { image: localhost/box, volumes: [/srv/new/db:/db] } }",
+    );
+    t.match(
+      await attempt(h1, "agent deploy -p new new/compose.yaml --dry-run"),
+      { code: 0 },
+      "it is not searched",
+    );
     const peak = await witness.must("grep VmHWM /proc/$(systemctl show --value -p MainPID argosy)/status");
     t.ok(Number(/\d+/.exec(peak)![0]) < 256 * 1024, `${peak.trim()} leaves half of 512 MB`);
   });
@@ -171,6 +181,9 @@ test("two hosts behind NAT and a witness", { skip }, async (t) => {
       code: 1,
       stderr: /no quorum without h1/,
     });
+    await until("the project's status says that nothing would fail over", async () =>
+      (await run(h1, "agent project status app")).includes("bring h3 back"),
+    );
     await write("second", other(await standbyIsCurrent(h1)));
     await isServedBy(h1);
     await witness.boot();
@@ -199,10 +212,12 @@ test("two hosts behind NAT and a witness", { skip }, async (t) => {
   });
 
   steps.add("a reset removes the public address", async (t) => {
-    await run(witness, "agent reset");
+    await run(h1, "agent project remove app --volumes --confirm app");
     t.match(await h2.must("ip address show lo"), publicOf(h2));
-    await run(h2, "agent reset --force");
+    await run(h2, "agent reset");
     t.notMatch(await h2.must("ip address show lo"), publicOf(h2));
+    t.match(await attempt(h1, "agent reset"), { code: 1, stderr: /h1 is the last server/ });
+    await run(witness, "agent reset");
   });
 
   await steps.run(t);

@@ -68,8 +68,9 @@ export function openImages(context: Context): { images: OpenImages } {
       )
         void images();
     });
+  // A witness cannot tell which images would be lost, so `server` refuses.
   security?.onRemoval?.(async (host) =>
-    images.opened && keepsImages ? (await server()).commands.removalProblem(host) : null,
+    images.opened || !keepsImages ? (await server()).commands.removalProblem(host) : null,
   );
   const workerOf = async (request: FastifyRequest): Promise<string | null> => {
     if (security?.roleOf(request) !== "worker") return null;

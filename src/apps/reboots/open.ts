@@ -1,7 +1,6 @@
 /** Connects reboots to the API and the leader, and reboots this host when an operation orders that. */
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { messageOf } from "../../base/errors.ts";
-import { MemberId } from "../../base/ids.ts";
 import { Commands } from "../../host/command/commands.ts";
 import { recordIn } from "../../records/core/record.ts";
 import { incarnationOf } from "../../units/shell/incarnation.ts";
@@ -10,28 +9,13 @@ import type { AppsContext } from "../runtime/open.ts";
 import { rebootRoutes } from "./api/routes.ts";
 import { type RebootResult, windowKey } from "./core/reboot.ts";
 
-export function openReboots({
-  services,
-  units,
-  server,
-  config,
-  machineId,
-  logger,
-  serve,
-}: AppsContext): void {
-  const connectedServers = (): string[] =>
-    server!.store.members
-      .list()
-      .flatMap(({ ID, name }) => (server!.transport.active().has(MemberId(ID)) ? name : []));
+export function openReboots({ services, units, config, machineId, logger, serve }: AppsContext): void {
   const leader = services.addTask({
     name: "reboots",
     isNeededFor: (key) => key === windowKey,
     operationKinds: ["reboot"],
     open: async (controller) =>
-      new (await import("./shell/reboots.ts")).Reboots(controller, {
-        ...services.modules,
-        ...(server && { connectedServers }),
-      }),
+      new (await import("./shell/reboots.ts")).Reboots(controller, services.modules),
   });
   serve(serveRoutes(rebootRoutes, { leader }));
   const isOrder = (key: string): boolean => {

@@ -63,6 +63,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     logger: context.logger.child({ module: "services" }),
     agentPorts: listeners.map(({ port }) => port),
     serverNames,
+    witnesses: security?.witnesses,
     storeId: server?.identity.clusterId.toString(16),
     hasOlderServer: ({ table }) =>
       [...table.machines.values()].some(
@@ -75,7 +76,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
     hasSecret: (name, version) => secrets.has(name, version),
     lacksClusterKey: security === null,
     hasExternalEtcd: config.store.type === "etcd",
-    joinedHosts: async () => security?.hostAddresses() ?? [],
+    joinedHosts: async () => (await security?.hostAddresses())?.filter(({ isWitness }) => !isWitness) ?? [],
     lookUpImage: server ? (...request) => points.imageLookup.get()(...request) : undefined,
     findVolumes: () => points.volumeSearch.get().findVolumes(),
     hasFiles: (machine, paths) => points.volumeSearch.get().hasFiles(machine, paths),

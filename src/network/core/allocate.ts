@@ -10,7 +10,6 @@
 import type { NetworkConfig } from "./config.ts";
 import { addressCount, Ipv4, overlaps, type Prefix } from "./ipv4.ts";
 import { addressCount6, Ipv6, overlaps6, type Prefix6 } from "./ipv6.ts";
-import type { Ipv6Range } from "./ipv6-range.ts";
 import type { Subnets } from "./lease.ts";
 import type { SubnetRange } from "./subnet-range.ts";
 
@@ -107,7 +106,7 @@ function subnetAt({ subnetMin, subnetLength }: NetworkConfig, slot: number): Pre
   return { address: Ipv4(subnetMin + slot * addressCount(subnetLength)), length: subnetLength };
 }
 
-function subnetAt6({ subnetMin, subnetLength }: Ipv6Range, slot: number): Prefix6 {
+function subnetAt6({ subnetMin, subnetLength }: SubnetRange<Ipv6>, slot: number): Prefix6 {
   return { address: Ipv6(subnetMin + BigInt(slot) * addressCount6(subnetLength)), length: subnetLength };
 }
 

@@ -11,7 +11,6 @@ import { addressBytes, addressText, hostPrefix, isAligned, type PrefixText, pref
 import { type BackendConfig, backendNamed, backendTypes } from "./backends/table.ts";
 import { Ipv4 } from "./ipv4.ts";
 import { Ipv6 } from "./ipv6.ts";
-import type { Ipv6Range } from "./ipv6-range.ts";
 import { parseJson } from "./json.ts";
 import { type IgnoredField, Options, Refusal, refuse } from "./options.ts";
 import { readRange, type SubnetRange } from "./subnet-range.ts";
@@ -19,7 +18,7 @@ import { readRange, type SubnetRange } from "./subnet-range.ts";
 /** A valid configuration. */
 export interface NetworkConfig extends SubnetRange<Ipv4> {
   /** Null: IPv4 only. */
-  readonly ipv6: Ipv6Range | null;
+  readonly ipv6: SubnetRange<Ipv6> | null;
   readonly backend: BackendConfig;
   /** Sources outside the cluster that may connect to overlay addresses in a secured cluster. Absent if there are none. */
   readonly allowFrom?: readonly PrefixText[];

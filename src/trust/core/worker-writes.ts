@@ -6,10 +6,10 @@ import { isCompatible } from "../../network/core/allocate.ts";
 import { peerMac } from "../../network/core/backends/vxlan.ts";
 import type { NetworkConfig } from "../../network/core/config.ts";
 import { formatIpv4, overlaps } from "../../network/core/ipv4.ts";
-import { addressCount6, parseIpv6 } from "../../network/core/ipv6.ts";
-import type { Ipv6Range } from "../../network/core/ipv6-range.ts";
+import { addressCount6, type Ipv6, parseIpv6 } from "../../network/core/ipv6.ts";
 import { fieldOf } from "../../network/core/json.ts";
 import { formatLeaseName, parseLeaseName, parseLeaseValue, type Subnets } from "../../network/core/lease.ts";
+import type { SubnetRange } from "../../network/core/subnet-range.ts";
 import type { KvClient } from "../../store/kv.ts";
 import { networkPrefix } from "./records.ts";
 
@@ -117,7 +117,7 @@ function identifiersOf(value: string): string[] {
 function ipv6Problem(value: string, { config }: LeaseFacts): string | null {
   const address = parseLeaseValue(value)?.publicIpv6;
   if (!address || !config?.ipv6) return null;
-  const isLeasable = ({ subnetMin, subnetMax, subnetLength }: Ipv6Range): boolean => {
+  const isLeasable = ({ subnetMin, subnetMax, subnetLength }: SubnetRange<Ipv6>): boolean => {
     const bits = parseIpv6(address)!;
     return bits >= subnetMin && bits < subnetMax + addressCount6(subnetLength);
   };

@@ -34,6 +34,7 @@ export function hostLossOf(
   states: readonly ServiceState[],
   serverNames: readonly string[],
   cluster: Surveyed,
+  witnesses: ReadonlyMap<string, boolean> = new Map(),
 ): HostLoss[] {
   const { catalog, table } = cluster;
   const running = states.flatMap((state) => {
@@ -50,6 +51,7 @@ export function hostLossOf(
     ]),
   ]
     .map((id) => hostName(id, cluster))
+    .concat([...witnesses].flatMap(([name, isUp]) => (isUp ? [] : name)))
     .filter((name) => serverNames.includes(name));
   const hasSpare = serverNames.length - down.length - 1 > serverNames.length / 2;
   const majorityAdvice = `${down.length > 0 ? `bring ${down.join(", ")} back` : "run three or more servers"}, because nothing fails over without a majority of ${down.length > 0 ? "the servers" : "them"}`;

@@ -1,3 +1,4 @@
+/** On the leader: removes the projects whose lifetime has ended, and deletes the records that have expired (core/remains.ts). */
 import { isReliable } from "../../services/core/lifetime.ts";
 import { type Lifetime, projectKey, putProject, storedProject } from "../../services/core/project-record.ts";
 import { tagKey } from "../../services/core/pushed-tags.ts";

@@ -133,11 +133,12 @@ export class Projects {
     const record = cluster.catalog.standby(project);
     const hasRole = record && (record.standby !== null || settingOf(latestSpecsOf(project, cluster.catalog)));
     const [move] = operationsOn(project, this.#controller, "pool-move");
+    const { serverNames, witnesses } = this.#ports;
     const isDue = !move?.log.length && misplacedVolumes(project, cluster).length > 0;
     return {
       ...summary,
       ...(isDue && { poolMove: move ? "running" : "due" }),
-      hostLoss: hostLossOf(statesIn(project, cluster.catalog), this.#ports.serverNames(), cluster),
+      hostLoss: hostLossOf(statesIn(project, cluster.catalog), serverNames(), cluster, witnesses?.()),
       standby: hasRole
         ? {
             primary: hostName(record.primary, cluster),

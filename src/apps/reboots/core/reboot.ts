@@ -35,11 +35,12 @@ export function offers(machine: string, feature: string, { table }: Cluster): bo
   return table.machines.get(machine)?.report.machine.offer?.features.includes(feature) === true;
 }
 
-/** Why the cluster cannot do without the host now. `connected` are the servers that the leader has contact with. */
+/** Why the cluster cannot do without the host now. `witnesses` says which of those are up. */
 export function hostObstacle(
   machine: string,
-  { servers, connected }: Record<"servers" | "connected", readonly string[]>,
+  servers: readonly string[],
   cluster: Cluster,
+  witnesses: ReadonlyMap<string, boolean> = new Map(),
 ): string | undefined {
   const nameOf = (id: string): string => cluster.table.joined?.nameOf(id) ?? hostName(id, cluster);
   const name = nameOf(machine);
@@ -56,9 +57,7 @@ export function hostObstacle(
   const unable = [machine, ...liveServers].find((id) => !offers(id, rebootFeature, cluster));
   if (unable)
     return `${hostName(unable, cluster)} runs an earlier release, or its agent does not run under systemd`;
-  // A witness runs no units, and so sends no reports.
-  const reporters = [...(table.joined?.ids ?? table.machines.keys())].map(nameOf);
-  const up = liveServers.length + connected.filter((each) => !reporters.includes(each)).length;
+  const up = liveServers.length + [...witnesses.values()].filter(Boolean).length;
   return servers.includes(name) && up - Number(liveServers.includes(machine)) <= servers.length / 2
     ? `${up} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`
     : undefined;

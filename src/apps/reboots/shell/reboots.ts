@@ -29,9 +29,7 @@ import {
 } from "../core/reboot.ts";
 
 type Reboot = RunningOperation<RebootRequest, RebootResult>;
-type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames"> & {
-  readonly connectedServers?: () => readonly string[];
-};
+type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames" | "witnesses">;
 
 /** For the requests that the host's proxy has held until the end of the drain. */
 const releasedRequestsMs = 3000;
@@ -78,12 +76,8 @@ export class Reboots {
   }
 
   #obstacle(machine: string): string | undefined {
-    const { serverNames, connectedServers = () => [] } = this.#modules;
-    return hostObstacle(
-      machine,
-      { servers: serverNames(), connected: connectedServers() },
-      this.#controller.cluster,
-    );
+    const { serverNames, witnesses } = this.#modules;
+    return hostObstacle(machine, serverNames(), this.#controller.cluster, witnesses?.());
   }
 
   #begin(write: Write, request: RebootRequest, user?: string): number {

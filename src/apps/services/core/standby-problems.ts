@@ -1,3 +1,4 @@
+/** What is wrong with a project's standby, for its volumes' status and for the cluster's problems. */
 import { lossText, volumeId } from "../../spec/volumes.ts";
 import { type Cluster, hostName } from "./observe.ts";
 import { storedProject } from "./project-record.ts";

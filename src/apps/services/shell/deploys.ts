@@ -71,6 +71,8 @@ export interface OperationPorts extends PathSearchPorts, VolumePorts {
   readonly storeId?: string | undefined;
   readonly agentPorts: readonly number[];
   readonly serverNames: () => readonly string[];
+  /** Whether each is up, by name. */
+  readonly witnesses?: (() => ReadonlyMap<string, boolean>) | undefined;
   /** Absent names do not exist. Rejects in a cluster without secrets. */
   readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   readonly secrets: SecretStore;

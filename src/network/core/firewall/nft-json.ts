@@ -1,3 +1,4 @@
+/** Rules as nft's JSON (libnftables-json(5)), and what is read of its listings. */
 import { isObject } from "../../../base/json.ts";
 import { fieldOf } from "../json.ts";
 import { type Family, familyOf, foreignMark, type Rule, type Side } from "./rules.ts";
