@@ -130,6 +130,10 @@ test("last night", { skip }, async (t) => {
     await inFolder(`agent deploy -p shop
       echo "create table orders (id serial); insert into orders select from generate_series(1, 1000);
         create role clerk login password 'first' in role shop" | ${psql}`);
+    await run(
+      outside,
+      `agent exec -n db.shop --endpoint https://${h2.ip}:2379 --credentials ann.credentials -- true`,
+    );
     const [live] = JSON.parse(await inFolder("agent project releases shop -o json"));
 
     h1.write("/root/upgrade/compose.yaml", file.replace("postgres:15", "postgres:17"));
@@ -149,6 +153,10 @@ test("last night", { skip }, async (t) => {
     await inFolder(`${load}${start}echo "insert into orders default values" | ${psql}`);
     t.match(await state(), "17|1001|1001", "with the rows, the sequence and the password");
     t.match(await inFolder("agent service list"), /web.shop .* 1\/1 .*healthy/);
+
+    const events = await run(h1, "agent events --since 1h");
+    t.match(events, /command run in .* by ann/);
+    t.notMatch(events, /command run in .* by host/, "the host of the replica does not list it again");
 
     await inFolder(back.replace("--to 1", `--to ${live.number}`));
     t.match(await state(), "15|1000|1000");

@@ -47,7 +47,7 @@ export async function loadSessions(directory: string, context: AppsContext) {
   const [clients, servers] = [new Acceptor(), new Acceptor()];
 
   /** Logs the start before anything runs. The values of variables and the data stay out of the log. */
-  const audited = ({ socket }: FastifyRequest, serve: Serve) => {
+  const audited = ({ socket }: FastifyRequest, serve: Serve, isRelayed = false) => {
     const caller = { caller: connectionUser(socket) ?? "", address: socket.remoteAddress };
     return async (link: Link, start: Start): Promise<void> =>
       serve(link, start, (replica) => {
@@ -59,7 +59,7 @@ export async function loadSessions(directory: string, context: AppsContext) {
         audit({ ...caller, action: `session ${start.type}`, details: { replica, ...what } });
         const service = serviceOfName(replica);
         // A command may contain a password, and a forwarded port has a session for each connection.
-        if (context.security && service !== null && start.type !== "connect") {
+        if (context.security && !isRelayed && service !== null && start.type !== "connect") {
           const [message, user] = [`command run in ${replica}`, caller.caller];
           context.timeline.add([
             { time: clock.wallMs(), kind: "change", message, user, service, project: projectOf(service) },
@@ -81,15 +81,13 @@ export async function loadSessions(directory: string, context: AppsContext) {
           serveClient(link, { name: service, start, chosen, grant: grantOf(request) }, gateway),
         ),
       ),
-    ofHost: (unit: string, request: FastifyRequest, reply: FastifyReply) =>
-      servers.accept(
-        request,
-        reply,
-        audited(request, (link, start, chosen) => {
-          chosen(unit.slice(0, 256));
-          return serveHere(link, start, unit);
-        }),
-      ),
+    ofHost(unit: string, request: FastifyRequest, reply: FastifyReply) {
+      const serve: Serve = (link, start, chosen) => {
+        chosen(unit.slice(0, 256));
+        return serveHere(link, start, unit);
+      };
+      return servers.accept(request, reply, audited(request, serve, true));
+    },
     async close(): Promise<void> {
       const reason = `the agent on ${name} is stopping; try again`;
       await Promise.all([clients, servers].map((each) => each.closeAll(reason)));
