@@ -144,7 +144,8 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         throw error;
       });
     sshProblem = null;
-    return Number.POSITIVE_INFINITY;
+    // Restores the keys if another program deletes them.
+    return state.credentials.some(({ sshKey }) => sshKey) ? 60_000 : Number.POSITIVE_INFINITY;
   };
   const removalChecks: RemovalCheck[] = [];
   const assertRemovable = async (host: string): Promise<void> => {

@@ -161,7 +161,9 @@ async function obtain(
   const known = knownRoute(out, given, terminal);
   const chosen = chosenRoute(given.maybe("ssh"), known);
   const keyFile = given.maybe("ssh-key");
-  const sshKey = keyFile && checkedSshKey(await readSecret("ssh-key", keyFile, terminal, 4 * sshKeyBytesMax));
+  const sshKey =
+    keyFile !== undefined &&
+    checkedSshKey(await readSecret("ssh-key", keyFile, terminal, 4 * sshKeyBytesMax));
   const issued = await sign({ publicKey, ttlMs, ...(sshKey && { sshKey }) });
   const usesOwnKey = issued.sshKey && !given.maybe("ssh") && (isNew || sshKey);
   const route = usesOwnKey ? chosenRoute(sshUser, known) : chosen;

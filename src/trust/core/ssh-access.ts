@@ -7,18 +7,24 @@ export const sshKeyBytesMax = 4096;
 
 /** Returns the type and the key of a .pub file, without its comment. Never quotes the text. Throws TrustError. */
 export function checkedSshKey(text: string): string {
+  const line = text.replace(/^#.*/gm, "").replaceAll("\u00a0", " ").trim();
+  if (line === "" || /[ \t]AAAA.*[ \t]AAAA/s.test(line))
+    throw new TrustError(
+      "trust.invalid",
+      `expected one ssh key, but the file has ${line ? "several" : "none"}`,
+    );
   const [, type = "", data = ""] =
-    /^((?:ssh|ecdsa|sk)-[\w@.-]+)[ \t]+([\w+/]+=*)(?:[ \t].*)?$/.exec(text.trim()) ?? [];
+    /^((?:ssh|ecdsa|sk)-[\w@.-]+)[ \t]+([\w+/]+=*)(?:[ \t].*)?$/.exec(line) ?? [];
   const blob = Buffer.from(data, "base64");
   // The key is a list of strings, each after its length, and the first repeats the type (RFC 4253, section 6.6).
   let end = 0;
   while (end + 4 <= blob.length) end += 4 + blob.readUInt32BE(end);
   const isWhole =
     end === blob.length && end > 4 + type.length && blob.toString("latin1", 4, 4 + type.length) === type;
-  if (isWhole && !type.includes("-cert-")) return `${type} ${blob.toString("base64")}`;
+  if (isWhole && !/-cert-|-dss$/.test(type)) return `${type} ${blob.toString("base64")}`;
   const problem = /PRIVATE KEY|^PuTTY/.test(text)
     ? "the ssh key is a private key; pass the public one, from the .pub file"
-    : "the ssh key is not one complete line such as ssh-ed25519 AAAA...; convert other formats with ssh-keygen -i";
+    : "the ssh key is not one complete line such as ssh-ed25519 AAAA..., or has options, or is a certificate or a DSA key; convert other formats with ssh-keygen -i";
   throw new TrustError("trust.invalid", problem);
 }
 

@@ -9,13 +9,13 @@ const key = keyOf("ssh-ed25519");
 test("a public key loses its comment and white space", async (t) => {
   for (const text of [key, `${key} bob@laptop\r\n`, `\n  ${key.replace(" ", "\t")} Bob's "key"\n\n`])
     t.equal(checkedSshKey(text), key);
+  t.equal(checkedSshKey(`# from a chat\n${key.replace(" ", "\u00a0")}`), key);
 });
 
 test("anything else is rejected, so that it cannot add options or lines", async (t) => {
   const others = [
-    "",
-    `${key}\n${key}`,
-    `${key} comment\r${key}`,
+    `${key}\ncommand="sh"`,
+    keyOf("ssh-dss"),
     `command="sh" ${key}`,
     key.slice(0, -4),
     keyOf("ssh-ed25519", "ssh-rsa"),
@@ -24,6 +24,9 @@ test("anything else is rejected, so that it cannot add options or lines", async 
   ];
   for (const text of others)
     t.throws(() => checkedSshKey(text), /not one complete line/, JSON.stringify(text));
+  for (const between of ["\n", " comment\r", " bob@laptop"])
+    t.throws(() => checkedSshKey(key + between + key), /has several/);
+  t.throws(() => checkedSshKey("\n"), /has none/);
   t.throws(() => checkedSshKey("-----BEGIN OPENSSH PRIVATE KEY-----\n"), /is a private key/);
 });
 
