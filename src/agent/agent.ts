@@ -156,6 +156,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   certificateMetrics(metrics.registry, certificateFiles(config));
   const parts = {
     server,
+    security,
     images,
     memory,
     dns,
@@ -167,7 +168,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   problems = () => hostProblems(parts, config.areUnitsRequested);
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config), config },
-    { ...parts, kv, security, backups, hostFault, probe: (urls) => probeServer(urls, servers) },
+    { ...parts, kv, backups, hostFault, probe: (urls) => probeServer(urls, servers) },
   );
 
   // The ports.

@@ -4,6 +4,7 @@ import type { MemoryGuard } from "../host/memory-guard.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import type { StorePass } from "../server/auth/store-pass.ts";
 import type { Server } from "../server/server-types.ts";
+import type { Security } from "../trust/security.ts";
 import type { HostProblem } from "../units/core/host-checks.ts";
 import type { BalancerReport } from "../units/core/report.ts";
 import type { UnitsStatusSource } from "./units.ts";
@@ -11,6 +12,7 @@ import type { UnitsStatusSource } from "./units.ts";
 export interface HostParts {
   readonly server: Server | null;
   readonly pass?: Pick<StorePass, "problem">;
+  readonly security?: Pick<Security, "witnesses"> | null;
   readonly memory?: MemoryGuard;
   readonly units: UnitsStatusSource | null;
   /** Null until it has started, which is after the API. */
@@ -43,6 +45,13 @@ export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostPro
           isWanted && problem,
         ],
       ),
+      ...[...(parts.security?.witnesses?.() ?? [])].map(([name, isConnected]): (typeof rows)[number] => [
+        "witness-unreachable",
+        name,
+        "store",
+        !isConnected &&
+          `this server cannot reach the witness ${name}, and would lack its vote in a failover; check TCP port 2380 between them`,
+      ]),
       ["dns-failed", "server", "DNS server", parts.dns?.problem],
       ["balancer-failed", "rules", "service balancer", parts.balancer?.report?.problem],
       [

@@ -173,6 +173,21 @@ test("two hosts behind NAT and a witness", { skip }, async (t) => {
     t.ok(Number(/\d+/.exec(peak)![0]) < 256 * 1024, `${peak.trim()} leaves half of 512 MB`);
   });
 
+  steps.add("a server that cannot reach the witness is a problem", async (t) => {
+    const { members } = await call(h1, "/argosy/v1/status");
+    const leader = lab.host(Number(members.find(({ leader }) => leader).name[1]));
+    const route = `blackhole ${publicOf(witness)}`;
+    await other(leader).must(`ip route add ${route}`);
+    const check = () => attempt(leader, "agent status --check-all");
+    await until("the leader lists it", async () => (await check()).stderr.includes("the witness h3"), slowly);
+    t.match(await check(), {
+      code: 1,
+      stderr: `host ${other(leader).name}: store: this server cannot reach`,
+    });
+    await other(leader).must(`ip route del ${route}`);
+    await passesChecks(leader);
+  });
+
   steps.add("the witness is lost", async (t) => {
     await witness.powerOff();
     await hostsAre(h1, { h1: "up", h2: "up", h3: "down" });

@@ -35,6 +35,7 @@ export const hostProblemKinds = [
   "balancer-failed",
   "store-degraded",
   "image-uncopied",
+  "witness-unreachable",
 ] as const;
 
 export interface HostProblem extends Problem {

@@ -38,15 +38,20 @@ export function faultyHosts(cluster: Cluster): Map<string, Finding> {
 export function* reportedProblems(
   cluster: Cluster,
   announced: readonly ClusterProblem[],
-  hosts: readonly string[],
+  hosts: readonly { readonly name: string; readonly state: string }[],
 ): Generator<Finding | string> {
   const heard = new Set<string>();
+  const states = new Map(hosts.map(({ name, state }) => [name, state]));
   for (const [id, { report }] of cluster.table.machines) {
     const { name, checks } = report.machine;
     if (!checks || !hasRecentReport(id, cluster)) continue;
     heard.add(name);
     const common = { severity: "critical", subject: name, command: "agent status", holdMs: 30_000 } as const;
-    for (const { kind, cause, ...problem } of checks.problems ?? [])
+    // A witness that is down is one problem, however many servers miss it.
+    const problems = checks.problems?.filter(
+      ({ kind, cause }) => kind !== "witness-unreachable" || states.get(cause) === "up",
+    );
+    for (const { kind, cause, ...problem } of problems ?? [])
       yield {
         ...common,
         id: `${kind}:${name}:${cause}`,
@@ -64,6 +69,6 @@ export function* reportedProblems(
       };
   }
   for (const { id, kind, subject } of announced)
-    if (hostProblemKinds.some((each) => each === kind) && hosts.includes(subject) && !heard.has(subject))
+    if (hostProblemKinds.some((each) => each === kind) && states.has(subject) && !heard.has(subject))
       yield id;
 }

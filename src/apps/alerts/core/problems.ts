@@ -56,11 +56,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   const all = [
     ...hostFindings(facts),
     ...faulty.values(),
-    ...reportedProblems(
-      cluster,
-      announced,
-      facts.hosts.map(({ name }) => name),
-    ),
+    ...reportedProblems(cluster, announced, facts.hosts),
     ...alarmFindings(facts),
     ...upgradeFindings(facts),
     ...credentialFindings(facts),
