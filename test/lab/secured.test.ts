@@ -73,7 +73,7 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
     await run(h3, "nft -f -", rules);
     const { code, stderr } = await attempt(h3, `agent join --timeout 5s ${token}`);
     t.equal(code, 1);
-    t.match(stderr, /check that TCP ports 2379 and 2380 are open/);
+    t.match(stderr, /cannot reach this host at .* on TCP port 2380/);
     const { hosts, members } = await statusOf(h1);
     t.same(hosts.map(({ name }) => name).sort(), ["h1", "h2", "h4"]);
     t.same(members.map(({ name }) => name).sort(), ["h1", "h2"]);
