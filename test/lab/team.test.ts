@@ -33,6 +33,11 @@ const files = {
     stop_signal: SIGKILL
     healthcheck: { test: "echo \${KEY}; exit 1", interval: 1s, retries: 1, start_period: 1s }
     x-argosy: { Deadline: 5s }
+  failing:
+    image: localhost/box
+    command: busybox httpd -f -p 8000 -h /tmp
+    stop_signal: SIGKILL
+    x-argosy: { Deadline: 5s, Health: "http 8000 /\${KEY}?token=\${KEY}" }
   missing:
     image: localhost/box
     command: ["/\${KEY}"]

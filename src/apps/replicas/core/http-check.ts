@@ -70,13 +70,13 @@ export function* httpCheck(check: HttpCheck): Exchange<CheckResult> {
   const { path, knownHost, isPrimary } = check;
   if (knownHost) {
     const response = yield* send(check, knownHost);
-    const failure = failureOf(response, path, knownHost);
+    const failure = failureOf(response, knownHost);
     const isFinal = isBroken(response) || !failure || (isPrimary && !rejectsHost(response));
     if (isFinal && !redirectsToHttps(response, path)) return { failure, host: knownHost };
   }
   const plain = yield* send(check);
   if (redirectsToHttps(plain, path) && check.verifiesRedirects) return yield* behindRedirect(check);
-  const failure = failureOf(plain, path);
+  const failure = failureOf(plain);
   if (rejectsHost(plain)) return yield* withAcceptedHost(check, failure!);
   // A server with virtual hosts has no such page for an unknown name.
   if (plain.status === 404 && !isPrimary)
@@ -94,7 +94,7 @@ function* behindRedirect(check: HttpCheck): Exchange<CheckResult> {
   for (const host of [check.authority, ...check.names()]) {
     const response = yield* send(check, host);
     if (rejectsHost(response) || redirectsToHttps(response, check.path)) continue;
-    const failure = failureOf(response, check.path, host);
+    const failure = failureOf(response, host);
     if (!failure || check.isPrimary) return { failure, host };
     if (isBroken(response)) broken ??= failure;
     if (failure.isTimeout) break;
@@ -113,11 +113,11 @@ function* withAcceptedHost(check: HttpCheck, rejection: CheckFailure): Exchange<
     const response = yield* send(check, host);
     if (redirectsToHttps(response, path))
       failure = {
-        problem: `GET ${path} for ${host} redirects to HTTPS; make the application trust X-Forwarded-Proto, as with SECURE_PROXY_SSL_HEADER, or exempt this path`,
+        problem: `the request for ${host} redirects to HTTPS; make the application trust X-Forwarded-Proto, as with SECURE_PROXY_SSL_HEADER, or exempt this path`,
       };
-    else if (response.status === 404 && !check.isPrimary) failure = failureOf(response, path, host)!;
+    else if (response.status === 404 && !check.isPrimary) failure = failureOf(response, host)!;
     else if (!rejectsHost(response)) {
-      const result = failureOf(response, path, host);
+      const result = failureOf(response, host);
       // An error is the normal response of a standby. For a health check, it does not show that the name is right.
       return { failure: result, ...((!result || (check.isPrimary && response.status)) && { host }) };
     }
@@ -154,10 +154,10 @@ function isBroken({ status }: CheckResponse): boolean {
   return status === undefined || status >= 500;
 }
 
-/** Null for 2xx and 3xx. */
-export function failureOf(response: CheckResponse, path: string, host?: string): CheckFailure | null {
+/** Null for 2xx and 3xx. Viewers read the text, so it omits the path, which may contain a token. */
+export function failureOf(response: CheckResponse, host?: string): CheckFailure | null {
   if ("problem" in response) return response;
   const { status } = response;
   if (status >= 200 && status < 400) return null;
-  return { problem: `GET ${path} returned ${status}${host ? ` for ${host}` : ""}`, status };
+  return { problem: `the request returned ${status}${host ? ` for ${host}` : ""}`, status };
 }

@@ -149,7 +149,7 @@ export async function checkPort(
   timeoutMs: number,
 ): Promise<Failure | null> {
   const request = path === null ? null : { path: encodedPath(path) };
-  return failureOf(await exchange(host, port, request, timeoutMs), request?.path ?? "");
+  return failureOf(await exchange(host, port, request, timeoutMs));
 }
 
 function encodedPath(path: string): string {

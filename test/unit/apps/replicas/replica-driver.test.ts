@@ -122,7 +122,7 @@ test("port checks", async (t) => {
   t.same(await Promise.all([check(null), check("/a b"), check("/"), check("/hang", 50)]), [
     null,
     null,
-    "GET / returned 503",
+    "the request returned 503",
     "timed out after 0.05 s",
   ]);
   const routed = { settings: { routePorts: [port, 1] } };
