@@ -378,7 +378,7 @@ export function targetFor(volumes: readonly Volume[], to: string | undefined, cl
     obstacles.push(`${hostName(id, cluster)}: ${obstacle}`);
   }
   const subject = volumes[0] ? volumeId(volumes[0]) : "the volume";
-  const reasons = obstacles.slice(0, 4).join("; ") || "there is no other host";
+  const reasons = obstacles.slice(0, 4).join("; ") || "no other host is up";
   const mayGainHosts = to === undefined && table.awaitsFirstReports(cluster.now);
   throw hostError(
     conflict(`no host can take ${subject} (${reasons})`),

@@ -51,7 +51,7 @@ export async function suitableHosts(
     if (obstacle === null) machines.push(machine);
     else obstacles.push(`${hostName(machine, leader.cluster)}: ${obstacle}`);
   }
-  return { machines, obstacles: obstacles.slice(0, 4).join("; ") || "there is no other host" };
+  return { machines, obstacles: obstacles.slice(0, 4).join("; ") || "no other host is up" };
 }
 
 /** For a deploy that adds a standby or enlarges it. Rejects with ServiceError. */
