@@ -475,7 +475,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
     const expected = {
       admin: ["own other unit config ca", "own other config"],
       operator: ["unit config", ""],
-      viewer: ["unit config", ""],
+      viewer: ["config", ""],
       worker: ["unit config", ""],
       application: ["own", "own"],
       deployer: ["", ""],
