@@ -56,6 +56,7 @@ export function etcdctl(endpoint: string, args: readonly string[], input = ""): 
 export class RunningEtcdctl {
   readonly #child: ChildProcess;
   #printed = "";
+  #isClosed = false;
   #wake: () => void = () => {};
 
   /** `input` goes to its standard input, which stays open. */
@@ -72,13 +73,17 @@ export class RunningEtcdctl {
         this.#wake();
       });
     }
-    this.#child.on("exit", () => this.#wake());
+    // "exit" can precede the last output.
+    this.#child.on("close", () => {
+      this.#isClosed = true;
+      this.#wake();
+    });
   }
 
   /** All output so far, whole lines, as soon as `holds` is true of it. Throws if the program ends before. */
   async until(holds: (printed: string) => boolean): Promise<string> {
     while (!this.#printed.endsWith("\n") || !holds(this.#printed)) {
-      if (this.#child.exitCode !== null) throw new Error(`etcdctl ended: ${this.#printed}`);
+      if (this.#isClosed) throw new Error(`etcdctl ended: ${this.#printed}`);
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -98,8 +103,7 @@ export class RunningEtcdctl {
 
   /** All output, once it has ended by itself. */
   async end(): Promise<string> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null)
-      await new Promise((resolve) => this.#child.once("close", resolve));
+    if (!this.#isClosed) await new Promise((resolve) => this.#child.once("close", resolve));
     return this.#printed;
   }
 
