@@ -134,7 +134,7 @@ test("last night", { skip }, async (t) => {
       outside,
       `agent exec -n db.shop --endpoint https://${h2.ip}:2379 --credentials ann.credentials -- true`,
     );
-    const [live] = JSON.parse(await inFolder("agent project releases shop -o json"));
+    const [live] = JSON.parse(await inFolder("agent project releases shop -o json")).releases;
 
     h1.write("/root/upgrade/compose.yaml", file.replace("postgres:15", "postgres:17"));
     t.match(
@@ -152,7 +152,7 @@ test("last night", { skip }, async (t) => {
     );
     await inFolder(`${load}${start}echo "insert into orders default values" | ${psql}`);
     t.match(await state(), "17|1001|1001", "with the rows, the sequence and the password");
-    t.match(await inFolder("agent service list"), /web.shop .* 1\/1 .*healthy/);
+    t.match(await inFolder("agent service list"), /web.shop .* healthy +1\/1/);
 
     const events = await run(h1, "agent events --since 1h");
     t.match(events, /command run in .* by ann/);
