@@ -14,6 +14,7 @@ export type LinkFault = (typeof linkFaults)[number];
 
 /** The failing links that a host follows at once. */
 export const linksMax = 6;
+const problemsMax = 16;
 
 /** A disk with the volumes of more services counts as the whole host's. */
 const servicesMax = 64;
@@ -56,7 +57,8 @@ export interface HostChecks {
 
 /** Drops what is malformed or unknown, because a host whose reports are rejected loses its units. `line` limits and escapes a text. */
 export function validChecks(given: HostChecks, line: (text: string) => string): HostChecks {
-  const first = <Item>(list: readonly Item[]): Item[] => (Array.isArray(list) ? list.slice(0, linksMax) : []);
+  const first = <Item>(list: readonly Item[], max = linksMax): Item[] =>
+    Array.isArray(list) ? list.slice(0, max) : [];
   const { disk } = given;
   const hasDisk = disk && diskFaults.includes(disk.fault) && typeof disk.path === "string";
   const isListed = Array.isArray(disk?.services) && disk.services.length <= servicesMax;
@@ -72,7 +74,7 @@ export function validChecks(given: HostChecks, line: (text: string) => string): 
       },
     }),
     ...(given.problems && {
-      problems: first(given.problems).flatMap((each) => {
+      problems: first(given.problems, problemsMax).flatMap((each) => {
         const [cause, problem, advice] = texts([each?.cause, each?.problem, each?.advice]);
         const isValid = advice !== undefined && hostProblemKinds.includes(each.kind);
         return isValid ? { kind: each.kind, cause: cause!, problem: problem!, advice } : [];

@@ -374,10 +374,12 @@ test("each problem that a host reports is announced, and outlasts the host's sil
   const world = await watched(t);
   await world.deploy(spec("web"));
   const report = (problems) => world.describe("h2", { checks: { links: [], reached: [], problems } });
-  report(
-    hostProblemKinds.map((kind) => ({ kind, cause: "one", problem: "it is broken", advice: "repair it" })),
-  );
-  const ids = hostProblemKinds.map((kind) => `${kind}:h2:one`).sort();
+  const text = { problem: "it is broken", advice: "repair it" };
+  report([
+    ...hostProblemKinds.map((kind) => ({ kind, cause: "h1", ...text })),
+    { kind: "witness-unreachable", cause: "not-up", ...text },
+  ]);
+  const ids = hostProblemKinds.map((kind) => `${kind}:h2:h1`).sort();
   const changes = async (seconds) =>
     (await world.watch(seconds)).flatMap((message) => message.split(" ")).sort();
   t.strictSame(
