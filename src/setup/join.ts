@@ -3,7 +3,7 @@
 import { AgentError } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { agentVersion } from "../base/version.ts";
-import { defaultAdminSocket } from "../config/admin-socket.ts";
+import { setNatAddress } from "../network/host/nat-address.ts";
 import { encryptionProblem } from "../network/host/wireguard/support.ts";
 import { machineIdOf } from "../server/identity.ts";
 import type { AgentStatus } from "../status/document.ts";
@@ -26,7 +26,6 @@ import { checkHost } from "./host-checks.ts";
 import { addressTowards, type FoundCluster, findCluster, isRevokedBy, requestJoin } from "./join-client.ts";
 import type { SetupPorts } from "./ports.ts";
 import { overlayProblem, tcpProblem } from "./reachability.ts";
-import { cleanHost, tryLeave } from "./reset.ts";
 import { removeService } from "./service.ts";
 import {
   beginSetup,
@@ -101,25 +100,24 @@ export async function joinCluster(
     );
     return null;
   };
-  // The command that adds the rules needs a host that has joined, and a host that has joined before may have data.
-  const check = async (find: () => Promise<string | null>): Promise<void> => {
+  const check = async (find: () => Promise<string | null>, isFatal: boolean): Promise<void> => {
     const problem = options.checksNetwork ? await find().catch(notChecked) : null;
-    if (problem !== null && isNew && !isAccepted && !needsRules)
-      throw failure(`${problem}. To join anyway, pass --skip-network-check`);
+    if (problem !== null && isFatal) throw failure(`${problem}. To join anyway, pass --skip-network-check`);
     if (problem !== null) progress.note(`warning: ${problem}`);
   };
-  let hasOverlay = false;
   let status: AgentStatus;
   try {
-    await check(() => tcpProblem(setup, found.servers));
+    // The command that adds the rules needs a host that has joined, and a host that has joined before may have data.
+    await check(() => tcpProblem(setup, found.servers), isNew && !isAccepted && !needsRules);
     status = await startAndWait({ ...setup, name: settings.name });
-    hasOverlay = !settings.isWitness && (await reportOverlay(setup));
-    if (hasOverlay) await check(() => overlayProblem(setup, found.servers));
   } catch (error) {
-    if (isNew) await withdraw(setup, found, hasOverlay);
+    if (isNew) await withdraw(setup, found);
     throw error;
   }
   await endAttempt(files);
+  // The host is a member now, and its overlay starts to work as soon as the port is opened.
+  if (!settings.isWitness && (await reportOverlay(setup)))
+    await check(() => overlayProblem(setup, found.servers), false);
   // This server may not have applied its own promotion yet, so the other voters are counted.
   const voters = status.members.filter(({ name, isLearner }) => name !== settings.name && !isLearner);
   return { ...result(settings, true), isStandby: settings.role === "server" && voters.length >= votersMax };
@@ -229,9 +227,8 @@ async function obtainIdentity({
 }
 
 /** The attempt's secret stays, so that the same server token can be used again from this host. */
-async function withdraw(setup: Setup, found: FoundCluster, hasOverlay: boolean): Promise<void> {
+async function withdraw(setup: Setup, found: FoundCluster): Promise<void> {
   const { progress, files } = setup;
-  if (hasOverlay) await tryLeave(setup.agent, { keepsRunning: true });
   // First, while this host can still vote if it was promoted at the last moment.
   if ((await callAsHost(setup, found, "DELETE")) instanceof TrustError) {
     progress.note(
@@ -240,14 +237,7 @@ async function withdraw(setup: Setup, found: FoundCluster, hasOverlay: boolean):
     return;
   }
   await removeService(files.dataDir);
-  if (hasOverlay)
-    await cleanHost({
-      ...setup,
-      dataDir: files.dataDir,
-      socket: defaultAdminSocket,
-      isForced: true,
-      report() {},
-    });
+  await setNatAddress(null);
   await removeSshUser(found.cluster);
   await deleteHostFiles(files);
   progress.note("Undid the join; you can repeat it with the same token");

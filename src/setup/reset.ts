@@ -159,7 +159,7 @@ async function assertRemovable(server: string, files: HostFiles): Promise<void> 
 }
 
 /** False if the agent is gone or fails; the units that remain are stopped later. */
-export function tryLeave(agent: LocalAgent, options: { keepsRunning: boolean }): Promise<boolean> {
+function tryLeave(agent: LocalAgent, options: { keepsRunning: boolean }): Promise<boolean> {
   return agent.leave(options).then(
     () => true,
     (error: unknown) => {
@@ -215,14 +215,7 @@ async function stopAgent({ files, socket, agent, report }: Reset): Promise<void>
   report("Stopped the agent");
 }
 
-/** Removes what a stopped agent has left on the host. */
-export async function cleanHost({
-  dataDir,
-  socket,
-  isForced,
-  progress,
-  report,
-}: ResetOptions & ResetPorts): Promise<void> {
+async function cleanHost({ dataDir, socket, isForced, progress, report }: Reset): Promise<void> {
   const failed = (task: string, problem: string): void => {
     if (!isForced)
       throw failure(`failed to ${task}: ${problem}; repeat agent reset, or pass --force to skip this`);

@@ -75,24 +75,28 @@ test("a cluster over a VPN", { skip }, async (t) => {
     t.match(await h2.must("ip link show flannel.1"), "mtu 1230");
   });
 
-  steps.add("a host that the cluster cannot reach does not join", async (t) => {
+  steps.add("a host that the cluster cannot reach is told so when it joins", async (t) => {
     const before = await footprintOf(h3);
     const join = `agent join ${await token("worker")}`;
-    for (const [match, message] of [
-      ["tcp dport 2379", /servers cannot reach this host at 100\.64\.0\.3 on TCP port 2379;/],
-      ["udp dport 8472", /cannot reach 100\.64\.0\.\d over the overlay.*UDP port 8472/],
-    ] as const) {
-      await drop(h3, match);
-      t.match(await attempt(h3, join), { code: 1, stderr: message });
-      await hostsAre(h1, { h1: "up", h2: "up" });
-      t.not((await h3.exec("ip link show flannel.1")).code, 0, "no device is left");
-      t.notOk(existsSync(`${h3.root}/var/lib/argosy/host.json`));
-      if (match.startsWith("udp")) {
-        await run(h3, `${join} --skip-network-check; agent reset`);
-        t.equal(await footprintOf(h3), before);
-      }
-      await allow(h3);
-    }
+    await drop(h3, "tcp dport 2379");
+    t.match(await attempt(h3, join), {
+      code: 1,
+      stderr: /servers cannot reach this host at 100\.64\.0\.3 on TCP port 2379;/,
+    });
+    await hostsAre(h1, { h1: "up", h2: "up" });
+    t.notOk(existsSync(`${h3.root}/var/lib/argosy/host.json`));
+    await run(h3, `${join} --skip-network-check`);
+    await allow(h3);
+    await run(h3, "agent reset");
+
+    await drop(h3, "udp dport 8472");
+    t.match(await attempt(h3, `agent join ${await token("worker")}`), {
+      code: 0,
+      stderr: /warning: this host cannot reach 100\.64\.0\.\d over the overlay.*UDP port 8472/,
+    });
+    await allow(h3);
+    await run(h3, "agent reset");
+    t.equal(await footprintOf(h3), before);
   });
 
   steps.setup("a worker with rsyslog and cloud-init's host name serves a site", async (t) => {
