@@ -146,7 +146,7 @@ const scenarios = {
         {
           checks: {
             ...checks,
-            problems: [{ kind, cause: "", problem: "it is broken", advice: "repair it" }],
+            problems: [{ kind, cause: "h1", problem: "it is broken", advice: "repair it" }],
           },
         },
         { checks },
