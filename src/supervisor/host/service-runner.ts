@@ -10,7 +10,7 @@ import { sigcont, sighup, sigkill, signalName } from "../core/directives/signals
 import { exitStatusOf } from "../core/service/process-end.ts";
 import { Service } from "../core/service/service.ts";
 import { activeStateOf, freshService, type Run } from "../core/service/service-data.ts";
-import type { ServiceEffect, ServiceEvent } from "../core/service/service-event.ts";
+import type { ServiceEffect, ServiceInput } from "../core/service/service-event.ts";
 import { launchOf } from "./command-launch.ts";
 import { removeRuntimeDirectories } from "./exec-directories.ts";
 import { exitStatus, type PassedSockets } from "./launch.ts";
@@ -22,12 +22,6 @@ import { readBeginning } from "./read-beginning.ts";
 import type { ServiceLife, UnitDirectory } from "./unit-directory.ts";
 import type { HostCapacity, UnitGroup } from "./unit-group.ts";
 import type { UnitRunner } from "./unit-runner.ts";
-
-type Told = ServiceEvent extends infer Event
-  ? Event extends ServiceEvent
-    ? Omit<Event, "now">
-    : never
-  : never;
 
 export interface ServiceRunnerModules {
   readonly launches: Launches;
@@ -197,9 +191,9 @@ export class ServiceRunner implements UnitRunner {
     return Instant(this.#modules.clock.now() + this.#modules.sinceBootMs);
   }
 
-  #tell(event: Told): void {
+  #tell(event: ServiceInput): void {
     if (this.#closed) return;
-    const effects = this.#service.step({ now: this.#now(), ...event } as ServiceEvent);
+    const effects = this.#service.step({ now: this.#now(), ...event });
     for (const effect of effects) {
       if (effect.type === "activate") this.#invocation = randomBytes(16).toString("hex");
       if (effect.type === "run") this.#launches.set(effect.run.id, newLaunchId());

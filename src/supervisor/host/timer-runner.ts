@@ -11,17 +11,11 @@ import {
   activeStateOfTimer,
   freshTimer,
   type TimerData,
-  type TimerEvent,
+  type TimerInput,
   UnitTimer,
 } from "../core/timer/timer.ts";
 import type { TriggerModules, TriggerRunner } from "./trigger-runner.ts";
 import type { TimerFacts } from "./unit-facts.ts";
-
-type Told = TimerEvent extends infer Event
-  ? Event extends TimerEvent
-    ? Omit<Event, "now" | "wallMs" | "chance">
-    : never
-  : never;
 
 export interface TimerRunnerModules extends TriggerModules {
   /** Milliseconds from the clock's instants to those that are kept. */
@@ -97,15 +91,10 @@ export class TimerRunner implements TriggerRunner {
     return Instant(this.#modules.clock.now() + this.#modules.sinceBootMs);
   }
 
-  #tell(event: Told): void {
+  #tell(event: TimerInput): void {
     const { clock, directory, changed } = this.#modules;
     const chance = Math.random();
-    const effects = this.#core.step({
-      ...event,
-      now: this.#now(),
-      wallMs: clock.wallMs(),
-      chance,
-    } as TimerEvent);
+    const effects = this.#core.step({ ...event, now: this.#now(), wallMs: clock.wallMs(), chance });
     directory.remember(this.#options.name, this.#core.data);
     this.#arm();
     for (const effect of effects) {

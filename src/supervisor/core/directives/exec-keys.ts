@@ -6,8 +6,8 @@ import {
   newDirectoryDraft,
 } from "./directory-keys.ts";
 import { isVariableName, parseAssignment } from "./environment.ts";
-import type { ExecSettings, FileSetting, LimitName } from "./exec-settings.ts";
-import { limitNames, parseLimit } from "./limits.ts";
+import type { ExecSettings, FileSetting } from "./exec-settings.ts";
+import { type LimitName, limitNames, parseLimit } from "./limits.ts";
 import {
   anyText,
   type Draft,

@@ -1,4 +1,5 @@
 /** What a process of a unit is given and may do (fleet.md 11.4): the settings that services and sockets share. Plain data, safe in JSON. */
+import type { ResourceLimit } from "./limits.ts";
 
 /** `K=V` of Environment=. */
 export interface Assignment {
@@ -23,31 +24,6 @@ export type OutputSetting =
   | { readonly type: "inherit" }
   /** `file:` writes from the start and leaves what is behind; `truncate:` empties first. */
   | { readonly type: "file"; readonly path: string; readonly mode: "overwrite" | "append" | "truncate" };
-
-export type LimitName =
-  | "CPU"
-  | "FSIZE"
-  | "DATA"
-  | "STACK"
-  | "CORE"
-  | "RSS"
-  | "NOFILE"
-  | "AS"
-  | "NPROC"
-  | "MEMLOCK"
-  | "LOCKS"
-  | "SIGPENDING"
-  | "MSGQUEUE"
-  | "NICE"
-  | "RTPRIO"
-  | "RTTIME";
-
-/** A resource limit in the kernel's own unit of it (seconds, bytes, microseconds, a count); null is infinity. */
-export interface ResourceLimit {
-  readonly name: LimitName;
-  readonly soft: number | null;
-  readonly hard: number | null;
-}
 
 /** RuntimeDirectory= and its kin: made before the first command, below /run, /var/lib, /var/cache, /var/log or /etc. */
 export interface DirectorySetting {

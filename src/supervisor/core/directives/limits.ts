@@ -1,5 +1,4 @@
 /** `LimitNOFILE=` and its kin: soft and hard limit in the kernel's own unit of each. */
-import type { LimitName, ResourceLimit } from "./exec-settings.ts";
 import { parseTimeSpan } from "./time-span.ts";
 import { parseSize } from "./values.ts";
 
@@ -27,26 +26,36 @@ const niceLevel: Reader = (text) => {
   return raw !== undefined && raw <= 40 ? raw : undefined;
 };
 
-const readers: Readonly<Record<LimitName, Reader>> = {
-  CPU: seconds,
-  FSIZE: parseSize,
-  DATA: parseSize,
-  STACK: parseSize,
-  CORE: parseSize,
-  RSS: parseSize,
-  NOFILE: count,
-  AS: parseSize,
-  NPROC: count,
-  MEMLOCK: parseSize,
-  LOCKS: count,
-  SIGPENDING: count,
-  MSGQUEUE: parseSize,
-  NICE: niceLevel,
-  RTPRIO: count,
-  RTTIME: microseconds,
-};
+/** `resource` is the number of RLIMIT_* (getrlimit(2)). */
+export const limitKinds = {
+  CPU: { resource: 0, read: seconds },
+  FSIZE: { resource: 1, read: parseSize },
+  DATA: { resource: 2, read: parseSize },
+  STACK: { resource: 3, read: parseSize },
+  CORE: { resource: 4, read: parseSize },
+  RSS: { resource: 5, read: parseSize },
+  NPROC: { resource: 6, read: count },
+  NOFILE: { resource: 7, read: count },
+  MEMLOCK: { resource: 8, read: parseSize },
+  AS: { resource: 9, read: parseSize },
+  LOCKS: { resource: 10, read: count },
+  SIGPENDING: { resource: 11, read: count },
+  MSGQUEUE: { resource: 12, read: parseSize },
+  NICE: { resource: 13, read: niceLevel },
+  RTPRIO: { resource: 14, read: count },
+  RTTIME: { resource: 15, read: microseconds },
+} as const;
 
-export const limitNames = Object.keys(readers) as readonly LimitName[];
+export type LimitName = keyof typeof limitKinds;
+
+/** A resource limit in the kernel's own unit of it (seconds, bytes, microseconds, a count); null is infinity. */
+export interface ResourceLimit {
+  readonly name: LimitName;
+  readonly soft: number | null;
+  readonly hard: number | null;
+}
+
+export const limitNames = Object.keys(limitKinds) as readonly LimitName[];
 
 /** `soft:hard`, or one value for both. Undefined if malformed, or if the soft limit is the higher one. */
 export function parseLimit(name: LimitName, text: string): ResourceLimit | undefined {
@@ -58,7 +67,7 @@ export function parseLimit(name: LimitName, text: string): ResourceLimit | undef
 }
 
 function readOne(name: LimitName, text: string): number | undefined {
-  return text === "infinity" ? Number.POSITIVE_INFINITY : readers[name](text);
+  return text === "infinity" ? Number.POSITIVE_INFINITY : limitKinds[name].read(text);
 }
 
 function orNull(limit: number): number | null {

@@ -84,8 +84,8 @@ export class Jobs {
 
   #want(type: JobType, unit: string): string | null {
     const transaction = transactionFor(type, unit, this.#surroundings);
-    if (!transaction.ok) return transaction.problem;
-    for (const [name, wanted] of transaction.jobs) {
+    if (typeof transaction === "string") return transaction;
+    for (const [name, wanted] of transaction) {
       if (this.#jobs.get(name)?.type === wanted) continue;
       this.#jobs.delete(name);
       this.#jobs.set(name, { type: wanted, begun: false });

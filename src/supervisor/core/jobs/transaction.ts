@@ -13,18 +13,18 @@ export interface Surroundings {
   readonly isOver: (unit: string) => boolean;
 }
 
-export type Transaction =
-  | { readonly ok: true; readonly jobs: ReadonlyMap<string, JobType> }
-  | { readonly ok: false; readonly problem: string };
-
 /** Whom a stop takes along: those that cannot do without the unit, and its parts. */
 const stoppedWith: readonly Relation[] = ["requires", "bindsTo", "partOf", "stopPropagatedFrom"];
 
-/** The jobs of one request, with the one that was asked for first. Refused if a unit that is required cannot be had. */
-export function transactionFor(type: JobType, unit: string, around: Surroundings): Transaction {
+/** The jobs of one request, with the one that was asked for first. Returns the problem if a required unit is unavailable. */
+export function transactionFor(
+  type: JobType,
+  unit: string,
+  around: Surroundings,
+): Map<string, JobType> | string {
   const jobs = new Map<string, JobType>();
   const problem = type === "stop" ? addStop(unit, type, jobs, around) : addStart(unit, type, jobs, around);
-  return problem === null ? { ok: true, jobs } : { ok: false, problem };
+  return problem ?? jobs;
 }
 
 function addStart(

@@ -4,7 +4,9 @@ import type { Command } from "../directives/command.ts";
 import type { ProcessEnd } from "./process-end.ts";
 import type { Run } from "./service-data.ts";
 
-export type ServiceEvent = { readonly now: Instant } & (
+export type ServiceEvent = ServiceInput & { readonly now: Instant };
+
+export type ServiceInput =
   | { readonly type: "start" }
   | { readonly type: "stop" }
   | { readonly type: "reload" }
@@ -28,8 +30,7 @@ export type ServiceEvent = { readonly now: Instant } & (
   | { readonly type: "notified"; readonly message: ReadonlyMap<string, string> }
   | { readonly type: "wake" }
   /** Another process has taken over: what the former one was asked for and has not answered is asked again. */
-  | { readonly type: "taken-over" }
-);
+  | { readonly type: "taken-over" };
 
 export type ServiceEffect =
   /** A new activation begins. */

@@ -46,20 +46,22 @@ export interface TimerData {
   unitEndedAt: Instant | null;
 }
 
-export type TimerEvent = Moment & {
-  /** In [0, 1), for RandomizedDelaySec=. */
-  readonly chance: number;
-} & (
-    | {
-        readonly type: "start";
-        /** When a persistent timer last started its unit, by the wall clock; null if never. */
-        readonly persistedMs: number | null;
-      }
-    | { readonly type: "stop" }
-    | { readonly type: "wake" }
-    /** The state of the unit that it starts; also told when a start has come to nothing. */
-    | { readonly type: "unit"; readonly runs: boolean }
-  );
+export type TimerEvent = TimerInput &
+  Moment & {
+    /** In [0, 1), for RandomizedDelaySec=. */
+    readonly chance: number;
+  };
+
+export type TimerInput =
+  | {
+      readonly type: "start";
+      /** When a persistent timer last started its unit, by the wall clock; null if never. */
+      readonly persistedMs: number | null;
+    }
+  | { readonly type: "stop" }
+  | { readonly type: "wake" }
+  /** The state of the unit that it starts; also told when a start has come to nothing. */
+  | { readonly type: "unit"; readonly runs: boolean };
 
 export type TimerEffect =
   | { readonly type: "start-unit"; readonly unit: string }
