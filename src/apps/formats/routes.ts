@@ -1,8 +1,8 @@
 /** `Route=HOST[/PATH]:PORT [OPTION...]`. docs/reference/service-files.md lists the options. */
 import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { ServiceError } from "../spec/errors.ts";
-import { type Field, Input } from "../spec/field.ts";
+import { unlessInvalid } from "../spec/errors.ts";
+import type { Field } from "../spec/field.ts";
 import { identityHeader, ipNetwork, type Route, routeHost } from "../spec/route.ts";
 import type { SpecWriter } from "./draft.ts";
 import { entryOf, reject, suggestion } from "./problems.ts";
@@ -133,14 +133,7 @@ function adviceOn(word: string, earlier: ReadonlySet<string>): string {
 }
 
 function fits<T>(field: Field<T>, value: unknown): boolean {
-  const input = new Input(value, "");
-  try {
-    field.definition.read(input, input);
-    return true;
-  } catch (error) {
-    if (error instanceof ServiceError) return false;
-    throw error;
-  }
+  return unlessInvalid(() => field.parse(value)) !== null;
 }
 
 export function hostOf(written: string): string {

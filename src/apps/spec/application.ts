@@ -1,6 +1,6 @@
 /** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
 import { absolutePath } from "./container.ts";
-import { flag, Input, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
+import { flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { isProjectName, secretName } from "./names.ts";
 import { route, routeLimits } from "./route.ts";
 import { networkName, type ServiceSpec, serviceName } from "./spec.ts";
@@ -86,8 +86,7 @@ export const releaseOriginSchema: JsonSchema = origin.definition.schema("request
 
 /** Throws `services.invalid`. */
 export function readReleaseOrigin(json: unknown): ReleaseOrigin {
-  const input = new Input(json, "deploy", "release");
-  return origin.definition.read(input, input);
+  return origin.parse(json, "deploy", "release");
 }
 
 export type Application = ValueOf<typeof application>;
@@ -96,8 +95,7 @@ export const applicationSchema: JsonSchema = application.definition.schema("requ
 
 /** Throws `services.invalid`. */
 export function readApplication(json: unknown): Application {
-  const input = new Input(json, "deploy", "application");
-  return application.definition.read(input, input);
+  return application.parse(json, "deploy", "application");
 }
 
 /** False if a release without projects deploys the services correctly when it ignores `application`. */

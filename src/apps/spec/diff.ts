@@ -1,6 +1,6 @@
 /** Compares specs: whether two are the same, and their difference as lines for people. */
 import { shortDurationText } from "../../base/duration.ts";
-import { ServiceError } from "./errors.ts";
+import { unlessInvalid } from "./errors.ts";
 import { isBlock, withoutLabelPasswords } from "./proxy-labels.ts";
 import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec, standbyBytes } from "./spec.ts";
 
@@ -29,18 +29,15 @@ export function haveSameReplicas(one: SpecWithSecrets, other: SpecWithSecrets): 
 
 /** Reading a spec again gives it this release's key order and defaults. */
 function normalized(stored: ServiceSpec): ServiceSpec {
-  try {
-    const { limitsOnly: _limitsOnly, mayComplete: _mayComplete, ...read } = readSpec(stored, stored.name);
-    // These two, and whether a missing directory is created, make no difference to a replica that runs.
-    const spec = { ...read, volumes: read.volumes.map(({ create: _create, ...volume }) => volume) };
-    // Earlier releases store and compare an explicit DrainFor=5s, so readSpec has to keep it.
-    const { drainForMs, ...rollout } = spec.rollout;
-    return drainForMs === defaultDrainForMs ? { ...spec, rollout } : spec;
-  } catch (error) {
-    // A later release stored the spec, so it differs from every spec that this one accepts.
-    if (error instanceof ServiceError) return stored;
-    throw error;
-  }
+  const current = unlessInvalid(() => readSpec(stored, stored.name));
+  // A later release stored the spec, so it differs from every spec that this one accepts.
+  if (!current) return stored;
+  const { limitsOnly: _limitsOnly, mayComplete: _mayComplete, ...read } = current;
+  // These two, and whether a missing directory is created, make no difference to a replica that runs.
+  const spec = { ...read, volumes: read.volumes.map(({ create: _create, ...volume }) => volume) };
+  // Earlier releases store and compare an explicit DrainFor=5s, so readSpec has to keep it.
+  const { drainForMs, ...rollout } = spec.rollout;
+  return drainForMs === defaultDrainForMs ? { ...spec, rollout } : spec;
 }
 
 /** Without `before`, the settings that differ from the defaults. Empty only if the specs are the same. */

@@ -38,3 +38,13 @@ export function conflict(message: string): ServiceError {
 export function unavailable(message: string): ServiceError {
   return new ServiceError("services.unavailable", message);
 }
+
+/** Null if `read` throws a ServiceError. */
+export function unlessInvalid<Value>(read: () => Value): Value | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof ServiceError) return null;
+    throw error;
+  }
+}

@@ -57,6 +57,12 @@ export class Field<T> {
     this.definition = definition;
   }
 
+  /** Throws `services.invalid`, which names `service` and the field below `path`. */
+  parse(json: unknown, service = "", path = ""): T {
+    const input = new Input(json, service, path);
+    return this.definition.read(input, input);
+  }
+
   /** `value` is checked like any input. A function computes it from the fields declared earlier. */
   default(value: Partial<T> | ((siblings: Values) => unknown)): Field<T> {
     if (typeof value === "function") return new Field({ ...this.definition, fallback: value });

@@ -2,7 +2,7 @@
 
 import { isObject, jsonOrNull } from "../../base/json.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
-import { ServiceError } from "./errors.ts";
+import { unlessInvalid } from "./errors.ts";
 import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { secretName } from "./names.ts";
 import { ipNetwork, routeLimits } from "./route.ts";
@@ -88,12 +88,8 @@ export function readIngressSettings(json: unknown): IngressSettings {
 
 /** Null if the record is damaged, or from a later release. The defaults might then expose more than the operator wants. */
 export function ingressSettingsIn(records: ReadonlyMap<string, StoredRecord>): IngressSettings | null {
-  try {
-    return readIngressSettings(JSON.parse(records.get(ingressSettingsKey)?.value ?? "{}"));
-  } catch (error) {
-    if (error instanceof ServiceError || error instanceof SyntaxError) return null;
-    throw error;
-  }
+  const json = jsonOrNull(records.get(ingressSettingsKey)?.value ?? "{}");
+  return unlessInvalid(() => readIngressSettings(json));
 }
 
 export type AddressSettings = Pick<IngressSettings, "address" | "addressCommand" | "addressSecret">;
@@ -122,16 +118,13 @@ export function readAddressRecord(stored: StoredRecord | undefined): AddressReco
   const hasHolder =
     isObject(holder) &&
     ["id", "name", "primaryIp", "clientUrl"].every((key) => typeof holder[key] === "string");
-  try {
-    return {
-      settings: readIngressSettings(json.settings),
-      ...(hasHolder && { holder: holder as unknown as AddressHolder }),
-      ...(typeof commandProblem === "string" && { commandProblem }),
-    };
-  } catch (error) {
-    if (error instanceof ServiceError) return undefined;
-    throw error;
-  }
+  const settings = unlessInvalid(() => readIngressSettings(json.settings));
+  if (!settings) return undefined;
+  return {
+    settings,
+    ...(hasHolder && { holder: holder as unknown as AddressHolder }),
+    ...(typeof commandProblem === "string" && { commandProblem }),
+  };
 }
 
 export function addressRecordIn(records: ReadonlyMap<string, StoredRecord>): AddressRecord | undefined {

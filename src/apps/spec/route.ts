@@ -1,18 +1,7 @@
 /** An HTTP route: the requests that the ingress sends to a service, and how. Its texts end up in HAProxy's configuration. */
 import { addressBytes, prefixParts } from "../../network/core/address.ts";
-import { ServiceError } from "./errors.ts";
-import {
-  choice,
-  duration,
-  type Field,
-  flag,
-  Input,
-  integer,
-  list,
-  object,
-  text,
-  type ValueOf,
-} from "./field.ts";
+import { unlessInvalid } from "./errors.ts";
+import { choice, duration, type Field, flag, integer, list, object, text, type ValueOf } from "./field.ts";
 import { fullName, labelPattern, localName, projectOf, secretName } from "./names.ts";
 
 export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
@@ -205,13 +194,8 @@ export function upstreamOf({ port, h2c }: Route): string {
 /** False for a record that was edited by hand, and for a later release's setting, which might be a protection. */
 export function isServedRoute(value: unknown): value is ServedRoute {
   const { usersVersion, ...rest } = (value ?? {}) as ServedRoute;
-  const input = new Input(rest, "");
-  try {
-    const read = route.definition.read(input, input);
-    const hasUsers = read.basicAuth ? Number.isSafeInteger(usersVersion) : usersVersion === undefined;
-    return hasUsers && read.path === rest.path && routeProblem(read) === undefined;
-  } catch (error) {
-    if (error instanceof ServiceError) return false;
-    throw error;
-  }
+  const read = unlessInvalid(() => route.parse(rest));
+  if (!read) return false;
+  const hasUsers = read.basicAuth ? Number.isSafeInteger(usersVersion) : usersVersion === undefined;
+  return hasUsers && read.path === rest.path && routeProblem(read) === undefined;
 }

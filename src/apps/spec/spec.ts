@@ -18,7 +18,6 @@ import {
   duration,
   either,
   flag,
-  Input,
   integer,
   type JsonSchema,
   list,
@@ -327,8 +326,7 @@ export const declaredSettings: readonly string[] = settingsOf(service, "");
 
 /** Checks each field and fills in the defaults. Throws `services.invalid`, which calls the service `name`. */
 export function readSpec(json: unknown, name: string): ServiceSpec {
-  const input = new Input(json, name);
-  return service.definition.read(input, input);
+  return service.parse(json, name);
 }
 
 const defaults = readSpec({ name: "default" }, "default");

@@ -169,8 +169,6 @@ function* projectProblems(spec: ServiceSpec): Generator<Problem> {
     ];
   if (spec.network === "host" && (networks || spec.pod || spec.publish.some(({ address }) => address)))
     yield ["network", "networks, pods and ports with an address cannot be used on the host's network"];
-  if (spec.pod && spec.replicas !== 0 && spec.replicas !== 1)
-    yield ["replicas", "a service that shares a network namespace has one replica"];
   const needsContainer =
     files.length > 0 ||
     spec.volumes.some(({ options }) => options) ||

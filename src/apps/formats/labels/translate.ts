@@ -1,7 +1,6 @@
 /** Routes from the labels of Traefik and caddy-docker-proxy. Labels that cannot be translated give a warning, and block their path. */
 import type { Application } from "../../spec/application.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { Input } from "../../spec/field.ts";
 import { anyHost, blockOf, hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
 import {
   ingressPorts,
@@ -179,9 +178,8 @@ function normalize(candidate: Candidate): string | undefined {
 
 /** Checks a route as the leader will. A string is its problem. */
 function checked(given: unknown, { name }: Draft): Route | string {
-  const input = new Input(given, name);
   try {
-    const route = routeField.definition.read(input, input);
+    const route = routeField.parse(given, name);
     return routeProblem(route) ?? route;
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
