@@ -2,6 +2,7 @@
 import { readFile, rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { allPids, type ProcessStat, statOf } from "../../../supervisor/host/proc.ts";
+import { kill } from "../../replicas/host/programs.ts";
 
 /** Inherited by the command's descendants, including those that leave its session and lose their parent. */
 export const markVariable = "ARGOSY_SESSION";
@@ -44,14 +45,6 @@ export async function endLeftovers(directory: string, names: readonly string[]):
 export async function signalGroup(pid: number, signal: NodeJS.Signals): Promise<void> {
   const [command, own] = await Promise.all([processOf(pid), processOf(process.pid)]);
   if (command) kill(command.group > 1 && command.group !== own?.group ? -command.group : pid, signal);
-}
-
-function kill(pid: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(pid, signal);
-  } catch {
-    // The process has ended.
-  }
 }
 
 /** The known and the marked processes, with their children and the other members of their sessions. */
