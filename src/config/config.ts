@@ -51,6 +51,7 @@ export interface ServerConfig {
   /** Absent: peers are plain. */
   readonly peerTls?: PeerTls;
   readonly heartbeatMs: number;
+  readonly idleHeartbeatMs: number;
   readonly electionMs: number;
   /** A snapshot is recorded, and the log cut, after this many entries or bytes, whichever comes first. */
   readonly snapshotCount: number;
@@ -128,7 +129,7 @@ const socketPathBytesMax = 107;
 export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig {
   const { name, dataDir } = parseNameAndDirectory(flags, rules);
   const role = read(flags, "role");
-  const store = parseStore(flags, name, role, dataDir);
+  const store = parseStore(flags, { name, dataDir, role }, rules);
   const client = parseClient(flags, store);
   const metrics = parseMetrics(flags);
   const units = read(flags, "units");
@@ -196,7 +197,11 @@ function parseCniSocket(flags: RunFlags): string | null {
   );
 }
 
-function parseStore(flags: RunFlags, name: string, role: "server" | "worker", dataDir: string): StoreConfig {
+function parseStore(
+  flags: RunFlags,
+  { name, dataDir, role }: Pick<AgentConfig, "name" | "dataDir" | "role">,
+  rules: NameRules,
+): StoreConfig {
   const servers = flags.servers;
   const etcd = flags["etcd-endpoints"];
   const hasTlsFiles = Boolean(flags["servers-ca-file"] || flags["servers-cert-file"]);
@@ -224,7 +229,7 @@ function parseStore(flags: RunFlags, name: string, role: "server" | "worker", da
       "is for workers; add --role worker, or use --initial-cluster for a server",
     );
   }
-  return { type: "member", server: parseServer(flags, name, dataDir) };
+  return { type: "member", server: parseServer(flags, name, dataDir, rules) };
 }
 
 /** The members of a new cluster, and the peer URLs of the one called `name`. Throws ConfigError. */
@@ -270,9 +275,11 @@ function defaultPeerUrl(flags: RunFlags): string {
   return `${secure ? "https" : "http"}://localhost:2380`;
 }
 
-function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConfig {
+function parseServer(flags: RunFlags, name: string, dataDir: string, rules: NameRules): ServerConfig {
   const { initialCluster, clusterToken, advertisePeerUrls } = parseInitialMembers(flags, name);
-  const heartbeatMs = read(flags, "heartbeat-interval");
+  // Heartbeats are most of an idle server's work. Three still fit into the default election timeout.
+  const isSlow = rules.isSecured && (flags["heartbeat-interval"] ?? flags["election-timeout"]) === undefined;
+  const heartbeatMs = isSlow ? 200 : read(flags, "heartbeat-interval");
   const electionMs = read(flags, "election-timeout");
   if (electionMs < 5 * heartbeatMs) {
     throw new ConfigError(
@@ -298,6 +305,7 @@ function parseServer(flags: RunFlags, name: string, dataDir: string): ServerConf
       hosts: hostsOf(listenPeer, advertisePeerUrls),
     }),
     heartbeatMs,
+    idleHeartbeatMs: isSlow ? 330 : heartbeatMs,
     electionMs,
     snapshotCount: read(flags, "snapshot-count"),
     snapshotBytes: read(flags, "snapshot-bytes"),

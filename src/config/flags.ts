@@ -57,7 +57,7 @@ const clustering = {
   "initial-cluster-token": [string("etcd-cluster"), "Token that distinguishes clusters with the same peer URLs"],
   "initial-advertise-peer-urls": [string(), "Comma-separated peer URLs that other servers use to reach this one", { derivedDefault: "from --initial-cluster, or http://localhost:2380" }],
   "listen-peer-urls": [string(), "Comma-separated URLs to listen on for peer traffic", { derivedDefault: "the advertised peer URLs" }],
-  "heartbeat-interval": [integer(100, [10, 10_000]), "Time between the leader's heartbeats, in milliseconds; 200 in a cluster made by agent init, unless --election-timeout is set"],
+  "heartbeat-interval": [integer(100, [10, 10_000]), "Time between the leader's heartbeats, in milliseconds; in a cluster made by agent init 200, and 330 when idle, unless --election-timeout is set"],
   "election-timeout": [integer(1000, [50, 50_000]), "Time without a heartbeat before an election starts, in milliseconds; at least 5 heartbeat intervals"],
   "strict-reconfig-check": [boolean(true), "Reject membership changes that could cause a loss of quorum"],
   "max-learners": [integer(1, [0, 100]), "Maximum number of learners in the cluster", { aliases: ["experimental-max-learners"] }],

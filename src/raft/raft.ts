@@ -29,6 +29,8 @@ export interface RaftOptions {
   readonly seed: number;
   /** Time between heartbeats; spec 100. */
   readonly heartbeatMs?: number;
+  /** The same while every follower responds and has the whole log. Default: `heartbeatMs`. */
+  readonly idleHeartbeatMs?: number;
   /** Election timeouts are drawn from [electionMs, 2 x electionMs); spec 1000. */
   readonly electionMs?: number;
   /** Bytes of entries in one append or propose message; one entry may exceed it. */
@@ -50,6 +52,7 @@ export type RaftLimits = Required<
   Pick<
     RaftOptions,
     | "heartbeatMs"
+    | "idleHeartbeatMs"
     | "electionMs"
     | "maxAppendBytes"
     | "maxInflight"
@@ -60,7 +63,7 @@ export type RaftLimits = Required<
   >
 >;
 
-const defaults: RaftLimits = {
+const defaults: Omit<RaftLimits, "idleHeartbeatMs"> = {
   heartbeatMs: 100,
   electionMs: 1000,
   maxAppendBytes: 1024 * 1024,
@@ -190,6 +193,7 @@ export function configurationOf(raft: Raft): Configuration {
 function completeLimits(options: RaftOptions): RaftLimits {
   const limits: RaftLimits = {
     heartbeatMs: options.heartbeatMs ?? defaults.heartbeatMs,
+    idleHeartbeatMs: options.idleHeartbeatMs ?? options.heartbeatMs ?? defaults.heartbeatMs,
     electionMs: options.electionMs ?? defaults.electionMs,
     maxAppendBytes: options.maxAppendBytes ?? defaults.maxAppendBytes,
     maxInflight: options.maxInflight ?? defaults.maxInflight,
@@ -199,7 +203,7 @@ function completeLimits(options: RaftOptions): RaftLimits {
     trace: options.trace ?? defaults.trace,
   };
   assert(
-    limits.heartbeatMs > 0 && limits.electionMs > limits.heartbeatMs,
+    limits.heartbeatMs > 0 && limits.electionMs > Math.max(limits.heartbeatMs, limits.idleHeartbeatMs),
     "the heartbeat interval must be shorter than the election timeout",
   );
   assert(limits.maxInflight > 0, "the in-flight append limit must be at least 1");

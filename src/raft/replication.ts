@@ -38,12 +38,16 @@ export function sendAppends(raft: Raft, to: MemberId, progress: Progress, evenEm
 /** Leader: one heartbeat to everybody, with the newest read round. */
 export function broadcastHeartbeat(raft: Raft): void {
   const round = raft.reads.rounds.at(-1)?.number ?? 0;
+  const { heartbeatMs, idleHeartbeatMs } = raft.limits;
+  let isIdle = true;
   for (const [to, progress] of raft.progress) {
+    isIdle &&=
+      progress.match === raft.log.lastIndex && raft.now - progress.heardAt < idleHeartbeatMs + heartbeatMs;
     // Not beyond `match`: what the follower has after it may be another leader's.
     const commit = Index(Math.min(progress.match, raft.commit));
     send(raft, { type: "heartbeat", ...address(raft, to), commit, round });
   }
-  raft.heartbeatDeadline = Instant(raft.now + raft.limits.heartbeatMs);
+  raft.heartbeatDeadline = Instant(raft.now + (isIdle ? idleHeartbeatMs : heartbeatMs));
 }
 
 /**

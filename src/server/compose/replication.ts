@@ -53,6 +53,7 @@ export function createReplication(
     applied: state.store.appliedIndex,
     seed: random.uint32(),
     heartbeatMs: options.heartbeatMs,
+    idleHeartbeatMs: options.idleHeartbeatMs,
     electionMs: options.electionMs,
     uncommittedBytesMax: uncommittedBytesMax(options.limits),
     trace: options.trace,

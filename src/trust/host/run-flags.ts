@@ -75,8 +75,6 @@ export function securedFlags(
   const choosesInterface = given["iface-regex"] !== undefined || given["iface-can-reach"] !== undefined;
   const defaults: RunFlags = {
     "auto-compaction-retention": "1h",
-    // Heartbeats are most of an idle server's work. This is the longest interval that the default election timeout permits.
-    ...(role === "server" && given["election-timeout"] === undefined && { "heartbeat-interval": "200" }),
     ...(!choosesInterface && { iface: localAddress }),
   };
   return { ...defaults, ...Object.fromEntries(set), ...own };

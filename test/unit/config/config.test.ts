@@ -197,3 +197,15 @@ for (const [flags, flag, says] of refused) {
     }
   });
 }
+
+test("only a secured cluster with default timings has slower heartbeats", async (t) => {
+  const paceOf = (flags: RunFlags, isSecured: boolean) => {
+    const { heartbeatMs, idleHeartbeatMs } = parseConfig({ name: "h1", ...flags }, { isSecured }).store
+      .server;
+    return [heartbeatMs, idleHeartbeatMs];
+  };
+  t.same(paceOf({}, true), [200, 330]);
+  t.same(paceOf({}, false), [100, 100]);
+  t.same(paceOf({ "heartbeat-interval": "200" }, true), [200, 200]);
+  t.same(paceOf({ "election-timeout": "500" }, true), [100, 100]);
+});
