@@ -10,7 +10,7 @@ import { alignedTick } from "../base/repeat.ts";
 import { PeerCodecError } from "./errors.ts";
 import { encodeFrame, type Frame, FrameSplitter, frameBytesMax, frameTypes } from "./frame.ts";
 
-/** Both sides send a ping this often. */
+/** At each tick, a side pings unless it has written in the last half of this time. */
 const pingMs = 1000;
 /** Ticks without a byte from the other side after which it counts as gone: 3 to 4 seconds. */
 const silentTicksMax = 3;
@@ -36,7 +36,7 @@ export class Connection {
   readonly #splitter = new FrameSplitter(greetingBytesMax);
   #tick: Timer;
   #silentTicks = 0;
-  #pingedAt: number;
+  #wroteAt: number;
   #suspectUntil = Number.NEGATIVE_INFINITY;
   #corked = false;
   #finishing = false;
@@ -62,7 +62,7 @@ export class Connection {
       this.#tick.cancel();
       this.#handlers.closed(this.#reason ?? "the connection was closed", this.#errno);
     });
-    this.#pingedAt = this.#clock.now();
+    this.#wroteAt = this.#clock.now();
     this.#tick = this.#nextTick();
   }
 
@@ -86,7 +86,7 @@ export class Connection {
   /** True also after this process was paused for so long that the other side may have closed without our knowing yet. */
   get mayBeClosed(): boolean {
     const now = this.#clock.now();
-    return this.isClosed || now - this.#pingedAt > stallMs || now < this.#suspectUntil;
+    return this.isClosed || now - this.#wroteAt > stallMs || now < this.#suspectUntil;
   }
 
   /** The greeting is over: frames may be large. */
@@ -114,6 +114,9 @@ export class Connection {
     if (this.#socket.destroyed || this.#finishing) return false;
     const hasRoom = this.#socket.write(bytes);
     if (!this.#corked) {
+      const now = this.#clock.now();
+      if (now - this.#wroteAt > stallMs) this.#suspectUntil = now + afterStallMs;
+      this.#wroteAt = now;
       this.#corked = true;
       this.#socket.cork();
       // Cheaper than `process.nextTick`, whose record V8 builds in its runtime.
@@ -171,10 +174,7 @@ export class Connection {
         this.close("timed out waiting for data from the peer");
         return;
       }
-      const now = this.#clock.now();
-      if (now - this.#pingedAt > stallMs) this.#suspectUntil = now + afterStallMs;
-      this.#pingedAt = now;
-      this.write(ping);
+      if (this.#clock.now() - this.#wroteAt >= pingMs / 2) this.write(ping);
       this.#tick = this.#nextTick();
     });
   }
