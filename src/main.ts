@@ -7,7 +7,6 @@
  */
 import { existsSync, fstatSync, fsyncSync, readlinkSync, type Stats, writeSync } from "node:fs";
 import { basename } from "node:path";
-import { text } from "node:stream/consumers";
 import { AgentError, errnoOf, messageOf } from "./base/errors.ts";
 import { printable, printableLines } from "./base/printable.ts";
 import { originalEnvironment } from "./base/runtime-variables.ts";
@@ -57,7 +56,7 @@ const terminal: Terminal = {
       terminal.complain(`warning: cannot sync standard output (${messageOf(error)}); check the file`);
     }
   },
-  input: () => text(process.stdin),
+  input: async () => (await import("node:stream/consumers")).text(process.stdin),
   chunks: () => process.stdin,
   async secret(prompt) {
     await output.flushed();

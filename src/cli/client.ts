@@ -3,10 +3,9 @@
  * first use costs a short command more than everything else it does.
  */
 
-import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage } from "node:http";
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream";
-import { text as readText } from "node:stream/consumers";
 import type { ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { Api } from "../agent/routes.ts";
@@ -26,6 +25,7 @@ import { type Access, startAdvice } from "./cluster-kind.ts";
 import type { CommandTls } from "./context/client-tls.ts";
 import { CliError, usageError } from "./errors.ts";
 import { type Answer, errorOf, notAnAgent } from "./response-errors.ts";
+import { socketGet } from "./socket-get.ts";
 
 /** How long an answer may take. The API answers at once or gives up itself well before. */
 const answerMs = 10_000;
@@ -248,6 +248,9 @@ export class ApiClient {
     const timeoutMs = input.timeoutMs ?? (leaderRoutes.test(key) ? leaderAnswerMs : answerMs);
     const send = (): Promise<Answer> =>
       this.#firstReachable(async (canFailOver) => {
+        const { socketPath } = this.#places[0]!;
+        if (socketPath && method === "GET" && !(canFailOver || input.agent || this.#credentials))
+          return socketGet(socketPath, path, timeoutMs);
         const signal = AbortSignal.timeout(timeoutMs);
         const response = await this.#ask(method, path, {
           body: text ?? body,
@@ -390,10 +393,11 @@ export class ApiClient {
     let request: ClientRequest | undefined;
     let pool: Agent | undefined;
     try {
+      const http = process.getBuiltinModule("node:http");
       const secure = isSecure ? await import("../host/http-request.ts") : null;
-      const start: typeof secureRequest = secure?.secureRequest ?? httpRequest;
+      const start: typeof secureRequest = secure?.secureRequest ?? http.request;
       if ((isPooled || secure) && !this.#pools.has(url.protocol))
-        this.#pools.set(url.protocol, secure?.securePool({}) ?? new Agent({ keepAlive: true }));
+        this.#pools.set(url.protocol, secure?.securePool({}) ?? new http.Agent({ keepAlive: true }));
       pool = this.#dialer?.pool(url) ?? (isPooled || secure ? this.#pools.get(url.protocol) : agent);
       return await new Promise<IncomingMessage>((resolve, reject) => {
         const headers = {
@@ -431,6 +435,10 @@ export class ApiClient {
       throw method === "GET" || method === "HEAD" ? new StaleConnection("", { cause: error }) : error;
     }
   }
+}
+
+function readText(response: IncomingMessage): Promise<string> {
+  return process.getBuiltinModule("node:stream/consumers").text(response);
 }
 
 /** An established connection can also report an unreachable host, after the request has arrived. */
