@@ -26,7 +26,7 @@ export interface Bundle {
   readonly inputs: readonly string[];
   /** A JSON file with the text of each chunk of the program, for pack-chunks.ts. */
   readonly chunks: string;
-  /** Scripts that are bundled separately, by asset name: `*.lazy.ts` files (src/host/lazy-module.ts) and thread programs. */
+  /** Scripts that are bundled separately, by asset name: thread programs and the dashboard. */
   readonly assets: Readonly<Record<string, string>>;
 }
 
@@ -83,14 +83,26 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
     },
     plugins: [argosyPlugin(), libraryPatches(), addonPlugin(options.arch, addonChunk)],
   });
-  const chunks = result.outputFiles.map(({ path, text }) => {
-    const stranger = /[^\0-\x7f]/.exec(text)?.index;
-    if (stranger) throw new Error(`${onlyAscii}: ${text.slice(Math.max(0, stranger - 40), stranger + 1)}`);
+  const chunks = result.outputFiles.map(({ path, text }): [name: string, text: string] => {
     return [
       `./${basename(path)}`,
       chunkFunction(text, globals + (text.includes("__argosyFileUrl") ? fileUrl : "")),
     ];
   });
+  for (const entry of globSync("src/**/*.lazy.ts", { cwd: root }).sort()) {
+    const name = `./${basename(entry)}`;
+    if (chunks.some(([other]) => other === name))
+      throw new Error(`${entry} has the same name as another lazy module; rename one of them`);
+    const text = await standaloneScript(entry, options.arch);
+    chunks.push([
+      name,
+      `(function(require){"use strict";const module={exports:{}};${text}return module.exports})`,
+    ]);
+  }
+  for (const [, text] of chunks) {
+    const stranger = /[^\0-\x7f]/.exec(text)?.index;
+    if (stranger) throw new Error(`${onlyAscii}: ${text.slice(Math.max(0, stranger - 40), stranger + 1)}`);
+  }
   const inputs = Object.keys(result.metafile.inputs);
   const eager = inputs.find((input) => input.endsWith(".lazy.ts"));
   if (eager)
@@ -100,8 +112,8 @@ async function bundleProgram(options: BundleOptions): Promise<{ chunks: object; 
 
 async function bundleAssets({ outfile, arch }: BundleOptions): Promise<Bundle["assets"]> {
   const { assets } = await bundleDashboard(outfile);
-  for (const entry of globSync("src/**/{*.lazy,worker}.ts", { cwd: root }).sort()) {
-    const name = entry.endsWith("/worker.ts") ? `${basename(dirname(entry))}.worker.ts` : basename(entry);
+  for (const entry of globSync("src/**/worker.ts", { cwd: root }).sort()) {
+    const name = `${basename(dirname(entry))}.worker.ts`;
     if (name in assets)
       throw new Error(`${entry} has the same asset name as another script; rename one of them`);
     assets[name] = `${outfile}.${name}.cjs`;

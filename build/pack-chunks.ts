@@ -1,11 +1,16 @@
 /**
  * `node pack-chunks.ts CHUNKS OUTPUT [--no-cache]`: writes the assets that runtime/start.ts reads. A code cache holds only the functions
- * that V8 has compiled, so a command runs first. It needs a process of its own for that.
+ * that V8 has compiled, so a command and the lazy libraries run first. It needs a process of its own for that.
  */
+import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { cachedDataVersionTag } from "node:v8";
+import { rootCertificates } from "node:tls";
+import { cachedDataVersionTag, setFlagsFromString } from "node:v8";
 import { Script } from "node:vm";
+import type * as Validator from "../src/api/openapi/validator.lazy.ts";
+import type * as X509 from "../src/host/tls/x509.lazy.ts";
 import { runProgram } from "./runtime/chunk-loader.ts";
+import { withCurrentFlags } from "./runtime/code-cache.ts";
 
 export type ChunkOffsets = Record<string, readonly [cacheAt: number, textAt: number, end: number]>;
 
@@ -40,6 +45,20 @@ function pack(): void {
   }
   writeFileSync(output, Buffer.concat(parts));
   writeFileSync(`${output}.json`, JSON.stringify(offsets));
+  if (!noCache) assertCachesSurviveFlags();
+}
+
+function assertCachesSurviveFlags(): void {
+  const cache = new Script("0").createCachedData();
+  setFlagsFromString("--no-sparkplug");
+  if (new Script("1", { cachedData: withCurrentFlags(cache) }).cachedDataRejected)
+    throw new Error("the header of V8's code cache has changed; update build/runtime/code-cache.ts");
+}
+
+function useLazyLibraries(load: (name: string) => unknown): void {
+  (load("./validator.lazy.ts") as typeof Validator).checkPageQuery({ query: { limit: "1" }, body: null });
+  const { AsnConvert, Certificate } = load("./x509.lazy.ts") as typeof X509;
+  AsnConvert.serialize(AsnConvert.parse(new X509Certificate(rootCertificates[0]!).raw, Certificate));
 }
 
 process.once("exit", (code) => {
@@ -49,5 +68,5 @@ process.once("exit", (code) => {
 });
 if (!noCache) {
   process.argv.splice(2, Number.POSITIVE_INFINITY, ...sampleCommand);
-  runProgram((name) => scripts.get(name)!);
+  useLazyLibraries(runProgram((name) => scripts.get(name)!));
 }

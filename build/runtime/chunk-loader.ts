@@ -4,7 +4,8 @@ import type { Script } from "node:vm";
 
 export const mainChunk = "./main.js";
 
-export function runProgram(scriptOf: (chunk: string) => Script): void {
+/** Returns the function that loads a chunk. */
+export function runProgram(scriptOf: (chunk: string) => Script): (name: string) => unknown {
   const loaded = new Map<string, unknown>();
   const require = (name: string): unknown => {
     if (!name.startsWith("./")) return builtIn(name);
@@ -15,6 +16,7 @@ export function runProgram(scriptOf: (chunk: string) => Script): void {
   const importLater = (name: string): Promise<unknown> => Promise.resolve(name).then(require);
   const directory = dirname(process.execPath);
   require(mainChunk);
+  return require;
 }
 
 /** Libraries try optional packages with `require`, and expect it to throw. */

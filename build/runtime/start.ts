@@ -3,12 +3,21 @@ import { getAsset, getRawAsset } from "node:sea";
 import { Script } from "node:vm";
 import type { ChunkOffsets } from "../pack-chunks.ts";
 import { runProgram } from "./chunk-loader.ts";
+import { withCurrentFlags } from "./code-cache.ts";
+
+/** A smaller chunk is compiled in about the time that asking V8 for its flags takes. */
+const adaptedBytesMin = 8192;
 
 const offsets: ChunkOffsets = JSON.parse(getAsset("program.json", "utf8"));
 const program = Buffer.from(getRawAsset("program") as ArrayBuffer);
 
 runProgram((filename) => {
   const [cacheAt, textAt, end] = offsets[filename]!;
-  const cachedData = textAt > cacheAt ? program.subarray(cacheAt, textAt) : undefined;
-  return new Script(program.toString("latin1", textAt, end), { filename, cachedData });
+  const text = program.toString("latin1", textAt, end);
+  if (textAt === cacheAt) return new Script(text, { filename });
+  const cache = program.subarray(cacheAt, textAt);
+  return new Script(text, {
+    filename,
+    cachedData: text.length < adaptedBytesMin ? cache : withCurrentFlags(cache),
+  });
 });

@@ -1,6 +1,6 @@
 /**
- * Loads a large library on first use. V8 keeps the whole text of the executable's main script in its heap, even the parts behind an
- * `import()`, so the build stores each `*.lazy.ts` file outside that script and replaces this module with build/runtime/lazy-module.ts.
+ * Loads a large library on first use, synchronously. The build makes each `*.lazy.ts` file a chunk with a code cache, and replaces this
+ * module with build/runtime/lazy-module.ts.
  *
  * A `*.lazy.ts` file is bundled separately and gets its own copy of each module that it imports, so it may export only packages, data
  * and pure functions. The main script imports it with `import type` only.
