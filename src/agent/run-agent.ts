@@ -101,8 +101,9 @@ export async function runAgent(
   };
   const random = new SystemRandom();
   const processMemory = new ProcessMemory();
+  const workload = config.adminSocket ? "orchestrator" : "store";
   // Loading has read pages of the executable that the rest of the start does not need. With them, the start would be the peak of memory.
-  await processMemory.release();
+  if (workload === "store") await processMemory.release();
   const starting = start(config, {
     clock: systemClock,
     random,
@@ -119,9 +120,9 @@ export async function runAgent(
   running = agent;
   if (latest !== config) agent.reconfigure(latest);
   paceCollector(memoryLimit(config.memoryLimitBytes).bytes);
-  paceCompilers(config.adminSocket ? "orchestrator" : "store");
+  paceCompilers(workload);
   unblockSigusr1(logger);
-  const memory = new MemoryKeeper({ clock: systemClock, host: processMemory });
+  const memory = new MemoryKeeper(workload, { clock: systemClock, host: processMemory });
   void agent.ready.then(() => notifyReady(logger));
   const ending = await ended.promise;
   memory.stop();

@@ -5,6 +5,7 @@
 import { Instant } from "../base/ids.ts";
 import type { Clock, Timer } from "../base/ports.ts";
 import { alignedTick } from "../base/repeat.ts";
+import type { Workload } from "./compiler.ts";
 
 /** The process as its keeper sees it. */
 export interface MemoryHost {
@@ -20,7 +21,8 @@ export interface MemoryHost {
   release(): Promise<void>;
 }
 
-const afterStartMs = 100;
+/** A store's load may begin at once, and would add to the start's memory. An orchestrator first has to join and to start its units. */
+const afterStartMs: Readonly<Record<Workload, number>> = { store: 100, orchestrator: 2_500 };
 /** A collection is over when as much time has passed. */
 const lookEveryMs = 3_000;
 /** How often in a row it has to be found idle and too large: bursts that follow each other closely count as one. */
@@ -51,11 +53,11 @@ export class MemoryKeeper {
   #next: "collect" | "release" | null = null;
   #timer: Timer;
 
-  constructor(modules: { clock: Clock; host: MemoryHost }) {
+  constructor(workload: Workload, modules: { clock: Clock; host: MemoryHost }) {
     this.#clock = modules.clock;
     this.#host = modules.host;
     // Most pages of the executable that the start has read are never needed again.
-    this.#timer = this.#clock.at(Instant(this.#clock.now() + afterStartMs), () => {
+    this.#timer = this.#clock.at(Instant(this.#clock.now() + afterStartMs[workload]), () => {
       void this.#host.release();
       this.#collect();
       this.#timer = this.#lookLater(Instant(this.#clock.now() + lookEveryMs));

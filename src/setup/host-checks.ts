@@ -2,7 +2,6 @@
 
 import { existsSync } from "node:fs";
 import { programProblem } from "../apps/runtime/core/programs.ts";
-import { hostPrograms } from "../apps/runtime/programs.ts";
 import { lacksRsyslogRule, rsyslogPath, rsyslogRule } from "../apps/runtime/rsyslog.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
@@ -43,8 +42,8 @@ export async function checkHost(setup: Setup, networkConfig?: string | null): Pr
   });
 }
 
-async function checkPrograms({ progress, withService }: Setup): Promise<void> {
-  for (const program of await hostPrograms()) {
+async function checkPrograms({ progress, withService, programs }: Setup): Promise<void> {
+  for (const program of await programs) {
     const problem = programProblem(program);
     // Without the service, the agent often runs only the store, in a container or without root.
     if (problem && (withService || program.state === "installed"))

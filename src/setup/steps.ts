@@ -1,6 +1,8 @@
 /** The steps that `agent init` and `agent join` share. */
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
+import type { HostProgram } from "../apps/runtime/core/programs.ts";
+import { hostPrograms } from "../apps/runtime/programs.ts";
 import { sleep } from "../base/sleep.ts";
 import { systemClock as clock } from "../host/clock.ts";
 import type { AgentStatus } from "../status/document.ts";
@@ -29,6 +31,8 @@ export interface SetupOptions {
 export interface Setup extends SetupPorts, Pick<SetupOptions, "withService" | "opensFirewall" | "timeoutMs"> {
   readonly files: HostFiles;
   readonly name: string;
+  /** They are asked for their versions while the other steps run. */
+  readonly programs: Promise<HostProgram[]>;
 }
 
 /** Checks the options and takes the lock. Throws AgentError. */
@@ -48,14 +52,14 @@ export async function beginSetup(options: SetupOptions, { progress, agent }: Set
       );
   }
   await lockSetup(files);
-  return { files, name, withService, opensFirewall, timeoutMs, progress, agent };
+  return { programs: hostPrograms(), files, name, withService, opensFirewall, timeoutMs, progress, agent };
 }
 
 export function isUnfinished({ files }: Setup): boolean {
   return existsSync(files.attemptPath);
 }
 
-const pollMs = 40;
+const pollMs = 20;
 /** The service's state is looked at, and the reason for waiting printed, this often. */
 const reportMs = 2000;
 /** A host without an overlay is still a member, so this wait ends in a warning. */

@@ -37,7 +37,7 @@ class FakeHost {
 
 async function started(): Promise<{ clock: HandClock; host: FakeHost }> {
   const [clock, host] = [new HandClock(), new FakeHost()];
-  new MemoryKeeper({ clock, host });
+  new MemoryKeeper("store", { clock, host });
   await clock.advance(7_000_000);
   host.acts.length = 0;
   return { clock, host };
@@ -46,7 +46,7 @@ async function started(): Promise<{ clock: HandClock; host: FakeHost }> {
 test("free memory is returned right after the start, and again when the loop has time", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
   host.busy = 0.9;
-  const keeper = new MemoryKeeper({ clock, host });
+  const keeper = new MemoryKeeper("store", { clock, host });
   await clock.advance(60_000);
   t.same(host.acts.splice(0), ["release", "collect"], "nothing more while it is busy");
   host.busy = 0.02;
@@ -78,7 +78,7 @@ test("what a burst left is given back after it", async (t) => {
 
 test("a burst that begins right after a release counts as well", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
-  new MemoryKeeper({ clock, host });
+  new MemoryKeeper("store", { clock, host });
   await clock.advance(12_100);
   t.same(host.acts.splice(0), ["release", "collect", "release", "drop code", "collect", "release"]);
   host.busy = 0.9;
@@ -91,7 +91,7 @@ test("a burst that begins right after a release counts as well", async (t) => {
 
 test("code is kept again when work comes right after it was dropped", async (t) => {
   const [clock, host] = [new HandClock(), new FakeHost()];
-  new MemoryKeeper({ clock, host });
+  new MemoryKeeper("store", { clock, host });
   await clock.advance(6_100);
   host.busy = 0.9;
   await clock.advance(3_000);
@@ -146,4 +146,13 @@ test("pages are released soon after a burst, however long the agent has been idl
   host.busy = 0.02;
   await clock.advance(30_000);
   t.same(host.acts, ["release", "release"]);
+});
+
+test("an orchestrator is not interrupted while it joins", async (t) => {
+  const [clock, host] = [new HandClock(), new FakeHost()];
+  new MemoryKeeper("orchestrator", { clock, host });
+  await clock.advance(2_000);
+  t.same(host.acts, []);
+  await clock.advance(10_000);
+  t.same(host.acts, ["release", "collect", "release", "drop code", "collect", "release"]);
 });
