@@ -118,6 +118,7 @@ export async function servicesWorld(
     ids: new Set(),
     nameOf: (id) => descriptions.get(id)?.name,
     hasSubnet: () => true,
+    prepare() {},
     onRemoval() {},
   };
   const findHost = async (id) => ({

@@ -72,11 +72,13 @@ export async function fetchImage(
     await new FailureLog(name, host).record({ problem: "warning", output: damage.problem });
     return null;
   };
-  // Before the inspection, which fails for some damage.
-  const damage = await prepare();
-  if (damage) return damage;
   // A name may mean another build by now.
-  let found = !images && build && !isImageId(exact) ? null : await inspect(keyOf(exact), exact, host);
+  const inspectExact = async (): Promise<Inspection | null> =>
+    !images && build && !isImageId(exact) ? null : inspect(keyOf(exact), exact, host);
+  // The inspection fails for some damage, so it is repeated after the check. A successful one is shared.
+  const [damage] = await Promise.all([prepare(), inspectExact().catch(() => null)]);
+  if (damage) return damage;
+  let found = await inspectExact();
   if (found === null) {
     if (images) pulling(0);
     else if (!build && !names.includes(exact))

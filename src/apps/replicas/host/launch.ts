@@ -49,6 +49,8 @@ export class Launch {
   /** Returns a failure that counts as a failed start. Throws one that may pass, or the signal's reason. */
   async run(order: number): Promise<Failure | null> {
     const { unit, host, monitor, resources, report } = this.#context;
+    if (unit.settings.network === "overlay" && !unit.settings.pullOnly)
+      void host.overlay.then((overlay) => overlay?.prepare());
     const image = await this.#fetchImage();
     if ("problem" in image) return image;
     if (unit.settings.pullOnly) return null;

@@ -23,7 +23,9 @@ export function podman(
   args: readonly string[],
   timeoutMs: number,
 ): Promise<CommandResult> {
-  return commands.run("podman", args, { environment: podmanEnvironment(), timeoutMs });
+  // Go's collector and scheduler take a sixth of a short command's CPU time. A pull unpacks on several CPUs.
+  const short = args[0] !== "pull" && { GOGC: "400", GOMAXPROCS: "1" };
+  return commands.run("podman", args, { environment: { ...podmanEnvironment(), ...short }, timeoutMs });
 }
 
 export async function podmanDisablesCgroups(): Promise<boolean> {

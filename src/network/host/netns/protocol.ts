@@ -6,6 +6,7 @@ import type { AddResult } from "../../core/cni/result.ts";
 import type { ContainerNetwork, Place } from "./container-network.ts";
 
 export type NetworkJob =
+  | { readonly type: "ping" }
   | { readonly type: "attach"; readonly place: Place; readonly network: BridgeNetwork }
   | { readonly type: "detach"; readonly place: Place; readonly addressDirectory: string }
   | {
@@ -22,6 +23,7 @@ export type NetworkJob =
 
 /** What each job gives. */
 export interface JobResults {
+  readonly ping: null;
   readonly attach: AddResult;
   readonly detach: null;
   /** What is wrong, in words. */
@@ -42,6 +44,8 @@ export interface NetworkAnswer {
 /** Does one job here and now. Throws CniError, NetlinkError. */
 export function runJob(network: ContainerNetwork, job: NetworkJob): JobResults[NetworkJob["type"]] {
   switch (job.type) {
+    case "ping":
+      return null;
     case "attach":
       return network.attach(job.place, job.network);
     case "check":

@@ -42,10 +42,16 @@ export function readOverlayAddresses(subnetFile: string): OverlayAddresses | nul
 }
 
 export class OverlayAttacher {
+  /** Starts the thread that `attach` needs, which takes longer than the attachment itself. */
+  readonly prepare: () => void;
   readonly #subnetFile: string;
   readonly #plugin: Pick<CniPlugin, "answer">;
 
-  constructor(options: { subnetFile: string }, modules: { plugin: Pick<CniPlugin, "answer"> }) {
+  constructor(
+    options: { subnetFile: string },
+    modules: { plugin: Pick<CniPlugin, "answer">; prepare: () => void },
+  ) {
+    this.prepare = modules.prepare;
     this.#subnetFile = options.subnetFile;
     this.#plugin = modules.plugin;
   }

@@ -74,7 +74,9 @@ export async function openCni(
     const watch = onTableChange([natTable.name], () => void mend(), { libc, clock });
     scope.defer(() => watch.close());
     await mend();
-    opened?.(new OverlayAttacher({ subnetFile }, { plugin }));
+    // The attachment reports a thread that does not start.
+    const prepare = (): void => void jobs.run({ type: "ping" }).catch(() => {});
+    opened?.(new OverlayAttacher({ subnetFile }, { plugin, prepare }));
   } catch (error) {
     opened?.(null);
     log.warn({ path: socket, problem: messageOf(error) }, "failed to start CNI server");

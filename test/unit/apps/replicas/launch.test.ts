@@ -34,6 +34,7 @@ async function launchUntil(t: Test, phase: LaunchPhase) {
   const registry = { revision: phase === "volumes" ? 0 : 1, records: new Map(), units: new Map() };
   const overlay = {
     hasSubnet: () => true,
+    prepare: fake("thread"),
     addresses: () => null,
     attach: fake("prepare", ["10.1.0.2"]),
     detach: none,
@@ -91,14 +92,14 @@ async function launchUntil(t: Test, phase: LaunchPhase) {
     if (problem) throw new Error(problem);
     return phase === "queued" ? replica.mayRun && calls.lastIndexOf("load") > 0 : calls.includes(phase);
   });
-  calls.length = 0;
+  const earlierCalls = calls.splice(0);
   const proceed = async (): Promise<void> => {
     unblock();
     registry.revision = 1;
     local.changed();
     await nextIteration();
   };
-  return { replica, calls, block, proceed };
+  return { replica, earlierCalls, calls, block, proceed };
 }
 
 const holdsVolume: Record<Exclude<LaunchPhase, "start">, boolean> = {
@@ -131,6 +132,10 @@ for (const [phase, isHeld] of Object.entries(holdsVolume)) {
       t.strictSame(calls, [phase === "mark" ? "unmark" : [], cancel === "stop" ? "stop" : []].flat());
     });
 }
+
+test("the network's thread starts while the image is still being looked up", async (t) => {
+  t.ok((await launchUntil(t, "image")).earlierCalls.includes("thread"));
+});
 
 test("a stop in the phase start releases the volume only when the service manager confirms it", async (t) => {
   const { replica, calls, block, proceed } = await launchUntil(t, "start");
