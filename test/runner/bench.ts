@@ -9,8 +9,8 @@ npm run bench -- [start memory put] [calls watch lease] [keys] [failover] [recov
     --runs N  Number of times to kill the leader (failover)
     --mib N   Size of the store or the log in MiB (recovery, replay, newcomer, loop, backup)
     --phases puts,txns,ranges,watchers,fill,wide,hash,snapshots,compaction,lease,revoke,delete  Phases of the loop benchmark to run (default: all)
-npm run bench -- etcd [small medium large txn single three three-single get watch] [keys] [catch-up] [--runs 3]
-    Compare dist/agent with etcd 3.7 under etcd's Go client. Builds both, so it requires Go 1.26. Default: all but keys and catch-up.
+npm run bench -- etcd [small medium large txn single three three-single get watch] [keys] [catch-up] [burst] [--runs 3]
+    Compare dist/agent with etcd 3.7 under etcd's Go client. Builds both, so it requires Go 1.26. Default: all but the last three.
 npm run bench -- rivals [argosy swarm nomad] [--deploys 50] [--memory-only]
     Compare dist/agent (or $AGENT) with Docker Swarm and Nomad on lab hosts. Requires root and micromamba, and downloads the rivals.
     --deploys N    Number of deploys before memory is measured

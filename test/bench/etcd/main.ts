@@ -109,6 +109,17 @@ async function restart(subject: Subject, total: number): Promise<Figures> {
   return { loadedMb, seconds, restartedMb: usageOf(cluster.pid(0)).peakMb };
 }
 
+/** Resident memory around a burst that leaves few keys: large values, and reads by many clients. */
+async function burst(subject: Subject): Promise<Figures> {
+  await using cluster = await BenchCluster.start(subject, 1, quota);
+  await delay(15_000);
+  const beforeMb = usageOf(cluster.pid(0)).residentMb;
+  for (const name of ["large", "get"]) await generate(cluster.endpoint(0), workloads[name]!.load);
+  await delay(60_000);
+  const { peakMb, residentMb } = usageOf(cluster.pid(0));
+  return { beforeMb, peakMb, afterMb: residentMb };
+}
+
 /** The time that an empty member needs for 1 GiB in values of 1 KiB. */
 async function catchUp(subject: Subject): Promise<Figures> {
   await using cluster = await BenchCluster.start(subject, 3, quota);
@@ -161,7 +172,7 @@ const { values, positionals } = parseArgs({
   },
 });
 const runs = Number(values.runs);
-const known = [...Object.keys(workloads), "keys", "catch-up"];
+const known = [...Object.keys(workloads), "keys", "catch-up", "burst"];
 const chosen = positionals.length > 0 ? positionals : Object.keys(workloads);
 if (!Number.isInteger(runs) || runs < 1 || chosen.some((name) => !known.includes(name))) {
   console.error(`bench: --runs must be a positive integer, and the workloads are ${known.join(", ")}`);
@@ -205,6 +216,13 @@ for (const total of chosen.includes("keys") ? [300_000, 3_000_000] : []) {
   console.log(
     `\n${total} keys: peak ${pair(both, "loadedMb")} MB while writing; ` +
       `restart in ${pair(both, "seconds", 1)} s with a peak of ${pair(both, "restartedMb")} MB`,
+  );
+}
+if (chosen.includes("burst")) {
+  const both = await byTurns(1, burst);
+  console.log(
+    `\nA burst: ${pair(both, "beforeMb")} MB before it, ${pair(both, "peakMb")} MB at its peak, ` +
+      `and ${pair(both, "afterMb")} MB a minute later`,
   );
 }
 if (chosen.includes("catch-up")) {

@@ -51,7 +51,12 @@ export async function generate(
 }
 
 /** From /proc (proc(5)): CPU time, bytes sent to the block layer, and peak resident memory. */
-export function usageOf(pid: number): { cpuSeconds: number; writtenBytes: number; peakMb: number } {
+export function usageOf(pid: number): {
+  cpuSeconds: number;
+  writtenBytes: number;
+  peakMb: number;
+  residentMb: number;
+} {
   const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, "latin1");
   const field = (name: string, label: string): number =>
     Number(new RegExp(`^${label}:\\s+(\\d+)`, "m").exec(read(name))?.[1]);
@@ -60,5 +65,6 @@ export function usageOf(pid: number): { cpuSeconds: number; writtenBytes: number
     cpuSeconds: (Number(stat[11]) + Number(stat[12])) / 100,
     writtenBytes: field("io", "write_bytes"),
     peakMb: field("status", "VmHWM") / 1024,
+    residentMb: field("status", "VmRSS") / 1024,
   };
 }

@@ -20,6 +20,7 @@ const rows = {
   idleCpu: "Idle CPU per host, % of a core",
   list: "Listing services, ms",
   cluster: "Making a three-server cluster, s",
+  firstDeploy: "First deploy, until its three replicas answer, s",
   idleMemory: "Idle memory per host, MiB PSS",
   usedMemory: `Memory per host after ${deploys} deploys, MiB PSS`,
   scale: "Scaling from 3 to 30, s",
@@ -88,7 +89,7 @@ async function measure(system: System, record: Recorder) {
   const idle = await memoryOf(hosts);
   record("idleMemory", (idle - bare) / hosts.length);
 
-  await change(hosts, system.deploy("v1"), "v1", 3);
+  record("firstDeploy", await change(hosts, system.deploy("v1"), "v1", 3));
   record(
     "list",
     50 * (await secondsOf(() => first.must(`for i in $(seq 20); do ${system.list} || exit; done`))),
@@ -123,7 +124,7 @@ const measurements = flags["memory-only"] ? [measureAfterDeploys] : [measure, me
 for (const measurement of measurements)
   for (const system of systems) {
     await measurement(system, (row, value) => {
-      const text = value.toFixed(value >= 30 ? 0 : 1);
+      const text = value.toFixed(value >= 30 ? 0 : value >= 2 ? 1 : 2);
       cells.set(`${system.name} ${row}`, text);
       console.error(`${system.name}: ${rows[row]}: ${text}`);
     }).catch((error) => {
