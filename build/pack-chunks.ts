@@ -16,8 +16,11 @@ export type ChunkOffsets = Record<string, readonly [cacheAt: number, textAt: num
 
 /** V8 copies a cache that is not aligned. */
 const alignment = 8;
-/** It goes through the parser and the HTTP client, and fails to connect. */
-const sampleCommand = ["service", "list", "--endpoint=unix:///dev/null/agent.sock"];
+/**
+ * It goes through the parser and the HTTP client, and fails to connect. With a user, it takes the path of most commands and not that of
+ * socket-get.ts, whose `close` event races with the exit and would make the cache differ between builds.
+ */
+const sampleCommand = ["service", "list", "--user=a:b", "--endpoint=unix:///dev/null/agent.sock"];
 
 const [input, output, noCache] = process.argv.slice(2) as [string, string, string?];
 const texts: Record<string, string> = JSON.parse(readFileSync(input, "utf8"));

@@ -10,8 +10,10 @@ import { alignedTick } from "../base/repeat.ts";
 import { PeerCodecError } from "./errors.ts";
 import { encodeFrame, type Frame, FrameSplitter, frameBytesMax, frameTypes } from "./frame.ts";
 
-/** At each tick, a side pings unless it has written in the last half of this time. */
+/** Both sides ping this often. */
 const pingMs = 1000;
+/** A ping is left out so soon after another frame. This covers idle heartbeats. */
+const recentWriteMs = 350;
 /** Ticks without a byte from the other side after which it counts as gone: 3 to 4 seconds. */
 const silentTicksMax = 3;
 /** A pause of this process after which the other side may have given up on it. */
@@ -174,7 +176,7 @@ export class Connection {
         this.close("timed out waiting for data from the peer");
         return;
       }
-      if (this.#clock.now() - this.#wroteAt >= pingMs / 2) this.write(ping);
+      if (this.#clock.now() - this.#wroteAt >= recentWriteMs) this.write(ping);
       this.#tick = this.#nextTick();
     });
   }

@@ -40,12 +40,19 @@ for (const [name, response, message] of [
   ["no response", "", /connection reset/],
   ["half of the headers", "HTTP/1.1 200 OK\r\nconte", /connection reset/],
   ["half of the body", "HTTP/1.1 200 OK\r\nContent-Length: 20\r\n\r\n{}", /connection reset/],
-  ["another protocol", "SSH-2.0-OpenSSH\r\n\r\n", /cannot reach/],
+  ["another protocol", "SSH-2.0-OpenSSH\r\n", /HPE_INVALID_CONSTANT/],
 ] as const)
   test(`${name} is an error`, async (t) => {
     const server = createServer((socket) => socket.once("data", () => socket.end(response)));
     await t.rejects((await clientOf(t, server)).call(route), { code: "cli.unreachable", message });
   });
+
+test("a complete response is enough, also if the connection stays open", async (t) => {
+  const server = createServer((socket) =>
+    socket.resume().write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"),
+  );
+  t.same(await (await clientOf(t, server)).call(route), {});
+});
 
 test("a server that hangs is given up", async (t) => {
   const server = createServer((socket) => socket.resume());

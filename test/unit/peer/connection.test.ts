@@ -30,7 +30,7 @@ test("a side pings only while it has nothing else to send", async (t) => {
   }
   t.same(pingedAt, []);
   await clock.advance(2400);
-  t.same(pingedAt, [5000, 6000], "at most 1.5 s after the last frame, at 3.6 s");
+  t.same(pingedAt, [4000, 5000, 6000]);
   t.notOk(connection.mayBeClosed);
 });
 
