@@ -508,7 +508,8 @@ export function unreachable(
   const advice = isAboutCredentials
     ? "the credentials may be expired, revoked or from another cluster; get new ones with agent credentials create NAME"
     : ((access === "socket" ? undefined : rejection) ?? startAdvice(endpoint, access));
-  const message = `cannot reach ${endpoint} (${why}); ${advice}`;
+  const hangs = late && access === "socket" && "the agent may hang; see journalctl -u argosy";
+  const message = `cannot reach ${endpoint} (${why}); ${hangs || advice}`;
   return new CliError(message, { code: "cli.unreachable", endpoint }, { cause });
 }
 

@@ -15,7 +15,7 @@ async function clientOf(t: Test, server: Server) {
     server.close();
     rmSync(directory, { recursive: true, force: true });
   });
-  return new ApiClient(`unix://${directory}/s`);
+  return new ApiClient(`unix://${directory}/s`, null, undefined, "socket");
 }
 
 test("a large response that is written in parts arrives whole", async (t) => {
@@ -57,5 +57,7 @@ test("a complete response is enough, also if the connection stays open", async (
 test("a server that hangs is given up", async (t) => {
   const server = createServer((socket) => socket.resume());
   const client = await clientOf(t, server);
-  await t.rejects(client.call(route, { timeoutMs: 50 }), { message: /no response within 0.05 s/ });
+  await t.rejects(client.call(route, { timeoutMs: 50 }), {
+    message: /no response within 0.05 s\); the agent may hang/,
+  });
 });
