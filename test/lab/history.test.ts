@@ -160,6 +160,7 @@ test("last night", { skip }, async (t) => {
 
     await inFolder(back.replace("--to 1", `--to ${live.number}`));
     t.match(await state(), "15|1000|1000");
+    t.match(await inFolder("agent service list"), /web.shop .* healthy +1\/1/, "the site is up again");
     await run(h1, "agent project remove shop");
   });
 

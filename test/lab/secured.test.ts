@@ -279,11 +279,11 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
   procedure("Move a server");
   procedure("Recover from quorum loss");
 
-  next("guide: Restore from a backup", async (t) => {
+  next("guide: Restore a store snapshot", async (t) => {
     await unitRuns(h1);
     const pid = await unitPid();
     await copy(h1, h3, "renewed");
-    await recovery.follow("Restore from a backup");
+    await recovery.follow("Restore a store snapshot");
     t.equal(recovery.output, "h2 joined the cluster as a voting server", "an old server keeps its name");
     t.equal(await run(h2, "agent get --print-value-only greeting"), "hello");
     await unitRuns(h3);
