@@ -5,7 +5,7 @@ import type { ChunkOffsets } from "../pack-chunks.ts";
 import { runProgram } from "./chunk-loader.ts";
 import { withCurrentFlags } from "./code-cache.ts";
 
-/** A smaller chunk is compiled in about the time that asking V8 for its flags takes. */
+/** Smaller chunks are cheap to compile. A short command loads many, and should not ask V8 for its flags for each. */
 const adaptedBytesMin = 8192;
 
 const offsets: ChunkOffsets = JSON.parse(getAsset("program.json", "utf8"));

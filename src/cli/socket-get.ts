@@ -1,4 +1,4 @@
-/** A GET request on a unix socket, without node:http, which takes a fifth of a short command's time to load and compile. */
+/** A GET request on a unix socket, without node:http, which a short command would have to load and compile first. */
 import { connect } from "node:net";
 import type { Answer } from "./response-errors.ts";
 
