@@ -8,6 +8,7 @@ import type { Probes } from "../../../network/host/probe/probes.ts";
 import { peerAddresses } from "../../../network/shell/check/peer-checker.ts";
 import {
   allowedPorts,
+  anyResponds,
   connects,
   isUp,
   type PeerAddresses,
@@ -67,13 +68,17 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
       const [loss, small] = await Promise.all([lossOf(send, mtu, count), lossOf(send, smallBytes, 1)]);
       return { loss, passesSmall: small === 0 };
     };
-    const [isRouted, isConnected, isHostUp, ...results] = await Promise.all([
-      routes(peer, probes, mtu, hostTimings.ping),
+    const { ping, dns, client } = kindsOf(peer, hostTimings.ping);
+    const routed = routes(peer, probes, mtu, hostTimings.ping);
+    const reached = anyResponds([
+      routed,
       connects(probes, peer.inside, allowedPorts.client, hostTimings.ping),
-      isUp(peer, probes, hostTimings.ping),
-      ...Object.values(kindsOf(peer, hostTimings.ping)).map(resultOf),
     ]);
-    return judgeRound(results, { isReached: isRouted || isConnected, isHostUp });
+    const up = isUp(peer, probes, hostTimings.ping);
+    // Each TCP packet costs a socket, and in a partition every host watches several silent peers.
+    const tcp = anyResponds([reached, up]).then((any) => Promise.all(any ? [dns, client].map(resultOf) : []));
+    const [isReached, isHostUp, pings, syns] = await Promise.all([reached, up, resultOf(ping), tcp]);
+    return judgeRound([pings, ...syns], { isReached, isHostUp });
   };
   return {
     self,

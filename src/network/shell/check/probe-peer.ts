@@ -48,13 +48,15 @@ export async function connects(
   return ["open", "closed"].includes(await probes.connect(address, port, timeoutMs));
 }
 
+/** Resolves at the first response, without waiting for the other probes to time out. */
+export function anyResponds(results: readonly Promise<boolean>[]): Promise<boolean> {
+  return Promise.any(results.map(async (result) => (await result) || Promise.reject())).catch(() => false);
+}
+
 /** Whether the host responds outside the overlay, to a ping or on its client port. */
-export async function isUp({ outside }: PeerAddresses, probes: Probes, timeoutMs: number): Promise<boolean> {
-  const [echo, tcp] = await Promise.all([
-    probes.echo(outside, smallBytes, timeoutMs),
-    connects(probes, outside, allowedPorts.client, timeoutMs),
-  ]);
-  return echo.type === "answered" || tcp;
+export function isUp({ outside }: PeerAddresses, probes: Probes, timeoutMs: number): Promise<boolean> {
+  const echo = probes.echo(outside, smallBytes, timeoutMs).then(({ type }) => type === "answered");
+  return anyResponds([echo, connects(probes, outside, allowedPorts.client, timeoutMs)]);
 }
 
 /**
