@@ -24,7 +24,7 @@ export const ownArchitecture: string = process.arch === "x64" ? "amd64" : proces
 
 function isInstalled(engine: Engine): boolean {
   if (process.platform === "win32") return !spawnSync(engine, ["--version"], { stdio: "ignore" }).error;
-  return new Commands().find(engine) !== null;
+  return new Commands().find(engine, process.env.PATH === undefined ? ["/usr/bin", "/bin"] : []) !== null;
 }
 
 /** `chosen` is the value of --engine. */
@@ -35,7 +35,7 @@ function installedEngines(chosen: string | undefined): [Engine, ...Engine[]] {
   if (first) return [first, ...rest];
   throw failure(
     chosen
-      ? `${chosen} is not installed`
+      ? `${chosen} is not installed, or not in PATH`
       : "neither podman nor Docker is installed; install one, or push an archive with agent image push --archive",
   );
 }

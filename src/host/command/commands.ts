@@ -40,8 +40,8 @@ export class Commands {
   }
 
   /** The file of a program by its name, or null. A name with a slash is a path. */
-  find(program: string): string | null {
-    const directories = [...(process.env.PATH ?? "").split(":").filter((path) => path !== ""), ...systemPath];
+  find(program: string, fallback: readonly string[] = systemPath): string | null {
+    const directories = [...(process.env.PATH ?? "").split(":").filter((path) => path !== ""), ...fallback];
     const paths = program.includes("/") ? [program] : directories.map((path) => `${path}/${program}`);
     return paths.find(isExecutable) ?? null;
   }

@@ -1,6 +1,6 @@
 /** The builds of a deploy, with scripts in the place of podman and Docker. */
 import { spawnSync } from "node:child_process";
-import { chmodSync, readFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { test } from "tap";
 import { planBuilds } from "../../../src/cli/deploy/build-plan.ts";
 import { buildArguments, ignoredKeys, unsupported } from "../../../src/cli/image/build-flags.ts";
@@ -162,4 +162,13 @@ test("a service: context is built first, and pushed only if it is deployed", asy
   t.equal(plan(plain).images.length, 1);
   t.throws(() => plan(web), /form a cycle/);
   t.throws(() => plan(undefined), /not an active service with build/);
+});
+
+const noPodman = !existsSync("/usr/bin/podman") && "needs /usr/bin/podman";
+test("an engine outside PATH does not count as installed", { skip: noPodman }, async (t) => {
+  const cwd = t.testdir({ docker: "#!/bin/sh\necho layers" });
+  chmodSync(`${cwd}/docker`, 0o755);
+  const code = `import { engineWith } from "${source}/engine.ts"; console.log(await engineWith("app"));`;
+  const options = { env: { PATH: cwd }, encoding: "utf8" };
+  t.has(spawnSync(process.execPath, ["--input-type=module", "-e", code], options), { stdout: "docker\n" });
 });
