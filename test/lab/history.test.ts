@@ -144,7 +144,7 @@ test("last night", { skip }, async (t) => {
     );
     t.match(await state(), "15|1000|1000");
 
-    const [dump, load, start, back] = blocksOf(guide, "sh");
+    const [dump, load, start, back, discard] = blocksOf(guide, "sh");
     await inFolder(dump);
     h1.write(
       "/root/upgrade/compose.yaml",
@@ -161,6 +161,9 @@ test("last night", { skip }, async (t) => {
     await inFolder(back.replace("--to 1", `--to ${live.number}`));
     t.match(await state(), "15|1000|1000");
     t.match(await inFolder("agent service list"), /web.shop .* healthy +1\/1/, "the site is up again");
+    await inFolder(discard);
+    t.notMatch(await inFolder("agent volume list"), /data17/);
+    t.match(await state(), "15|1000|1000");
     await run(h1, "agent project remove shop");
   });
 
