@@ -21,7 +21,7 @@ test("two hosts joined by commands", { skip: whyNot() }, async (t) => {
   const subnet = (await b.ask()).status.subnet!;
   await until("they reach each other", () => a.ping(subnet.replace("0/24", "1")));
   t.match(a.ip("route"), `${subnet} via 192.168.77.2`);
-  t.equal((await a.ask()).status.problem, null);
+  await until("the setup has finished", async () => (await a.ask()).status.problem === null);
   await b.stop();
   await pair.kv.deleteRange({ key: pair.key(`subnets/${subnet.replace("/", "-")}`) });
   await until("the way is taken down", () => !a.ip("route").includes(subnet));
