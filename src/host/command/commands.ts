@@ -39,7 +39,7 @@ export class Commands {
     this.#usesPipes = usesPipes;
   }
 
-  /** The file of a program by its name, or null. A name with a slash is a path. */
+  /** The file of a program in PATH or else in `fallback`, or null. A name with a slash is a path. */
   find(program: string, fallback: readonly string[] = systemPath): string | null {
     const directories = [...(process.env.PATH ?? "").split(":").filter((path) => path !== ""), ...fallback];
     const paths = program.includes("/") ? [program] : directories.map((path) => `${path}/${program}`);
