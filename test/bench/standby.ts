@@ -64,13 +64,14 @@ services:
       );
       await run(h1, "agent deploy -p bench compose.yaml");
     },
-    /** Returns the primary, and another server. */
+    /** Waits until the standby has all writes so far. Returns the primary, and another server. */
     async settled(): Promise<[Host, Host]> {
+      const since = Date.now();
       const probe = async () => {
+        const maxAgeMs = Math.min(6000, Date.now() - since);
         const { host, standby, state } = await volume(h1);
-        return (
-          state === "in use" && (!standby || (standby.state === "current" && standby.ageMs < 6000)) && host
-        );
+        const isCopied = !standby || (standby.state === "current" && standby.ageMs < maxAgeMs);
+        return state === "in use" && isCopied && host;
       };
       const name = await until("the standby is current", () => probe().catch(() => false), slowly);
       return [servers.find((host) => host.name === name)!, servers.find((host) => host.name !== name)!];
@@ -119,9 +120,13 @@ async function failover(): Promise<void> {
     load.kill();
     const write =
       "update pgbench_branches set filler = null where bid = 1; select extract(epoch from max(mtime)) * 1000 from pgbench_history";
-    const probe = async () =>
-      Number((await cluster.sql(other, write)).stdout.trim().split("\n").at(-1)) || false;
-    const lastAt = await until("the database takes writes", probe, { ...slowly, everyMs: 250 });
+    const probe = async () => {
+      const result = await cluster.sql(other, write);
+      return result.code === 0 && result;
+    };
+    const { stdout } = await until("the database takes writes", probe, { ...slowly, everyMs: 250 });
+    const lastAt = Number(stdout.trim().split("\n").at(-1));
+    if (!lastAt) throw new Error(`the copy has none of the transactions after run ${count}`);
     results.push({ backMs: Date.now() - cutAt, lostMs: cutAt - lastAt });
     const sums = await cluster.sql(
       other,
