@@ -58,7 +58,7 @@ export class DiskSpace {
   readonly #port: DiskPort;
   readonly #logger: Logger;
   readonly #listeners = new Set<() => void>();
-  readonly #waiting = new Set<{ readonly bytes: number; readonly done: () => void }>();
+  readonly #waiting = new Set<{ readonly bytes: () => number; readonly done: () => void }>();
   #reserveBytes = reserveBytesMin;
   #reserveFileBytes = reserveFileBytesMin;
   #hasReserve = false;
@@ -131,19 +131,19 @@ export class DiskSpace {
     this.writeFailed();
     if (this.#hasReserve || this.#hasRest) return this.#releaseHalf();
     this.#blockedWriters++;
-    await this.#wait(bytes);
+    await this.#wait(() => bytes);
     this.#blockedWriters--;
     if (this.#closed) throw new Error("the member is stopping");
   }
 
   /**
-   * For level: resolves when there is room for a batch of `bytes`, or when the member stops. Never rejects. The reserve file stays for the
-   * log and for a restart: the program that filled the disk would take its space at once. Calls `waiting` before it waits.
+   * For level: resolves when there is room for a batch of `bytes`, which grows meanwhile, or when the member stops. Never rejects. The reserve
+   * file stays for the log and for a restart: the program that filled the disk would take its space at once. Calls `waiting` before it waits.
    */
-  async room(bytes: number, waiting: () => void = () => {}): Promise<void> {
-    const wanted = 2 * bytes + levelSlackBytes;
+  async room(bytes: () => number, waiting: () => void = () => {}): Promise<void> {
+    const wanted = (): number => 2 * bytes() + levelSlackBytes;
     await this.#measure();
-    if (this.freeBytes >= wanted || this.#closed) return;
+    if (this.freeBytes >= wanted() || this.#closed) return;
     this.#setLow();
     waiting();
     await this.#wait(wanted);
@@ -178,7 +178,7 @@ export class DiskSpace {
     if (this.freeBytes < this.#reserveBytes) this.#setLow();
     else if (this.freeBytes >= 1.5 * this.#reserveBytes) await this.#setOk();
     for (const one of [...this.#waiting]) {
-      if (this.freeBytes < one.bytes) continue;
+      if (this.freeBytes < one.bytes()) continue;
       this.#waiting.delete(one);
       one.done();
     }
@@ -258,9 +258,9 @@ export class DiskSpace {
     }
   }
 
-  #wait(bytes: number): Promise<void> {
+  #wait(bytes: () => number): Promise<void> {
     if (this.#closed) return Promise.resolve();
-    this.#logger.warn({ bytes, freeBytes: this.freeBytes }, "disk full; waiting for free space");
+    this.#logger.warn({ bytes: bytes(), freeBytes: this.freeBytes }, "disk full; waiting for free space");
     // The next look may have been planned for a disk with ample space.
     if (this.#timer) {
       this.#timer.cancel();

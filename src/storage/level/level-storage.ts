@@ -53,7 +53,7 @@ export interface LevelModules {
   /** Runs the synchronous write of each batch, and may measure it. */
   readonly timed?: (write: () => Promise<void>) => Promise<void>;
   /** Resolves when the disk has space for a batch of so many bytes. Calls `waiting` first if it has none now. */
-  readonly room?: (bytes: number, waiting: () => void) => Promise<void>;
+  readonly room?: (bytes: () => number, waiting: () => void) => Promise<void>;
   /** Called when a write has failed for lack of space, before `room` is asked again. */
   readonly outOfSpace?: () => void;
   /** For installing a received database: see `LogRoom.full`. Without it, a full disk fails the installation. */
@@ -384,10 +384,10 @@ export class LevelStorage implements StoreRecords {
 
   /** False if the storage was closed first. */
   async #awaitSpace(): Promise<boolean> {
-    await new Promise<void>((resolve, reject) => {
-      this.#stopWaiting = resolve;
-      this.#room(this.#overlay.bytes, () => this.#setNeedsSpace()).then(resolve, reject);
-    });
+    const closed = Promise.withResolvers<void>();
+    this.#stopWaiting = closed.resolve;
+    const bytes = (): number => this.#overlay.bytes;
+    await Promise.race([this.#room(bytes, () => this.#setNeedsSpace()), closed.promise]);
     return this.#failure === null;
   }
 

@@ -227,12 +227,19 @@ test("a write that a full server has accepted finishes before it sends its clien
   );
   t.teardown(() => remote.close());
   // The log needs the reserve for its next segment.
-  await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
+  const reserve = join(agents[0]!.dataDir, "member/reserve");
+  await until("the reserve is made", () => existsSync(reserve));
   await fill(small, 0);
   await until("it has seen the disk", () => full.disk!.isLow);
   const outcomes = new Set<string>();
-  for (let n = 0; n < 300 && (n === 0 || remote.serverUrl.startsWith(urls[0]!)); n++)
+  let checks = 0;
+  full.disk!.onLook(() => checks++);
+  for (let n = 0; n < 300 && (n === 0 || remote.serverUrl.startsWith(urls[0]!)); n++) {
     outcomes.add(await outcome(remote, `k${n}`, Buffer.alloc(200_000)));
+    // The database gets the chance to take the space that was released for the log.
+    const later = checks + 3;
+    if (!existsSync(reserve)) await until("the disk is checked again", () => checks >= later);
+  }
   t.strictSame([...outcomes], ["ok"]);
   t.equal(remote.serverUrl, `${urls[1]}/`);
 

@@ -58,7 +58,7 @@ test("the reserve file is made when there is room, not at the start, and given b
   await clock.advance(4000);
   t.equal(port.reserve, 16 * mebi);
   port.freeBytes = 0;
-  void disk.room(mebi);
+  void disk.room(() => mebi);
   await clock.advance(1);
   t.equal(port.reserve, 16 * mebi, "level waits instead");
   await disk.full(mebi);
@@ -73,7 +73,7 @@ test("who finds no room waits until there is some; closing lets go", async (t) =
   port.freeBytes = 0;
   const told: string[] = [];
   void disk.full(mebi).then(() => told.push("log"));
-  void disk.room(mebi).then(() => told.push("level"));
+  void disk.room(() => mebi).then(() => told.push("level"));
   await clock.advance(1000);
   t.strictSame(told, []);
   port.freeBytes = 2 * mebi;
@@ -84,11 +84,27 @@ test("who finds no room waits until there is some; closing lets go", async (t) =
   t.strictSame(told, ["log", "level"]);
   port.freeBytes = 0;
   const given = t.rejects(disk.full(mebi), { message: "the member is stopping" });
-  const room = disk.room(mebi);
+  const room = disk.room(() => mebi);
   await clock.advance(1000);
   disk.close();
   await Promise.all([given, room]);
   t.equal(clock.pending, 0);
+});
+
+test("the database waits for room for the rows that were queued during its wait too", async (t) => {
+  const { clock, port, disk } = await open();
+  port.freeBytes = 0;
+  const batch = { bytes: 200_000, mayBeWritten: false };
+  void disk.room(() => batch.bytes).then(() => (batch.mayBeWritten = true));
+  await clock.advance(1000);
+  batch.bytes = 4 * mebi;
+  port.freeBytes = 7 * mebi;
+  await clock.advance(1000);
+  t.notOk(batch.mayBeWritten);
+  port.freeBytes = 14 * mebi;
+  await clock.advance(1000);
+  t.ok(batch.mayBeWritten);
+  disk.close();
 });
 
 test("segments are made smaller while little is free", async (t) => {
