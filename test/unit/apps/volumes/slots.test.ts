@@ -107,6 +107,17 @@ test("jobs and readers run beside a host path, unless constraints keep them apar
   t.match(changes[3].warnings, [/may run on different hosts/]);
 });
 
+for (const host of ["h1", "h2", "h3"]) {
+  test(`a new shared volume is created on ${host} if one of its users must run there`, async (t) => {
+    const { apply, hostsOf } = await open(t);
+    await apply([
+      service("reader", "uploads", { options: { owner: "reader", readOnly: true } }),
+      service("writer", "uploads", { options: { owner: "reader" }, constraints: [`host=${host}`] }),
+    ]);
+    t.same([hostsOf("reader"), hostsOf("writer")], [host, host]);
+  });
+}
+
 test("a file under another project name does not take or duplicate data in silence", async (t) => {
   const { apply } = await open(t);
   await apply([service("db", "data"), service("mail", "/srv/mail")], { project: "shop" });
