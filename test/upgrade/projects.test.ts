@@ -36,7 +36,10 @@ const names = ["echo.example.com", "files.internal", "reader.example.com"];
 
 const quick = "HealthyFor: 200ms, DrainFor: 0, Health: tcp 8000";
 
-/** files and reader share a volume, and each replica of shard has its own. */
+/**
+ * files and reader share a volume, and each replica of shard has its own. Both state the constraint, because in release 0.3.0 the first
+ * replica to start chooses the volume's host without regard to the other service.
+ */
 const compose = `name: shop
 services:
   files:
@@ -48,6 +51,7 @@ services:
     image: shop:1
     volumes: ["uploads:/app/uploads:ro", "./motd.txt:/app/motd.txt:ro"]
     security_opt: ["no-new-privileges:true"]
+    deploy: { placement: { constraints: [node.hostname == h4] } }
     x-argosy: { ${quick}, Route: "reader.example.com:8000 basic-auth=users" }
 volumes:
   uploads:
