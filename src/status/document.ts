@@ -91,6 +91,7 @@ export interface UnitStatus {
   readonly current: string;
   /** Machine id; empty while unassigned. */
   readonly machine: string;
+  /** Like `sub`, empty without a current report from its host. */
   readonly active: string;
   readonly sub: string;
   /** Absent if there were none. */

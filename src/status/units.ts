@@ -53,11 +53,15 @@ async function stateOrNone(units: UnitsModule): Promise<KnownState> {
 
 function statusOf(units: readonly UnitView[], cluster: KnownState): UnitsStatus {
   const assigned = Map.groupBy(units, ({ machineId }) => machineId);
+  // A silent host may have lost power, so its last report does not say what runs there.
+  const silent = new Set(
+    cluster.machines.filter(({ condition }) => condition !== "live").map(({ id }) => id),
+  );
+  const current = cluster.states.filter(({ machineId }) => !silent.has(machineId));
   // Of a global unit the last machine's; of others that of the machine which is to have it.
-  const states = new Map(cluster.states.map((state) => [state.name, state]));
+  const states = new Map(current.map((state) => [state.name, state]));
   const targets = new Map(units.map(({ name, machineId }) => [name, machineId]));
-  for (const state of cluster.states)
-    if (targets.get(state.name) === state.machineId) states.set(state.name, state);
+  for (const state of current) if (targets.get(state.name) === state.machineId) states.set(state.name, state);
   return {
     problem: cluster.problem,
     reported: cluster.machines,
