@@ -36,7 +36,7 @@ function installedEngines(chosen: string | undefined): [Engine, ...Engine[]] {
   throw failure(
     chosen
       ? `${chosen} is not installed, or not in PATH`
-      : "neither podman nor Docker is installed; install one, or push an archive with agent image push --archive",
+      : "neither podman nor Docker is in PATH; install one, or push an archive with agent image push --archive",
   );
 }
 
