@@ -42,7 +42,7 @@ const general = {
   role: [oneOf(["server", "worker"], "server"), "Role of this agent. A server is a raft member; a worker connects to servers", { common: true }],
   "config-file": [string(), "Path to a file of name=value lines that set these flags; reloaded on SIGHUP", { common: true }],
   "admin-socket": [path(defaultAdminSocket), "Path to the unix socket on which root administers a cluster created by agent init"],
-  "memory-limit": [size(256), "Memory that the agent plans with, such as 512M or 2GiB. Load that would exceed it is slowed or rejected", { derivedDefault: "the cgroup limit, or the memory of the machine" }],
+  "memory-limit": [size(256), "Memory that the agent plans with, such as 512M or 2GiB. Load that would exceed it is slowed or rejected", { derivedDefault: "the cgroup limit, or the memory of the host" }],
   "log-level": [oneOf(["debug", "info", "warn", "error"], "info"), "Minimum severity of log messages", { common: true }],
   "log-format": [oneOf(["json", "text", "etcd"], "json"), "Log format; etcd is JSON with etcd's field names", { common: true }],
   "log-outputs": [string("stderr"), "Comma-separated log destinations: stderr, stdout or files to append to"],
@@ -164,11 +164,11 @@ const security = {
 
 // biome-ignore format: one row per flag
 const units = {
-  metadata: [string(), "Machine metadata for placing units, as KEY=VALUE,KEY=VALUE", { common: true }],
-  units: [oneOf(["auto", "off"], "auto"), "Whether to run units on this machine"],
+  metadata: [string(), "Host metadata for placing units, as KEY=VALUE,KEY=VALUE", { common: true }],
+  units: [oneOf(["auto", "off"], "auto"), "Whether to run units on this host"],
   "unit-driver": [oneOf(["auto", "systemd", "embedded"], "auto"), "Service manager for units. auto uses systemd if it is running, and otherwise the embedded supervisor"],
-  "agent-ttl": [duration(30_000, [1000, dayMs]), "Time without a report from a machine after which its units are rescheduled"],
-  "on-stop": [oneOf(["keep", "leave"], "keep"), "What happens to this machine's units when the agent stops: keep lets them run, leave moves them first"],
+  "agent-ttl": [duration(30_000, [1000, dayMs]), "Time without a report from a host after which its units are rescheduled"],
+  "on-stop": [oneOf(["keep", "leave"], "keep"), "What happens to this host's units when the agent stops: keep lets them run, leave moves them first"],
   "fleet-listen": [string(), "Comma-separated additional URLs for the fleet API, such as http://10.0.0.1:49153"],
   "fleet-socket": [string("/var/run/fleet.sock"), "Path to the unix socket of the fleet API, or off. With --units off, it is served only if this flag is set"],
 } as const satisfies Record<string, Flag>;

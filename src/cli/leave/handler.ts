@@ -18,7 +18,7 @@ export const handleLeave: Handler = async (flags, terminal) => {
     throw usageError("leave: --endpoint lists several agents; pass only the one that should leave");
   const client = await connect(given, terminal);
   const volumes = await ownVolumes(client);
-  terminal.progress?.("Moving this host's units to other machines");
+  terminal.progress?.("Moving this host's units to other hosts");
   await requestLeave(client);
   const { endpoint } = client;
   return show(

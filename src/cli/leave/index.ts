@@ -4,7 +4,7 @@ import { connectionOptions, outputOption } from "../common-options.ts";
 
 export const leave: Action = {
   name: "leave",
-  summary: "Move a host's units to other machines, then stop its agent",
+  summary: "Move a host's units to other hosts, then stop its agent",
   options: {
     ...connectionOptions,
     ...outputOption,

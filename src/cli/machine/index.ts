@@ -13,8 +13,8 @@ import { ofAgent } from "../unit/index.ts";
 
 function forMachines(name: string, summary: string, load: Action["load"]): Action {
   const examples: Action["examples"] = [
-    [`machine ${name} 3f2a`, "Select the machine by ID prefix"],
-    [`machine ${name} h3`, "Select the machine by name or IP address"],
+    [`machine ${name} 3f2a`, "Select the host by a prefix of its machine ID"],
+    [`machine ${name} h3`, "Select the host by name or IP address"],
   ];
   return {
     name,
@@ -62,22 +62,22 @@ const add: Action = {
 
 export const machine: Group = {
   name: "machine",
-  summary: "Manage the machines that run units",
+  summary: "Manage the hosts of the cluster",
   examples: [
     ["machine add root@10.0.0.2", "Install the agent on a host, and join it to the cluster"],
-    ["machine list", "List the live machines and their metadata"],
-    ["machine ssh hello.service", "Open a shell on the machine that runs a unit"],
-    ["machine drain 3f2a", "Move a machine's units to other machines"],
+    ["machine list", "List the live hosts and their metadata"],
+    ["machine ssh hello.service", "Open a shell on the host that runs a unit"],
+    ["machine drain 3f2a", "Move a host's units to other hosts"],
     ["machine drain h3 --move-volumes", "Move its volumes too"],
   ],
   commands: [
     {
       name: "list",
-      summary: "List the live machines",
+      summary: "List the live hosts",
       options: { ...connectionOptions, ...outputOption },
       examples: [
-        ["machine list", "Print the machines as a table"],
-        ["machine list -o json", "Print the machines as JSON"],
+        ["machine list", "Print the hosts as a table"],
+        ["machine list -o json", "Print the hosts as JSON"],
       ],
       load: async () => (await import("./list.ts")).handleMachineList,
     },
@@ -85,21 +85,19 @@ export const machine: Group = {
     {
       name: "metadata",
       positionals: "<machine> [pair..]",
-      summary: "Set metadata on a running machine; it persists across restarts",
+      summary: "Set metadata on a running host; it persists across restarts",
       options: { ...connectionOptions, ...outputOption },
       examples: [
-        ["machine metadata 3f2a disk=ssd", "Make the machine eligible for units that require disk=ssd"],
-        ["machine metadata 3f2a disk=", "Unset disk, even if the machine's --metadata sets it"],
+        ["machine metadata 3f2a disk=ssd", "Make the host eligible for units that require disk=ssd"],
+        ["machine metadata 3f2a disk=", "Unset disk, even if the host's --metadata sets it"],
       ],
       load: async () => (await import("./metadata.ts")).handleMetadata,
     },
     {
       ...forMachines(
         "drain",
-        "Move a machine's units elsewhere and stop scheduling units on it",
-        async () => {
-          return (await import("./drain.ts")).handleDrain;
-        },
+        "Move a host's units elsewhere and stop scheduling units on it",
+        async () => (await import("./drain.ts")).handleDrain,
       ),
       options: {
         wait: {
@@ -118,20 +116,18 @@ export const machine: Group = {
     },
     forMachines(
       "undrain",
-      "Resume scheduling units on a drained machine, or on a faulty one once its checks pass",
-      async () => {
-        return (await import("./drain.ts")).handleUndrain;
-      },
+      "Resume scheduling units on a drained host, or on a faulty one once its checks pass",
+      async () => (await import("./drain.ts")).handleUndrain,
     ),
     {
       ...forMachines(
         "reboot",
-        "Drain and reboot machines, one at a time",
+        "Drain and reboot hosts, one at a time",
         async () => (await import("./reboot.ts")).handleReboot,
       ),
       positionals: "[machine..]",
       options: {
-        all: explicitSwitch("Reboot every machine"),
+        all: explicitSwitch("Reboot every host"),
         "dry-run": { type: "boolean", describe: "Only say which projects would be down" },
         ...connectionOptions,
         ...outputOption,
@@ -184,10 +180,8 @@ export const machine: Group = {
     },
     forMachines(
       "forget",
-      "Declare a machine permanently lost and reschedule its units, including those with Lost=wait",
-      async () => {
-        return (await import("./forget.ts")).handleForget;
-      },
+      "Declare a host permanently lost and reschedule its units, including those with Lost=wait",
+      async () => (await import("./forget.ts")).handleForget,
     ),
   ],
 };

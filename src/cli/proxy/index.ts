@@ -54,7 +54,7 @@ const proxyOptions: Readonly<Record<string, Options>> = {
   "advertise-client-url": text("Address of this proxy to advertise to clients", "127.0.0.1:23790"),
   "metrics-addr": text("Additional URL for /metrics and /health"),
   "memory-limit": text(
-    "Memory that the proxy plans with, such as 512M; by default the limit of the cgroup or the machine",
+    "Memory that the proxy plans with, such as 512M; by default the limit of the cgroup or the host",
   ),
   "max-concurrent-streams": text(
     "Maximum number of concurrent streams on one connection, up to 65536",

@@ -24,7 +24,7 @@ export const sshOptions: Readonly<Record<string, Options>> = {
 };
 
 export const sshPortOption: Readonly<Record<string, Options>> = {
-  "ssh-port": { type: "string", default: "22", describe: "SSH port of the machines" },
+  "ssh-port": { type: "string", default: "22", describe: "SSH port of the hosts" },
 };
 
 /** Words for `ssh` that hold for every host on the way. Throws `cli.usage`. */

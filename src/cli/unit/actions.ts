@@ -76,7 +76,7 @@ export const unitActions: readonly Action[] = [
   }),
   raising(
     "load",
-    "Schedule units on machines without starting them",
+    "Schedule units on hosts without starting them",
     "Submit and schedule a unit",
     waiting,
     async () => {
@@ -86,13 +86,13 @@ export const unitActions: readonly Action[] = [
   raising("start", "Start units in the cluster", "Submit, schedule and start a unit", waiting, async () => {
     return (await import("./raise.ts")).handleStart;
   }),
-  known("stop", "<unit..>", "Stop units, leaving them loaded on their machines", waiting, async () => {
+  known("stop", "<unit..>", "Stop units, leaving them loaded on their hosts", waiting, async () => {
     return (await import("./lower.ts")).handleStop;
   }),
   known("restart", "<unit..>", "Restart units one at a time", waiting, async () => {
     return (await import("./restart.ts")).handleRestart;
   }),
-  known("unload", "<unit..>", "Stop units and unload them from their machines", waiting, async () => {
+  known("unload", "<unit..>", "Stop units and unload them from their hosts", waiting, async () => {
     return (await import("./lower.ts")).handleUnload;
   }),
   known("destroy", "<unit..>", "Stop units and remove them from the cluster", waiting, async () => {
@@ -101,7 +101,7 @@ export const unitActions: readonly Action[] = [
   known("status", "<unit..>", "Show the systemctl status of units", sshPortOption, async () => {
     return (await import("./status.ts")).handleStatus;
   }),
-  known("journal", "<unit>", "Print a unit's log from its machine", journalOptions, async () => {
+  known("journal", "<unit>", "Print a unit's log from its host", journalOptions, async () => {
     return (await import("./status.ts")).handleJournal;
   }),
   known("cat", "<unit>", "Print a unit file as stored in the cluster", {}, async () => {
@@ -113,16 +113,16 @@ export const unitActions: readonly Action[] = [
 export const sshAction: Action = {
   name: "ssh",
   positionals: "[word..]",
-  summary: "Open a shell or run a command on a machine",
+  summary: "Open a shell or run a command on a host",
   options: {
     ...sshPortOption,
-    machine: { type: "string", describe: "ID or ID prefix of the machine to connect to" },
-    unit: { type: "string", describe: "Connect to the machine that runs this unit" },
+    machine: { type: "string", describe: "Machine ID, or its prefix, of the host to connect to" },
+    unit: { type: "string", describe: "Connect to the host that runs this unit" },
     "forward-agent": { alias: "A", type: "boolean", default: false, describe: "Forward the SSH agent" },
   },
   examples: [
-    ["ssh 2444264c", "Open a shell on a machine, selected by ID prefix"],
-    ["ssh hello.service -- uptime -p", "Run a command on the machine that runs a unit"],
+    ["ssh 2444264c", "Open a shell on a host, selected by a prefix of its machine ID"],
+    ["ssh hello.service -- uptime -p", "Run a command on the host that runs a unit"],
   ],
   load: async () => (await import("../machine/ssh.ts")).handleSsh,
 };

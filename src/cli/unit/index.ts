@@ -26,7 +26,7 @@ export function ofAgent(group: string, action: Action): Action {
 const list: Action = {
   name: "list",
   positionals: "[unit..]",
-  summary: "List units with their machines and states",
+  summary: "List units with their hosts and states",
   options: { ...connectionOptions, ...outputOption },
   examples: [
     ["unit list", "List all units"],
@@ -38,20 +38,20 @@ const list: Action = {
 const explain: Action = {
   name: "explain",
   positionals: "<unit>",
-  summary: "Explain the scheduling decision for a unit, machine by machine",
+  summary: "Explain the scheduling decision for a unit, host by host",
   options: { ...connectionOptions, ...outputOption },
-  examples: [["unit explain hello.service", "Show why each machine can or cannot run the unit"]],
+  examples: [["unit explain hello.service", "Show why each host can or cannot run the unit"]],
   load: async () => (await import("./explain.ts")).handleExplain,
 };
 
 const defaultLost: Action = {
   name: "default-lost",
   positionals: "[mode]",
-  summary: "Show or set the default Lost= policy, which applies when a unit's machine stops reporting",
+  summary: "Show or set the default Lost= policy, which applies when a unit's host stops reporting",
   options: { ...connectionOptions, ...outputOption },
   examples: [
     ["unit default-lost", "Print the current default: run, stop or wait"],
-    ["unit default-lost stop", "Make a disconnected machine stop its units before they start elsewhere"],
+    ["unit default-lost stop", "Make a disconnected host stop its units before they start elsewhere"],
   ],
   load: async () => (await import("./default-lost.ts")).handleDefaultLost,
 };
@@ -84,7 +84,7 @@ export const unit: Group = {
   summary: "Submit, run and inspect units",
   examples: [
     ["unit start hello.service", "Submit a unit file and start the unit"],
-    ["unit list", "List all units with their machines and states"],
+    ["unit list", "List all units with their hosts and states"],
     ["unit destroy hello.service", "Stop a unit and remove it from the cluster"],
   ],
   commands: [
