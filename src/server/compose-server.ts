@@ -68,10 +68,11 @@ async function start(
     const candidates = raft.configurations.inForce.voters.toSorted((a, b) => matchOf(b) - matchOf(a));
     await handOver({ limitMs: options.electionMs, candidates }, { shell, transport, clock });
     kv.close();
-    await shell.close();
+    // The shell stops first, or the failure of a write that waits for disk space would be fatal.
+    await Promise.all([shell.close(), parts.disk?.close()]);
     await compaction.idle();
   });
-  if (parts.disk) guardDisk(parts.disk, { identity, store, kv, diskMonitor, quotaBytes, scope, logger });
+  if (parts.disk) guardDisk(parts.disk, { identity, store, kv, diskMonitor, quotaBytes, logger });
   await maintenance.checkBeforeServing();
   shell.start();
   compaction.resumeFile();

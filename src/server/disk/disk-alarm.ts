@@ -5,7 +5,6 @@
 import { messageOf } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/ports.ts";
-import type { Scope } from "../../base/scope.ts";
 import type { Store } from "../../store/store.ts";
 import { AlarmAction, type AlarmRequest, AlarmType } from "../../store/wire/admin-messages.ts";
 import type { Member } from "../kv/member.ts";
@@ -85,7 +84,7 @@ export class DiskAlarm {
   }
 }
 
-/** Lets the disk of a server speak through its log, and lets go of who waits for room before the server closes. */
+/** Raises and clears the server's NOSPACE alarm as its disk fills and recovers. */
 export function guardDisk(
   disk: DiskWatch,
   server: {
@@ -94,12 +93,10 @@ export function guardDisk(
     readonly kv: Member;
     readonly diskMonitor: DiskMonitor;
     readonly quotaBytes: number;
-    readonly scope: Scope;
     readonly logger: Logger;
   },
 ): void {
-  const { identity, store, kv, quotaBytes, scope, logger } = server;
-  scope.defer(() => disk.close());
+  const { identity, store, kv, quotaBytes, logger } = server;
   new DiskAlarm(identity, {
     disk,
     blocksWrites: () => server.diskMonitor.blocksWrites,

@@ -133,7 +133,7 @@ export class DiskSpace {
     this.#blockedWriters++;
     await this.#wait(() => bytes);
     this.#blockedWriters--;
-    if (this.#closed) throw new Error("the member is stopping");
+    if (this.#closed) throw Object.assign(new Error("the member is stopping"), { code: "ENOSPC" });
   }
 
   /**

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs"
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { test } from "tap";
 import { silent } from "../../../../src/base/ports.ts";
 import { ApiClient } from "../../../../src/cli/client.ts";
@@ -247,7 +248,14 @@ test("a write that a full server has accepted finishes before it sends its clien
     await outcome(remote, "large", Buffer.alloc(mebi));
     return full.disk!.isBlocking || full.shell.isStalled;
   });
-  await agents[0]!.stop();
+  // Closing waits for a check of the disk that is under way, while the waiting write fails at once.
+  const closeDisk = full.disk!.close.bind(full.disk);
+  full.disk!.close = async () => {
+    await closeDisk();
+    await until("the write has failed", () => !full.disk!.isBlocking);
+    await setImmediate();
+  };
+  await t.resolves(agents[0]!.stop(), "a stop is no fatal error");
   const remove = await fill(small, 0);
   await t.resolves(agents[0]!.start(), "the log has left a reserve for the next start");
   remove();

@@ -83,7 +83,7 @@ test("who finds no room waits until there is some; closing lets go", async (t) =
   await clock.advance(1000);
   t.strictSame(told, ["log", "level"]);
   port.freeBytes = 0;
-  const given = t.rejects(disk.full(mebi), { message: "the member is stopping" });
+  const given = t.rejects(disk.full(mebi), { message: "the member is stopping", code: "ENOSPC" });
   const room = disk.room(() => mebi);
   await clock.advance(1000);
   disk.close();
