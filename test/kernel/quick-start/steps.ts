@@ -93,7 +93,11 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
   }
 
   async function assertConfined(t: Test) {
-    const labels = (await guest.run("ps -o label= -C nginx,haproxy")).split("\n");
+    // ps prints "-" for a process that exits while it is read, such as an old HAProxy worker.
+    const list = `ps -o pid=,label= -C nginx,haproxy | while read -r pid label; do
+      if [ "$label" != - ] || [ -d /proc/$pid ]; then echo "$label"; fi
+    done`;
+    const labels = (await guest.run(list)).split("\n");
     t.same(
       labels.filter((label) => !containerLabels[security].test(label)),
       [],
