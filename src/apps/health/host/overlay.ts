@@ -69,10 +69,9 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
       return { loss, passesSmall: small === 0 };
     };
     const { ping, dns, client } = kindsOf(peer, hostTimings.ping);
-    const routed = routes(peer, probes, mtu, hostTimings.ping);
     const reached = anyResponds([
-      routed,
-      connects(probes, peer.inside, allowedPorts.client, hostTimings.ping),
+      routes(peer, probes, mtu, hostTimings.ping),
+      ...Object.values(allowedPorts).map((port) => connects(probes, peer.inside, port, hostTimings.ping)),
     ]);
     const up = isUp(peer, probes, hostTimings.ping);
     // Each TCP packet costs a socket, and in a partition every host watches several silent peers.

@@ -32,6 +32,17 @@ test("a silent peer is down, and costs no raw TCP socket", async (t) => {
   t.equal(syns(), 0);
 });
 
+test("a firewall may allow only the DNS port", async (t) => {
+  const silent = async () => ({ type: "silent" });
+  const probes = {
+    echo: silent,
+    echoBehind: silent,
+    connect: async (_address, port) => (port === 53 ? "open" : "silent"),
+    synByHand: async (_address, port) => ({ type: port === 53 ? "answered" : "silent" }),
+  };
+  t.same(await overlayOf(status, probes).measure(peer.publicIp, false), { fault: null, loss: 0 });
+});
+
 test("the first response starts the TCP probes, before the other probes time out", async (t) => {
   const faults = {
     "ping 10.0.0.2": "blocked",
