@@ -7,7 +7,7 @@
  *     free >= reserve                 ok
  *     free < reserve                  low: writes are rejected if the quorum needs this member (disk-alarm.ts)
  *     ENOSPC for a new log segment    half of the reserve file goes; then the log waits here, as level does
- *     free >= 1.5 reserve             ok again; the reserve file is made anew
+ *     free >= 1.5 reserve             ok again, unless a writer waits for more; the reserve file is made anew
  */
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
@@ -175,8 +175,9 @@ export class DiskSpace {
 
   async #look(): Promise<void> {
     await this.#measure();
+    const wanted = [...this.#waiting].map(({ bytes }) => bytes());
     if (this.freeBytes < this.#reserveBytes) this.#setLow();
-    else if (this.freeBytes >= 1.5 * this.#reserveBytes) await this.#setOk();
+    else if (this.freeBytes >= Math.max(1.5 * this.#reserveBytes, ...wanted)) await this.#setOk();
     for (const one of [...this.#waiting]) {
       if (this.freeBytes < one.bytes()) continue;
       this.#waiting.delete(one);

@@ -107,6 +107,20 @@ test("the database waits for room for the rows that were queued during its wait 
   disk.close();
 });
 
+test("a disk stays low while the database waits for more space than the reserve", async (t) => {
+  const { clock, port, disk } = await open();
+  port.freeBytes = 0;
+  void disk.room(() => 50 * mebi);
+  await clock.advance(1000);
+  port.freeBytes = 105 * mebi;
+  await clock.advance(1000);
+  t.ok(disk.isLow);
+  port.freeBytes = 106 * mebi;
+  await clock.advance(1000);
+  t.notOk(disk.isLow);
+  disk.close();
+});
+
 test("segments are made smaller while little is free", async (t) => {
   const { clock, port, disk } = await open();
   for (const [free, bytes] of [
