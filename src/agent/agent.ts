@@ -5,7 +5,7 @@
 
 import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../api/serve-routes.ts";
-import { messageOf } from "../base/errors.ts";
+import { AgentError, messageOf } from "../base/errors.ts";
 import type { Clock, Logger, Random } from "../base/ports.ts";
 import { Scope } from "../base/scope.ts";
 import { SharedTurn } from "../base/turn-budget.ts";
@@ -25,6 +25,8 @@ import { openAddressesOf, StatusGatherer } from "../status/gatherer.ts";
 import { hostProblems } from "../status/host-problems.ts";
 import { probeServer } from "../status/plain-hosts.ts";
 import { statusRoutes } from "../status/routes.ts";
+import { unusable } from "../storage/data-dir/data-directory.ts";
+import { isNoSpace } from "../storage/no-space.ts";
 import type { KvClient } from "../store/kv.ts";
 import { certificateMetrics } from "../trust/certificate-metrics.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
@@ -89,7 +91,7 @@ export async function startAgent(config: AgentConfig, modules: AgentModules): Pr
     await scope.close().catch((closing) => {
       modules.logger.warn({ error: messageOf(closing) }, "failed to clean up after a startup error");
     });
-    throw error;
+    throw isNoSpace(error) && !(error instanceof AgentError) ? unusable(config.dataDir, error) : error;
   }
 }
 

@@ -1,11 +1,9 @@
 /**
- * How much room the file system of a data directory has, and two files in that directory: `reserve`, real bytes that are
- * given back when the disk is full, and `disk-low`, an empty file that says so to the next process. Place in the map: host/,
- * driven by agent/disk-space.
+ * The free space of a data directory, and two files in it: `reserve`, which is released when the disk is full, and an empty file whose
+ * name, `disk-ok` or `disk-low`, gives the next process the state of the disk. Unlike a new file, a rename needs no free inode.
  */
-
 import { randomFill } from "node:crypto";
-import { mkdir, open, rename, rm, stat, truncate } from "node:fs/promises";
+import { mkdir, open, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { type Space, spaceOf } from "../host/disk-reserve.ts";
@@ -73,8 +71,9 @@ export class DiskRoom {
   }
 
   async setLow(low: boolean): Promise<void> {
-    if (low) await (await open(this.#low, "a", 0o600)).close();
-    else await rm(this.#low, { force: true });
+    const ok = join(this.#directory, "disk-ok");
+    const [from, to] = low ? [ok, this.#low] : [this.#low, ok];
+    await rename(from, to).catch(() => writeFile(to, "", { mode: 0o600 }));
   }
 }
 

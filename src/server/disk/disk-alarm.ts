@@ -28,8 +28,8 @@ export class DiskAlarm {
   readonly #modules: DiskAlarmModules;
   /** The alarm is, or may be, up because of the disk: the reason to take it down. Null until known. */
   #ours: boolean | null = null;
-  /** The `disk-low` file exists. It stays while the disk is low, because the alarm may still be raised. */
-  #isMarked = false;
+  /** The `disk-ok` file may be missing. `disk-low` stays while the disk is low, because the alarm may still be raised. */
+  #isMarked = true;
   #busy = false;
   /** A request to raise it got no answer, and may still be on its way. */
   #unanswered = false;

@@ -7,6 +7,7 @@ import { dirname, join, resolve } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { type ClusterId, hex, type MemberId } from "../../base/ids.ts";
 import { syncDirectory } from "../../host/sync-directory.ts";
+import { isNoSpace } from "../no-space.ts";
 import { DataDirError } from "./errors.ts";
 import { formerMember, moveFormerMember } from "./former-layout.ts";
 import { keepEtcdOut } from "./keep-etcd-out.ts";
@@ -184,8 +185,9 @@ export async function makeWithParents(path: string): Promise<void> {
 }
 
 export function unusable(path: string, cause: unknown): DataDirError {
+  const advice = isNoSpace(cause) ? "free some disk space or inodes" : "check its ownership and permissions";
   return new DataDirError(
-    `cannot use ${path} as the data directory (${errnoOf(cause)}); check its ownership and permissions, or use a different --data-dir`,
+    `cannot use ${path} as the data directory (${errnoOf(cause)}); ${advice}, or use a different --data-dir`,
     { code: "data-dir.unusable", path },
     { cause },
   );

@@ -58,6 +58,30 @@ async function cluster(bytes: number, sharing = 2) {
   return { agents, small, close, urls: ports.slice(3).map((port) => `http://127.0.0.1:${port}`) };
 }
 
+/** One server on a small file system, not started yet. */
+async function onlyServer() {
+  const small = mkdtempSync(join(tmpdir(), "argosy-full-"));
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${96 * mebi}`, "tmpfs", small]);
+  const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
+  const agent = testAgent("m1", clientPort, {
+    ...{ name: "m1", "initial-cluster": `m1=http://127.0.0.1:${peerPort}`, units: "off", network: "off" },
+    ...{ "data-dir": join(small, "data"), "listen-client-urls": `http://127.0.0.1:${clientPort}` },
+  });
+  const close = async () => {
+    await agent.stop();
+    execFileSync("umount", [small]);
+    rmSync(small, { recursive: true });
+  };
+  return { agent, small, close };
+}
+
+/** Returns a function that makes inodes available again. */
+function useAllInodes(directory) {
+  execFileSync("mount", ["-o", "remount,nr_inodes=200", directory]);
+  while (statfsSync(directory).ffree > 0) mkdtempSync(join(directory, "empty"));
+  return () => execFileSync("mount", ["-o", "remount,nr_inodes=10000", directory]);
+}
+
 function freeBytes(directory: string): number {
   const { bavail, bsize } = statfsSync(directory);
   return bavail * bsize;
@@ -263,22 +287,14 @@ test("a write that a full server has accepted finishes before it sends its clien
 });
 
 test("the only server serves its operator on a full disk, or fails with the reason", { skip }, async (t) => {
-  const small = mkdtempSync(join(tmpdir(), "argosy-full-"));
-  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${96 * mebi}`, "tmpfs", small]);
-  const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
-  const agent = testAgent("m1", clientPort, {
-    ...{ name: "m1", "initial-cluster": `m1=http://127.0.0.1:${peerPort}`, units: "off", network: "off" },
-    ...{ "data-dir": join(small, "data"), "listen-client-urls": `http://127.0.0.1:${clientPort}` },
-  });
+  const { agent, small, close } = await onlyServer();
   const remote = new RemoteKv(
     { endpoints: [agent.endpoint], requestTimeoutMs: 60_000 },
     { clock: systemClock, logger: silent },
   );
   t.teardown(async () => {
     remote.close();
-    await agent.stop();
-    execFileSync("umount", [small]);
-    rmSync(small, { recursive: true });
+    await close();
   });
   const snapshotHas = async (text: string): Promise<boolean> => {
     const blobs: Buffer[] = [];
@@ -322,20 +338,51 @@ test("a disk without inodes counts as full, and the database stays readable", { 
   t.teardown(close);
   const { kv, server } = agents[0]!.agent;
   await until("the reserve is made", () => existsSync(join(agents[0]!.dataDir, "member/reserve")));
-  execFileSync("mount", ["-o", "remount,nr_inodes=200", small]);
-  for (let n = 0; statfsSync(small).ffree > 0; n++) mkdirSync(join(small, `empty${n}`));
+  const addInodes = useAllInodes(small);
   // A large value needs a new value file.
   t.equal(await outcome(kv, "large", Buffer.alloc(100_000)), "ok");
   await until("the disk is reported", () => server!.disk!.isLow && server!.disk!.freeBytes === 0);
   const blobs: Buffer[] = [];
   for await (const { blob } of server!.admin.snapshot()) blobs.push(Buffer.from(blob));
   t.ok(Buffer.concat(blobs).includes("large"), "a snapshot works");
-  execFileSync("mount", ["-o", "remount,nr_inodes=10000", small]);
+  addInodes();
   await until(
     "it recovers",
     () => !server!.disk!.isLow && agents[0]!.said.includes("database is writing again"),
   );
   t.strictSame(await missing(kv, ["large"]), []);
+});
+
+test("the next process clears the alarm of a disk that had no inodes", { skip }, async (t) => {
+  const { agent, small, close } = await onlyServer();
+  t.teardown(close);
+  await agent.start();
+  await until("the reserve is made", () => existsSync(join(agent.dataDir, "member/reserve")));
+  const addInodes = useAllInodes(small);
+  t.equal(await outcome(agent.agent.kv, "large", Buffer.alloc(100_000)), "ok");
+  await until("the alarm is raised", () => agent.agent.server.store.alarms.size > 0);
+  await agent.stop();
+  addInodes();
+  await agent.start();
+  await until("writes are taken", async () => (await outcome(agent.agent.kv, "probe")) === "ok");
+  t.strictSame(await missing(agent.agent.kv, ["large"]), []);
+});
+
+test("a start without disk space or inodes says so", { skip }, async (t) => {
+  const { agent, small, close } = await onlyServer();
+  t.teardown(close);
+  const expected = { code: "data-dir.unusable", message: /free some disk space or inodes/ };
+  const remove = await fill(small, 0);
+  await t.rejects(agent.start(), expected, "the first start");
+  remove();
+  await agent.start();
+  t.equal(await outcome(agent.agent.kv, "before"), "ok");
+  await agent.stop();
+  const addInodes = useAllInodes(small);
+  await t.rejects(agent.start(), expected, "a restart");
+  addInodes();
+  await agent.start();
+  t.strictSame(await missing(agent.agent.kv, ["before"]), []);
 });
 
 test("the agent's own writes pass the alarm of a full disk, within a budget", { skip }, async (t) => {
