@@ -95,7 +95,7 @@ export function summary(
 }
 
 function survivalText({ hostLoss, standby }: Project, ago: (time: number) => string): string | null {
-  if (!hostLoss) return null;
+  if (!hostLoss?.length) return null;
   const fatal = hostLoss.filter(({ outcome }) => outcome === "stops" || outcome === "waits");
   if (fatal.length > 0) return `no: it needs ${fatal.map(({ host }) => host).join(", ")}`;
   const drill = standby?.lastDrill;
