@@ -198,7 +198,7 @@ export function workloadOf(service: string): Workload {
 export function remedyFor(volume: Volume, cluster: Cluster): string {
   return volume.subvolume && failsOver(volume.owner, cluster)
     ? "its standby takes over, so no action is needed"
-    : `if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`;
+    : `bring the host back or, if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`;
 }
 
 function failsOver(service: string, { catalog }: Cluster): boolean {
