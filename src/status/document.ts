@@ -94,7 +94,7 @@ export interface UnitStatus {
   /** Like `sub`, empty without a current report from its host. */
   readonly active: string;
   readonly sub: string;
-  /** Absent if there were none. */
+  /** Absent if there were none. Like `exitStatus`, also absent without a current report. */
   readonly restarts?: number;
   /** Absent until the main process has ended. */
   readonly exitStatus?: number;
