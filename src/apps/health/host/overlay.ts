@@ -69,13 +69,13 @@ export function overlayOf(status: NetworkStatus, probes: Probes): Overlay | null
       return { loss, passesSmall: small === 0 };
     };
     const { ping, dns, client } = kindsOf(peer, hostTimings.ping);
-    const reached = anyResponds([
-      routes(peer, probes, mtu, hostTimings.ping),
-      ...Object.values(allowedPorts).map((port) => connects(probes, peer.inside, port, hostTimings.ping)),
-    ]);
+    const connect = (port: number): Promise<boolean> => connects(probes, peer.inside, port, hostTimings.ping);
+    const reached = anyResponds([routes(peer, probes, mtu, hostTimings.ping), connect(allowedPorts.client)]);
     const up = isUp(peer, probes, hostTimings.ping);
+    // This host's own firewall may reject DNS, so that response does not show that the peer is reached.
+    const responded = anyResponds([reached, up, connect(allowedPorts.dns)]);
     // Each TCP packet costs a socket, and in a partition every host watches several silent peers.
-    const tcp = anyResponds([reached, up]).then((any) => Promise.all(any ? [dns, client].map(resultOf) : []));
+    const tcp = responded.then((any) => Promise.all(any ? [dns, client].map(resultOf) : []));
     const [isReached, isHostUp, pings, syns] = await Promise.all([reached, up, resultOf(ping), tcp]);
     return judgeRound([pings, ...syns], { isReached, isHostUp });
   };

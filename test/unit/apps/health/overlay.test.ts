@@ -43,6 +43,17 @@ test("a firewall may allow only the DNS port", async (t) => {
   t.same(await overlayOf(status, probes).measure(peer.publicIp, false), { fault: null, loss: 0 });
 });
 
+test("a local rule that rejects DNS does not hide a silent peer", async (t) => {
+  const silent = async () => ({ type: "silent" });
+  const probes = {
+    echo: silent,
+    echoBehind: silent,
+    connect: async (_address, port) => (port === 53 ? "closed" : "silent"),
+    synByHand: silent,
+  };
+  t.same(await overlayOf(status, probes).measure(peer.publicIp, false), { fault: "down", loss: 1 });
+});
+
 test("the first response starts the TCP probes, before the other probes time out", async (t) => {
   const faults = {
     "ping 10.0.0.2": "blocked",
