@@ -40,7 +40,7 @@ test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (
     const verdict = await prove(mutant, { first, count: mutant.seedsMax, control: false });
     const replay = `npm run mutants -- ${mutant.name}`;
     if (verdict.type === "caught" && verdict.seed !== first)
-      t.comment(`${mutant.name} needed ${verdict.seeds} seeds; record the new one with ${replay} --write`);
+      t.comment(`record the new seed of ${mutant.name} with ${replay} --from ${verdict.seed} --write`);
     if (verdict.type === "caught") t.pass(`${mutant.name}: seed ${verdict.seed}: ${verdict.check}`);
     else if (verdict.type === "survived")
       t.fail(`${mutant.name} survived ${verdict.seeds} seeds`, { replay });

@@ -15,7 +15,7 @@ export interface Row {
   readonly name: string;
   readonly what: string;
   readonly judge: string;
-  /** Seeds from 1 on until it was noticed. */
+  /** The seed that detects the mutant. */
   readonly seeds: string;
   readonly seedsMax: string;
 }
@@ -71,7 +71,7 @@ function rowOf({ mutant, verdict }: Proof): Row {
     name,
     what,
     judge,
-    seeds: String(caught?.seeds ?? `**not caught (${verdict.type})**`),
+    seeds: String(caught?.seed ?? `**not caught (${verdict.type})**`),
     seedsMax: String(mutant.seedsMax),
   };
 }
