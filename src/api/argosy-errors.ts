@@ -13,6 +13,8 @@ export type AgentApiErrorDetail =
   | { readonly code: "agent-api.busy" }
   /** This agent has no route for the method and path. */
   | { readonly code: "agent-api.unknown-route" }
+  /** Only clients of unsupported releases send this request; nothing was done. */
+  | { readonly code: "agent-api.client-too-old" }
   /** The feature is not available with `--etcd-endpoints`. */
   | { readonly code: "agent-api.external-etcd" }
   /** No network configuration has been set. */
@@ -27,8 +29,9 @@ const statusOf: Readonly<Record<string, number>> = {
   "agent-api.invalid-network-config": 400,
   "agent-api.no-network-config": 404,
   "agent-api.unknown-route": 404,
+  "agent-api.client-too-old": 410,
   "agent-api.invalid-request": 400,
-  // Released clients take status 400 for a cluster without secrets, and print their own advice for 404.
+  // The command line takes status 400 for a cluster without secrets, and prints its own advice for 404.
   "agent-api.external-etcd": 400,
   "agent-api.no-subnet": 409,
   "agent-api.busy": 429,

@@ -3,6 +3,7 @@ import { Readable } from "node:stream";
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, RouteShorthandOptions } from "fastify";
 import { AgentApiError, replyWithError } from "./argosy-errors.ts";
 import { grantOf } from "./connection-user.ts";
+import { removedRouteMessage } from "./core/removed-routes.ts";
 import { claimOf } from "./http-memory.ts";
 import { paginated } from "./openapi/pages.ts";
 import { loadValidator } from "./openapi/validation.ts";
@@ -44,7 +45,10 @@ export async function unknownRoutes(root: FastifyInstance): Promise<void> {
   const plugin: FastifyPluginAsync = async (app) => {
     readBodiesAsText(app);
     app.setNotFoundHandler(({ method, url }, reply) => {
-      const path = url.slice(0, 256).split("?")[0];
+      const path = url.slice(0, 256).split("?")[0]!;
+      const removal = removedRouteMessage(method, path);
+      if (removal)
+        return replyWithError(reply, new AgentApiError(removal, { code: "agent-api.client-too-old" }));
       const message = `this agent has no route ${method} ${path}; see /argosy/v1/openapi.json`;
       return replyWithError(reply, new AgentApiError(message, { code: "agent-api.unknown-route" }));
     });

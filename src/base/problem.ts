@@ -10,7 +10,7 @@ export function problemText({ problem, advice }: Problem): string {
   return advice === "" ? problem : `${problem}; ${advice}`;
 }
 
-/** For a problem that exists only as one line: the message of an error, or a response of an older agent. */
+/** For a problem that exists only as one line, such as the message of an error. */
 export function problemOfText(text: string): Problem {
   const [problem = "", ...advice] = text.split("; ");
   return { problem, advice: advice.join("; ") };

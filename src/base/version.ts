@@ -8,5 +8,8 @@ const [, version, commit] = typeof __ARGOSY_BUILD__ === "undefined" ? [] : __ARG
 /** The version in package.json, or `0.0.0-source` when run from source. */
 export const agentVersion: string = version ?? "0.0.0-source";
 
+/** The command line sends it with each request, so that a later release can reject a client that is too old. */
+export const userAgent: string = `argosy/${agentVersion}`;
+
 /** Ends in `-dirty` if the sources had uncommitted changes. Null if the build could not determine it. */
 export const agentCommit: string | null = commit || null;

@@ -20,6 +20,7 @@ import {
 import { localUrl } from "../base/address-text.ts";
 import { AgentError, errnoOf } from "../base/errors.ts";
 import { SerialQueue } from "../base/serial-queue.ts";
+import { userAgent } from "../base/version.ts";
 import type { secureRequest } from "../host/http-request.ts";
 import { type Access, startAdvice } from "./cluster-kind.ts";
 import type { CommandTls } from "./context/client-tls.ts";
@@ -45,7 +46,7 @@ class StaleConnection extends Error {}
 /** The server has not run the request, because its disk is stalled or full. */
 class ServerBehind extends Error {}
 
-/** `servers` is unchecked, and undefined if the server's release does not report them. */
+/** `servers` is unchecked, and undefined if the response does not list them. */
 type ServersListener = (reached: string, servers: string | undefined) => void;
 
 interface CallOptions {
@@ -401,6 +402,7 @@ export class ApiClient {
       pool = this.#dialer?.pool(url) ?? (isPooled || secure ? this.#pools.get(url.protocol) : agent);
       return await new Promise<IncomingMessage>((resolve, reject) => {
         const headers = {
+          "user-agent": userAgent,
           ...(body === undefined
             ? {}
             : { "content-type": typeof body === "string" ? "application/json" : "application/x-tar" }),

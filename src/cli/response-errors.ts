@@ -29,28 +29,11 @@ const whenMissing: readonly (readonly [routes: RegExp, advice: (endpoint: string
     (endpoint) =>
       `the agent at ${endpoint} is a worker, or its cluster was not created by agent init; run the command on a server of such a cluster`,
   ],
-  [/\/v1\/secrets/, (endpoint) => `the agent at ${endpoint} is too old to store secrets; upgrade it`],
-  [/\/v1\/volume/, (endpoint) => `the agent at ${endpoint} is too old to manage volumes; upgrade it`],
-  [
-    /\/v1\/(images|registries)/,
-    (endpoint) => `the agent at ${endpoint} is too old to manage images; upgrade it`,
-  ],
-  [/\/(session|runs)$/, (endpoint) => `the agent at ${endpoint} is too old for this command; upgrade it`],
-  [
-    /\/v1\/upgrade/,
-    (endpoint) =>
-      `the agent at ${endpoint} runs release 0.2.0 or earlier, which lacks agent upgrade; on one host at a time, replace the executable by hand and run systemctl restart argosy`,
-  ],
-  [/\/v1\/logs/, (endpoint) => `the agent at ${endpoint} is too old to serve logs; upgrade it`],
   [
     /\/rotate-keys$/,
-    (endpoint) => `the agent at ${endpoint} cannot rotate keys; run the command on an upgraded server`,
+    (endpoint) => `the agent at ${endpoint} cannot rotate keys; run the command on a server`,
   ],
-  [
-    /\/whoami$/,
-    (endpoint) =>
-      `${endpoint} is a worker or runs an older release; run agent ui on a server, or pass --credentials`,
-  ],
+  [/\/whoami$/, (endpoint) => `${endpoint} is a worker; run agent ui on a server, or pass --credentials`],
 ];
 
 /** Their errors about a request are printed without the endpoint. */
@@ -92,7 +75,7 @@ export function errorOf(
   return new CliError(`${endpoint} ${problem}`, { code: "cli.refused", status });
 }
 
-/** Commands send only fields that their own release has. Earlier releases have no error code for this. */
+/** Commands send only fields that their own release has, so the server is not upgraded yet. The error has no code of its own. */
 function withVersionAdvice(message: string): string {
   return /^unknown field ".*; the fields are /.test(message)
     ? `${message}. The server is older than this client (${agentVersion}); run agent upgrade`

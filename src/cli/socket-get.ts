@@ -1,5 +1,6 @@
 /** A GET request on a unix socket, without node:http, which a short command would have to load and compile first. */
 import { connect } from "node:net";
+import { userAgent } from "../base/version.ts";
 import type { Answer } from "./response-errors.ts";
 
 /** With HTTP/1.0, the body is not chunked: it has a length, or ends with the connection. Rejects with the errors that node:http would give. */
@@ -24,7 +25,7 @@ export function socketGet(socketPath: string, path: string, timeoutMs: number): 
       if (head?.length !== undefined && bytes >= head.bodyAt + head.length) finish(head);
     });
     socket.on("end", () => (head && head.length === undefined ? finish(head) : fail("ECONNRESET")));
-    socket.write(`GET ${path} HTTP/1.0\r\nHost: localhost\r\n\r\n`);
+    socket.write(`GET ${path} HTTP/1.0\r\nHost: localhost\r\nUser-Agent: ${userAgent}\r\n\r\n`);
   });
 }
 

@@ -161,7 +161,7 @@ export class RemoteKv implements KvClient, AdminClient {
     return this.#rpc("read", "Lease/LeaseKeepAlive", input, output)(request, options);
   }
 
-  /** Older servers have no such rpc; there the answer comes in one piece, which is the same answer. */
+  /** Older etcd servers have no such rpc; there the answer comes in one piece, which is the same answer. */
   async *rangeStream(
     request: Init<wire.RangeRequest>,
     options: CallOptions = {},

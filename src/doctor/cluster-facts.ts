@@ -300,8 +300,7 @@ function openClients({ config }: LocalAgent, status: AgentStatus | Failure): May
   if (addresses.length === 0) return [];
   if (isUnknown(status))
     return status.isDenied ? [] : { unknown: `cannot tell whether users are enabled: ${status.unknown}` };
-  // Release 0.1.0 has no warnings.
-  return (status.warnings?.some((text) => text.startsWith("no authentication")) ?? true) ? addresses : [];
+  return status.warnings.some((text) => text.startsWith("no authentication")) ? addresses : [];
 }
 
 function openPeers({ store }: AgentConfig): string[] {

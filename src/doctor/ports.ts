@@ -16,7 +16,7 @@ export interface AgentApi {
   /** The stored configuration as JSON; null if there is none. */
   networkConfig(): Promise<string | null>;
   leases(): Promise<readonly LeaseReport[]>;
-  /** Null from a release without routes. */
+  /** Null if the agent responds with an error. */
   routes(): Promise<RouteList | null>;
   ingressSettings(): Promise<IngressSettings>;
   /** Null without an ACME account. */

@@ -20,7 +20,7 @@ export interface PassHolder {
 export interface AgentHost {
   readonly name: string;
   readonly machineId: string;
-  /** Its client URL. Older releases do not report one. */
+  /** Its client URL, if it is known. */
   readonly url: string | undefined;
   readonly tls: Dialing;
 }

@@ -39,7 +39,7 @@ export async function tcpProblem({ files }: Setup, servers: readonly string[]): 
     tls: files.dialing(silent),
     timeoutMs: 15_000,
   } as const;
-  // A server of an earlier release does not try.
+  // The server tries only while the host is joining.
   if (!(await callAny<{ hasTried?: true }>(servers, call)).hasTried) return null;
   await Promise.race([Promise.all(arrivals), once(AbortSignal.timeout(arrivalMs), "abort")]);
   if (waiting.size === 0) return null;

@@ -148,7 +148,7 @@ function isMemberOpen({ dataDir }: HostFiles): Promise<boolean> {
   return isListening(join(memberDirectory(dataDir), "lock"));
 }
 
-/** It must precede the handover, after which the servers no longer copy from this host. An older server checks nothing. */
+/** It must precede the handover, after which the servers no longer copy from this host. */
 async function assertRemovable(server: string, files: HostFiles): Promise<void> {
   await callHost(server, {
     method: "GET",

@@ -24,7 +24,7 @@ export interface AgentStatus {
   };
   /** Servers and workers, including those that are down. A worker of a secured cluster lists only itself. */
   readonly hosts: readonly HostView[];
-  /** Of this agent. Absent from the status of release 0.1.0. */
+  /** Of this agent. */
   readonly memory?: MemoryStatus | undefined;
   /** Unsafe settings of this agent. */
   readonly warnings: readonly string[];
@@ -38,10 +38,10 @@ export interface AgentStatus {
   readonly subnets: readonly SubnetStatus[];
   /** What does not work here now, one line each: "units are off: no systemd". */
   readonly problems: readonly string[];
-  /** Why this host runs no units or has no overlay, where that is not a problem. Absent from older releases. */
-  readonly off?: { readonly units?: string; readonly network?: string };
-  /** `problems` and `warnings` with their advice in a field of its own. Absent from older releases. */
-  readonly findings?: { readonly problems: readonly StatusProblem[]; readonly warnings: readonly Problem[] };
+  /** Why this host runs no units or has no overlay, where that is not a problem. */
+  readonly off: { readonly units?: string; readonly network?: string };
+  /** `problems` and `warnings` with their advice in a field of its own. */
+  readonly findings: { readonly problems: readonly StatusProblem[]; readonly warnings: readonly Problem[] };
 }
 
 export interface StatusProblem extends Problem {
@@ -74,7 +74,7 @@ export interface MachineStatus {
   readonly units: number;
   /** What replicas may reserve. Absent on a host that runs none. */
   readonly capacity?: Resources | undefined;
-  /** What its replicas reserve with CPU= and Memory=. Absent from the status of release 0.1.0, like `draining`. */
+  /** What its replicas reserve with CPU= and Memory=. */
   readonly reserved?: Resources;
   readonly draining?: boolean;
 }

@@ -21,7 +21,7 @@ export function plainHosts(
   const gone = machines.filter((machine) => machine.condition === "gone" && !isReplaced(machine));
   const remaining = new Set([...present, ...gone]);
   const servers = members.map((member): HostView => {
-    // Agents of older releases report no member ID.
+    // A machine that has not reported to this leader may have no member ID.
     const machine = [...remaining].find(({ memberId, name }) =>
       memberId === undefined ? name === member.name : memberId === member.id,
     );

@@ -77,7 +77,7 @@ const unit = object(
 
 export const status: Schema<AgentStatus> = object(
   {
-    self: object({ name: text("h1"), memberId, role, version: text("0.2.0") }),
+    self: object({ name: text("h1"), memberId, role, version: text("1.2.3") }),
     cluster: object({
       id: text("cdf818194e3a8c32"),
       leader: nullable(memberId),
@@ -111,13 +111,11 @@ export const status: Schema<AgentStatus> = object(
       }),
     ),
     problems: list(text("units are off: no systemd")),
-    off: optional(
-      object({
-        units: optional(text("disabled by --units off")),
-        network: optional(text("disabled by --network off")),
-      }),
-    ),
-    findings: optional(object({ problems, warnings: problems })),
+    off: object({
+      units: optional(text("disabled by --units off")),
+      network: optional(text("disabled by --network off")),
+    }),
+    findings: object({ problems, warnings: problems }),
   },
   "Status",
 );

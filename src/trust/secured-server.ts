@@ -23,7 +23,6 @@ import { callerOf } from "./api/respond.ts";
 import { credentialRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
 import { hostNameOf, serviceNameOf, userOf, workerServerName } from "./core/identity.ts";
-import { serversTooOld } from "./core/key-rotation.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
 import {
@@ -225,10 +224,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       };
       const removeHost = (removed: string, force: boolean): Promise<void> =>
         remove({ name: removed, force }, { hosts, authority }, modules);
-      const rotateKey = async (): Promise<string> => {
-        await assertServersRotate(await records.list("hosts", "linearizable"), modules.tls);
-        return clusterKey.rotate();
-      };
+      const rotateKey = (): Promise<string> => clusterKey.rotate();
       await app.register(serveRoutes(callerRoutes, { describeCaller }));
       await app.register(
         serveRoutes(hostRoutes, { hosts, roster, listHosts, removeHost, assertRemovable, clock, logger }),
@@ -341,19 +337,6 @@ async function remove(
     tls,
     timeoutMs: 20_000,
   });
-}
-
-/** The record of a server that was downgraded may still have its encryption key, so the reachable servers are asked. */
-async function assertServersRotate(hosts: readonly HostRecord[], tls: Dialing): Promise<void> {
-  const servers = hosts.filter(({ role }) => role === "server");
-  const call = { method: "GET", path: "/ca", tls, timeoutMs: checkInMs } as const;
-  const views = await Promise.allSettled(
-    servers.map(({ address }) => callHost<object>(clientUrlOf(address), call)),
-  );
-  const old = servers.filter(
-    (_, at) => views[at]?.status === "fulfilled" && !("rotatingRecoveryKey" in views[at].value),
-  );
-  if (old.length > 0) throw serversTooOld(old.map(({ name }) => name));
 }
 
 function dialingTo({ role, id }: HostRecord, tls: Dialing): Dialing {

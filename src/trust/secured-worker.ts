@@ -43,7 +43,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
     stretch: () => modules.leader.stretch ?? 1,
     async checkIn(request) {
       const response = await callLeader<CheckedIn>("/self/check-in", request);
-      const saved = revoked.add(response.revoked ?? []);
+      const saved = revoked.add(response.revoked);
       firstCheckIn.resolve(true);
       await saved;
       return response;

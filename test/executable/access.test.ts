@@ -534,7 +534,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       [403, ci, "DELETE", "/argosy/v1/secrets/key.pr-1"],
       [403, ci, "DELETE", "/argosy/v1/volumes/db.shop%2Fdata"],
       [403, ci, "GET", "/argosy/v1/volumes/db.blog%2Fdata"],
-      [403, ci, "POST", "/argosy/v1/projects/blog/stop", {}],
+      [403, ci, "PUT", "/argosy/v1/projects/blog/state", { stopped: true }],
       [403, ci, "PUT", "/argosy/v1/projects/blog/state", { stopped: true }],
       [403, ci, "DELETE", "/argosy/v1/projects/blog"],
       [403, ci, "GET", "/argosy/v1/projects/blog/rollback"],

@@ -241,7 +241,6 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/projects/shop/releases`, { failure: "build", release: { message: "Spring sale" } });
   await call(`POST ${v1}/projects/shop/releases/rollback`);
   await call(`GET ${v1}/projects/shop`);
-  for (const verb of ["stop", "start"]) await call(`POST ${v1}/projects/shop/${verb}`);
   await call(`POST ${v1}/projects/shop/drills`, { everyMs: 0 });
   await call(`POST ${v1}/reboots`, { machines: [], dryRun: true });
   await call(`POST ${v1}/reboot-window`, {});

@@ -27,7 +27,7 @@ test("rotating the recovery key", { skip: notBuilt, timeout: 180_000 }, async (t
   t.match(await agent("recovery-key rotate"), {
     code: 1,
     stdout: /^$/,
-    stderr: /older release.*s2; upgrade/,
+    stderr: /not reported their encryption key: s2; start/,
   });
   t.match(await agent("recovery-key rotat"), { code: 2 });
   await run("s2");

@@ -33,7 +33,7 @@ export interface Budget {
   readonly replicas?: number | undefined;
 }
 
-/** The limits of a deployer. Releases before 0.5.0 know only the first two fields. */
+/** The limits of a deployer. */
 export interface Grant {
   /** Names, or prefixes that end in `*`. */
   readonly projects: readonly string[];
@@ -49,11 +49,6 @@ export interface Grant {
 export function grantIn(record: Partial<Grant>): Grant {
   const { projects = [], deleteData, domains, budget, lowPriority, blocksLinkLocal } = record;
   return { projects, deleteData, domains, budget, lowPriority, blocksLinkLocal };
-}
-
-/** True if release 0.4.0 would ignore a limit of the grant. */
-export function hasNewerLimits({ domains, budget, lowPriority, blocksLinkLocal }: Partial<Grant>): boolean {
-  return Boolean(domains || budget || lowPriority || blocksLinkLocal);
 }
 
 /** On other clusters, while authentication is enabled. Handlers access the store as the agent, so this is the only check. */

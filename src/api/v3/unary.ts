@@ -47,7 +47,7 @@ export function unary<Request, Response>(
     } catch (error) {
       decoded = decodeRequest(request, message);
       assert(isAmbiguous(error), "only duplicates may fail strict decoding alone");
-      // The bytes go on to the log or to another server, where an older release would decode them differently.
+      // The bytes go on to the log or to another server, which must read the same request as this one.
       raw = request.encode(decoded as Init<Request>);
     }
     asked.mayHaveWritten = typeof writes === "boolean" ? writes : writes(decoded);

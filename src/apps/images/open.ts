@@ -172,6 +172,6 @@ async function listHosts({ units, security, tls }: Context): Promise<Peer[]> {
     ...{ id, name, url: clientUrl ?? "", isServer: Boolean(memberId) },
     tls: addresses?.find(({ machineId }) => machineId === id)?.tls ?? tls,
     isLive: condition === "live" && clientUrl !== undefined,
-    features: offer?.features ?? (clientUrl === undefined ? [] : null),
+    features: offer?.features ?? null,
   }));
 }

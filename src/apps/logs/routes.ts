@@ -1,4 +1,5 @@
 /** GET /logs/NAME merges the logs of all hosts. Agents call GET /host-logs/NAME on each other for that. */
+
 import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { grantOf } from "../../api/connection-user.ts";
@@ -16,9 +17,10 @@ import {
   where,
 } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
+import { searchHeader } from "../../previous-release/log-search.ts";
 import { serviceErrors } from "../services/api/errors.ts";
 import { host, unit } from "../services/api/schemas.ts";
-import { defaultLines, type LogRecord, logLimits, searchHeader } from "./core/records.ts";
+import { defaultLines, type LogRecord, logLimits } from "./core/records.ts";
 import type { LogStreams } from "./shell/streams.ts";
 
 interface Modules {

@@ -3,7 +3,6 @@ import { serveRoutes } from "../../api/serve-routes.ts";
 import type { AgentContext } from "../../context/context.ts";
 import { callerOf } from "../../trust/api/respond.ts";
 import type { LeaderAccess } from "../services/shell/leader-access.ts";
-import { RollbackClients } from "./api/earlier-clients.ts";
 import { projectRoutes } from "./api/routes.ts";
 import { projectTask } from "./shell/commands.ts";
 
@@ -15,7 +14,6 @@ export function openProjects({
   serve(
     serveRoutes(projectRoutes, {
       leader: services.addTask(projectTask(services.modules)),
-      clients: new RollbackClients(),
       userOf: (request) => (security ? callerOf(request) : undefined),
     }),
   );

@@ -204,7 +204,6 @@ async function updateSecret(
     return { ...view, changes: await users.roll(name) };
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    // A leader of release 0.4.0 does not try again.
     throw new ServiceError(
       error instanceof ServiceError ? error.detail.code : "services.unavailable",
       `the new value of ${name} was stored, but not every service uses it yet (${error.message}); ${error.code === "services.conflict" ? "if a service does not get it by itself, run agent service restart NAME" : "to apply it, run agent service restart NAME"}`,

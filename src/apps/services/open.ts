@@ -9,7 +9,6 @@ import { networkConfigKey } from "../../network/api/network-config.ts";
 import { callerOf } from "../../trust/api/respond.ts";
 import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
-import { operationsFeature } from "../spec/replica-unit.ts";
 import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
@@ -65,13 +64,6 @@ export function openServices(context: Context): DeployExtensions & { services: L
     serverNames,
     witnesses: security?.witnesses,
     storeId: server?.identity.clusterId.toString(16),
-    hasOlderServer: ({ table }) =>
-      [...table.machines.values()].some(
-        ({ report: { machine } }) =>
-          machine.offer?.features.includes(operationsFeature) === false &&
-          // With an external store, any agent may lead.
-          (!server || serverNames().includes(machine.name)),
-      ),
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
     lacksClusterKey: security === null,

@@ -59,11 +59,6 @@ export const handleRecoveryKey: Handler = async (given, terminal) => {
   if (word !== undefined && word !== "rotate")
     throw usageError("agent recovery-key: pass rotate to replace the key, or no argument to print it");
   const client = await connect(given, terminal);
-  const view = (): Promise<Partial<AuthorityView>> => client.call("GET /argosy/v1/ca");
-  if (word && (await view()).rotatingRecoveryKey === undefined)
-    throw failure(
-      `cannot rotate the recovery key: the server at ${client.endpoint} runs an older release; upgrade all servers`,
-    );
   const { key } = await client.call(
     word ? "POST /argosy/v1/recovery-key/rotate" : "POST /argosy/v1/recovery-key",
   );
@@ -72,7 +67,7 @@ export const handleRecoveryKey: Handler = async (given, terminal) => {
   if (!word) return code;
   for (
     const end = clock.now() + rotationWaitMs;
-    (await view()).rotatingRecoveryKey;
+    (await client.call("GET /argosy/v1/ca")).rotatingRecoveryKey;
     await sleep(clock, 200)
   ) {
     terminal.progress?.("Encrypting the secrets with the new key");

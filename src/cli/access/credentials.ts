@@ -3,7 +3,6 @@
 import { hash, X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { hasNewerLimits } from "../../api/core/access.ts";
 import { readOrEmpty } from "../../host/read-file.ts";
 import { resolveLinks } from "../../host/replace-file.ts";
 import { checkedGrant } from "../../trust/core/grant.ts";
@@ -37,31 +36,17 @@ export const handleCreate: Handler = async (given, terminal) => {
   const [role, ...others] = roles.filter((each) => each !== undefined);
   if (role === undefined || others.length > 0)
     throw usageError("agent credentials create: pass exactly one of --role, --prefix and --existing-user");
-  const { blocksLinkLocal, ...grant } = checkedGrant(role, grantRequestOf(given)) ?? {};
+  const { blocksLinkLocal: _blocksLinkLocal, ...grant } = checkedGrant(role, grantRequestOf(given)) ?? {};
   const out = await outputOf(given, name, role);
   if (filesOf(out, role).some(existsSync))
     throw failure(`${out} already holds credentials; remove it, or choose another path with --out`);
   const client = await connect(given, terminal);
   const linkLocal = given.flag("allow-link-local") && { allowLinkLocal: true };
-  await obtain({ given, terminal, out }, async (signing) => {
-    const issued = await client.call("POST /argosy/v1/credentials", {
+  await obtain({ given, terminal, out }, (signing) =>
+    client.call("POST /argosy/v1/credentials", {
       body: { name, role: role as CredentialRole, prefix, ...grant, ...linkLocal, ...signing },
-    });
-    // An earlier release ignores the fields that it does not know.
-    if (hasNewerLimits(grant) && !hasNewerLimits(issued)) {
-      await client.call("DELETE /argosy/v1/credentials/:name", { params: { name } });
-      throw failure("the server runs a release without domains, budgets and priorities; upgrade all servers");
-    }
-    if (readsValues(issued))
-      terminal.complain(
-        "agent: note: this server's release lets viewers read the values of variables; create the credentials again after the upgrade",
-      );
-    if (blocksLinkLocal && !issued.blocksLinkLocal)
-      terminal.complain(
-        "agent: note: this server's release cannot block link-local addresses; create the credentials again after the upgrade",
-      );
-    return issued;
-  });
+    }),
+  );
   return 0;
 };
 
@@ -173,10 +158,6 @@ async function obtain(
     ? [authorities.join(""), certificate, privateKey]
     : [withRoute(credentialsText(issued, privateKey), route)];
   for (const [at, file] of paths.entries()) await writePrivateFile(file, texts[at]!);
-  if (sshKey && issued.sshKey !== sshKey)
-    throw failure(
-      `wrote ${out}, but the server's release ignores --ssh-key; upgrade all servers, and renew the credentials with it`,
-    );
   if (isNew && known && route === known && !isForApplication(role))
     terminal.complain(
       `agent: note: ${out} uses your own ssh login; to give its holder one that reaches only the API, run agent credentials renew ${name} --ssh-key FILE`,

@@ -2,7 +2,6 @@
 import type { JobView } from "../../apps/backup/core/views.ts";
 import { operationLimits } from "../../apps/operations/core/records.ts";
 import { escaping } from "../../base/printable.ts";
-import { pauseIfPolling } from "../earlier-servers/backups.ts";
 import { type CommandContext, continuesText, explainingInterrupt, progressOf } from "../operation/follow.ts";
 import { forSteps } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
@@ -23,12 +22,12 @@ async function watchJob(
 ): Promise<JobView> {
   const steps = forSteps(given, terminal);
   const progress = progressOf(steps);
-  for (let job = first, printed = 0; ; await pauseIfPolling(job)) {
+  for (let job = first, printed = 0; ; ) {
     for (const note of job.notes.slice(printed)) steps.out(escaping`${note}\n`);
     printed = job.notes.length;
     if (job.isDone) return job;
     if (showsProgress && job !== first && job.step !== "starting") progress(job.step, job.bytes);
-    const query = job.cursor === undefined ? {} : { after: job.cursor, wait: operationLimits.waitMs };
+    const query = { after: job.cursor, wait: operationLimits.waitMs };
     job = await throughOutage(() =>
       client.call("GET /argosy/v1/backup/jobs/:id", { params: { id: first.id }, query }),
     );

@@ -9,13 +9,18 @@ import type { ServiceRestoreResult } from "../../apps/backup/core/service-restor
 import type { JobView } from "../../apps/backup/core/views.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { completeRestores } from "../earlier-servers/backups.ts";
 import { usageError } from "../errors.ts";
-import { awaitOperation, type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
+import { type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofVolume } from "../volume/names.ts";
-import { awaitServices, readVolume, reportProblems, type TaskResult } from "../volume/task.ts";
+import {
+  awaitServices,
+  detachedResult,
+  readVolume,
+  reportProblems,
+  type TaskResult,
+} from "../volume/task.ts";
 import { atOf } from "./flags.ts";
 import { followJob } from "./follow.ts";
 
@@ -41,7 +46,7 @@ export const handleRestore: Handler = async (given, terminal) => {
     backups,
     tasks,
     problems: own,
-  } = (await outputOfOperation(job, context)) ?? (await outputOfJob(job, context));
+  } = await (given.flag("detach") ? outputOfStart : outputOfOperation)(job, context);
   const problems = [...new Set([...own, ...tasks.flatMap((task) => task.problems)])];
   show(given, terminal, { operation: job.operation, backups, tasks, problems }, () => "");
   return reportProblems(problems, terminal);
@@ -81,14 +86,8 @@ export const handleServiceRestore: Handler = async (given, terminal) => {
   return show(given, terminal, { operation, backups: resultOf(view).backups }, () => "");
 };
 
-/** Null with --detach, and if a server has no operations. */
-async function outputOfOperation(
-  { operation }: JobView,
-  context: CommandContext,
-): Promise<RestoreOutput | null> {
-  if (!operation || context.given.flag("detach")) return null;
-  const view = await awaitOperation<RestoreResult>(operation, context);
-  if (!view) return null;
+async function outputOfOperation({ operation }: JobView, context: CommandContext): Promise<RestoreOutput> {
+  const view = await followOperation<RestoreResult>(operation!, context);
   const tasks: TaskResult[] = [];
   for (const part of view.result.parts) tasks.push(await resultOfPart(part, context));
   return { backups: view.result.backups, tasks, problems: problemsOf(view) };
@@ -103,7 +102,8 @@ async function resultOfPart({ task, problem }: RestorePart, context: CommandCont
   return { ...task!, results, problems: await awaitServices(services, context, host) };
 }
 
-async function outputOfJob(started: JobView, context: CommandContext): Promise<RestoreOutput> {
+/** Waits only until the tasks have started. */
+async function outputOfStart(started: JobView, context: CommandContext): Promise<RestoreOutput> {
   const job = await followJob(started, context);
-  return { ...job, tasks: await completeRestores(job, context) };
+  return { ...job, tasks: job.tasks.map((task) => detachedResult(task, context)) };
 }

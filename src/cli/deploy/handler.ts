@@ -6,26 +6,26 @@ import { isatty } from "node:tty";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
 import type { ClientFailure } from "../../apps/releases/core/views.ts";
-import type { DeployResponse } from "../../apps/services/core/views.ts";
+import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
-import { withoutHints } from "../../apps/spec/settings.ts";
-import type { ServiceSpec } from "../../apps/spec/spec.ts";
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { submit, withOwnVolumes } from "../earlier-servers/deploy.ts";
 import { CliError, usageError } from "../errors.ts";
 import { forSteps, show } from "../output.ts";
 import { followRelease } from "../project/change.ts";
 import { guessProject, originOf, reportFailure } from "../release/origin.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
-import { withEarlierTiming } from "./earlier-timing.ts";
 import { withImages } from "./images.ts";
 import { previewText } from "./preview.ts";
 import { withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
+import { withStoredTiming } from "./stored-timing.ts";
+
+/** The leader looks up the images before it responds. */
+const deployTimeoutMs = 45_000;
 
 export const handleDeploy: Handler = async (given, terminal) => {
   terminal.outlastReader?.();
@@ -124,12 +124,9 @@ export async function deployFiles(
     application,
     ...(given.flag("force") && { force: true }),
   };
-  const simplify = (spec: ServiceSpec): ServiceSpec =>
-    withoutHints(application.compose ? spec : withOwnVolumes(spec, files.specs));
-  const request = await withEarlierTiming(body, files.defaultTiming, (dryRun) =>
-    submit(dryRun, client, { complain() {} }, simplify),
-  );
-  const response = await submit(request, client, terminal, simplify)
+  const submit = (request: DeployRequest): Promise<DeployResponse> =>
+    client.call("POST /argosy/v1/deploys", { body: request, timeoutMs: deployTimeoutMs });
+  const response = await submit(await withStoredTiming(body, files.defaultTiming, submit))
     .catch(failing("refused"))
     .catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;

@@ -43,7 +43,6 @@ export async function withImages(
     const policy = pull ?? (given.flag("pull") ? "always" : undefined);
     return policy ? [[name, policy]] : [];
   });
-  // Earlier releases reject these fields.
   return {
     services: files.specs,
     dryRun,

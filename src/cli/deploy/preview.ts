@@ -30,7 +30,7 @@ function placementLines({ placement }: ServiceChange): string[] {
   return Array.from(places, ([place, { length }]) => `${length} replica${length === 1 ? "" : "s"} ${place}`);
 }
 
-/** `line` is from spec/diff.ts, of this or an earlier release. */
+/** `line` is from spec/diff.ts. */
 function withoutValues(line: string): string {
   const [, sign, field, value = ""] = /^(. )(\[.*?\] [^=]*=|[\w.]+: )(.*)$/s.exec(line) ?? [];
   return field ? sign + field + maskedValue(field.replace(/=$|: $/, ""), value) : line;

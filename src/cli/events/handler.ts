@@ -1,14 +1,13 @@
 /** `agent events`: long-polls for the events after a cursor. */
 
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
-import { defaultProject, localName, projectOf } from "../../apps/spec/names.ts";
+import { defaultProject, localName } from "../../apps/spec/names.ts";
 import { entryKinds } from "../../apps/timeline/core/entries.ts";
 import { localTimeText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { usageError } from "../errors.ts";
 import { timeText, wantsJson } from "../output.ts";
 import { announcePeriod, periodOf } from "../period.ts";
@@ -31,27 +30,17 @@ export const handleEvents: Handler = async (given, terminal) => {
   const { service, project } = await subjectOf(given, client);
   const filter = { service: service && serviceName(service), project, since, until };
   let page = await client.call("GET /argosy/v1/events", { query: filter });
-  const shownKinds: readonly string[] | undefined =
-    kinds ?? (isShort && page.hasTimeline ? entryKinds : undefined);
-  // A server of an earlier release filters only by service.
-  const isWanted = (event: ServiceEvent): boolean =>
-    (shownKinds?.includes(event.kind ?? "routine") ?? true) &&
-    event.time >= (since ?? 0) &&
-    event.time <= (until ?? event.time) &&
-    (project === undefined || (event.project ?? projectOf(event.service)) === project);
+  const shownKinds: readonly string[] | undefined = kinds ?? (isShort ? entryKinds : undefined);
+  const isWanted = (event: ServiceEvent): boolean => shownKinds?.includes(event.kind ?? "routine") ?? true;
   const lineOf = (event: ServiceEvent): string =>
     wantsJson(given)
       ? `${JSON.stringify(event)}\n`
       : escaping`${(isShort ? localTimeText : timeText)(event.time)}  ${event.service || (event.project ?? "cluster")}  ${event.message}\n`;
-  if (!page.hasTimeline && (since ?? until) !== undefined)
-    terminal.complain(
-      `agent: warning: ${client.endpoint} has only the recent events; upgrade it, or use another server`,
-    );
   if (page.events.length === 0 && !given.flag("follow")) {
     // These fail for a wrong name.
     if (service !== undefined) await client.call("GET /argosy/v1/services/:name", ofService(service));
     else if (project !== undefined && project !== defaultProject)
-      await unlessTooOld(client.call("GET /argosy/v1/projects/:name", { params: { name: project } }));
+      await client.call("GET /argosy/v1/projects/:name", { params: { name: project } });
   }
   for (;;) {
     terminal.out(page.events.filter(isWanted).map(lineOf).join(""));

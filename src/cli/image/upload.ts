@@ -12,17 +12,15 @@ import type { ApiClient } from "../client.ts";
 import { CliError, failure } from "../errors.ts";
 
 /**
- * Fails before a build, if the agent is unreachable, too old or not a server, or the caller may not push. Returns the architectures of the
- * hosts, which earlier releases do not report.
+ * Fails before a build, if the agent is unreachable or not a server, or the caller may not push. Returns the architectures of the
+ * hosts.
  */
 export async function assertCanPush(client: ApiClient): Promise<string[]> {
   try {
-    return ((await client.call("GET /v2/")) as { architectures?: string[] } | null)?.architectures ?? [];
+    return ((await client.call("GET /v2/")) as { architectures: string[] }).architectures;
   } catch (error) {
     if (!(error instanceof CliError && error.code === "cli.not-an-agent")) throw error;
-    throw failure(
-      `${client.endpoint} does not accept images; run the command against a server of this release`,
-    );
+    throw failure(`${client.endpoint} does not accept images; run the command against a server`);
   }
 }
 

@@ -1,12 +1,4 @@
-import {
-  isSearch,
-  LineSplitter,
-  type LogQuery,
-  type LogRecord,
-  logLimits,
-  matcherOf,
-  searchHeader,
-} from "../../apps/logs/core/records.ts";
+import { LineSplitter, type LogQuery, type LogRecord } from "../../apps/logs/core/records.ts";
 import { AgentError } from "../../base/errors.ts";
 import { printable, withoutColors } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
@@ -28,18 +20,11 @@ export async function* readLogs(
   let timer = watchSilence();
   try {
     const splitter = new LineSplitter();
-    const isFiltered = searchHeader in response.headers;
-    const matches = matcherOf(query);
-    let count = 0;
     for await (const chunk of response.setEncoding("utf8")) {
       clearTimeout(timer);
-      const records: LogRecord[] = splitter.push(chunk).map((line) => JSON.parse(line));
-      count += records.length;
-      yield isFiltered ? records : records.filter((each) => "warning" in each || matches(each));
+      yield splitter.push(chunk).map((line): LogRecord => JSON.parse(line));
       timer = watchSilence();
     }
-    if (!isFiltered && isSearch(query) && count >= query.lines)
-      yield [{ warning: `the server reads only the last lines, at most ${logLimits.lines}; upgrade it` }];
   } catch (error) {
     throw error instanceof AgentError
       ? error

@@ -9,7 +9,7 @@ export interface Occupant {
   readonly waitsFor?: string;
 }
 
-/** None at a server of a release without services. */
+/** None if the endpoint does not serve the routes of services. */
 export async function replicasOn(machine: string, client: ApiClient): Promise<Occupant[]> {
   const found = await client.find("GET /argosy/v1/machines/:id/replicas", { params: { id: machine } });
   const replicas = found?.replicas ?? [];

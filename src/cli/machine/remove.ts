@@ -6,12 +6,11 @@ import { projectOfVolume } from "../../apps/spec/grant.ts";
 import { handoverMs } from "../../apps/spec/standby.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
-import { checkedName, isServerBefore06 } from "../../trust/core/records.ts";
+import { checkedName } from "../../trust/core/records.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { clusterText } from "../context/contexts.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { CliError, usageError } from "../errors.ts";
 import { show, wantsJson } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
@@ -23,10 +22,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   if (given.maybe("host") && !given.flag("reset")) throw usageError("--host requires --reset");
   const client = await connect(given, terminal);
   const { hosts = [] } = (await client.optional("GET /argosy/v1/hosts")) ?? {};
-  const data = await readData(name, client, terminal);
-  // Servers before 0.6.0 remove a host without a handover.
-  const handsOver = !hosts.some(isServerBefore06);
-  const known = handsOver ? withoutHandovers(name, data, given, terminal) : data;
+  const known = withoutHandovers(name, await readData(name, client, terminal), given, terminal);
   const volumes = known.volumes.filter(({ host }) => host === name);
   await announceData(name, known, given, terminal);
   const result = { name, volumes: volumes.map(({ id }) => id) };
@@ -77,12 +73,11 @@ function withoutHandovers(name: string, known: KnownData, given: Arguments, term
 /** A cluster without a leader cannot list its data, and its hosts must still be removable. */
 async function readData(name: string, client: ApiClient, terminal: Terminal): Promise<KnownData> {
   try {
-    const [listed, all] = await Promise.all([
-      unlessTooOld(client.call("GET /argosy/v1/volumes")),
-      unlessTooOld(client.call("GET /argosy/v1/projects")),
+    const [{ volumes }, { projects }] = await Promise.all([
+      client.call("GET /argosy/v1/volumes"),
+      client.call("GET /argosy/v1/projects"),
     ]);
-    const imageData = all?.projects.flatMap((project) => project.imageData) ?? [];
-    return { volumes: listed?.volumes ?? [], imageData };
+    return { volumes, imageData: projects.flatMap((project) => project.imageData) };
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     // If the caller is rejected, the removal fails with its own error.

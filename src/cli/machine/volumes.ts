@@ -4,14 +4,11 @@ import { volumesDirectory } from "../../apps/spec/volumes.ts";
 import type { DrainResult, VolumeMove, VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
-import { moveEach } from "../earlier-servers/volumes.ts";
 import { unlessFailed } from "../errors.ts";
 import { type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { waysOutOf } from "../volume/names.ts";
-import { completeMove } from "../volume/task.ts";
 
-/** For advice only: none if they cannot be listed, as on a worker or with an earlier release. */
+/** For advice only: none if they cannot be listed, as on a worker. */
 export async function knownVolumes(client: ApiClient): Promise<readonly VolumeView[]> {
   return (await unlessFailed(client.optional("GET /argosy/v1/volumes")))?.volumes ?? [];
 }
@@ -48,16 +45,12 @@ export async function moveVolumesOff(
   const body = given.flag("force") ? { force: true } : {};
   const drains = [];
   for (const { id = "", name } of machines) {
-    const accepted = await unlessTooOld(
-      client.call("POST /argosy/v1/machines/:id/drain", { params: { id }, body }),
-    );
-    drains.push({ id, name, accepted });
+    const { operation } = await client.call("POST /argosy/v1/machines/:id/drain", { params: { id }, body });
+    drains.push({ id, name, operation });
   }
   const results = [];
-  for (const { id, name, accepted } of drains) {
-    const moves = accepted
-      ? await followDrain(accepted.operation, context)
-      : await moveEach(id, context, async (start) => (await completeMove(start, body, context)).problems);
+  for (const { id, name, operation } of drains) {
+    const moves = await followDrain(operation, context);
     for (const [error, group] of Map.groupBy(moves, (move) => move.error)) {
       const ids = group.map(({ volume }) => volume).join(", ");
       if (error)

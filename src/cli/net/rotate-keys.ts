@@ -46,7 +46,7 @@ export const handleRotateKeys: Handler = async (given, terminal) => {
   const late = pending().map(({ name, publicIp }) => printable(name ?? publicIp));
   throw failure(
     `no new key from ${late.join(", ")}. A host that is down replaces its key when it returns, and the old key is accepted until then; ` +
-      "on a running host, see agent net status. flanneld and older agents do not rotate keys",
+      "on a running host, see agent net status. flanneld does not rotate keys",
   );
 };
 

@@ -9,7 +9,6 @@ import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { failure } from "../errors.ts";
 import { forSteps } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
@@ -43,12 +42,12 @@ export async function explainingInterrupt<Result>(
   return work().finally(stopListening);
 }
 
-/** Prints the operation's steps until it ends or `signal` aborts. Null if the server or the leader has no operations. */
+/** Prints the operation's steps until it ends or `signal` aborts. */
 export async function watchOperation<Result>(
   id: number,
   { client, given, terminal }: CommandContext,
   signal?: AbortSignal,
-): Promise<OperationView<Result> | null> {
+): Promise<OperationView<Result>> {
   const steps = forSteps(given, terminal);
   const progress = progressOf(steps);
   for (let seen: OperationView | undefined; ; ) {
@@ -56,8 +55,8 @@ export async function watchOperation<Result>(
       params: { id: String(id) },
       query: { after: seen?.cursor, wait: operationLimits.waitMs },
     };
-    const view = await throughOutage(() => unlessTooOld(client.call("GET /argosy/v1/operations/:id", input)));
-    if (view === null || signal?.aborted) return view as OperationView<Result> | null;
+    const view = await throughOutage(() => client.call("GET /argosy/v1/operations/:id", input));
+    if (signal?.aborted) return view as OperationView<Result>;
     for (const line of view.log.slice(seen?.log.length)) steps.out(escaping`${line}\n`);
     if (!isActive(view)) return view as OperationView<Result>;
     if (view.step) progress(view.step, view.bytes);
@@ -65,24 +64,9 @@ export async function watchOperation<Result>(
   }
 }
 
-/** Like `watchOperation`, and explains an interrupt. */
-export function awaitOperation<Result>(
-  id: number,
-  context: CommandContext,
-): Promise<OperationView<Result> | null> {
+/** Prints the operation's steps, and returns it when it has ended in any way. Explains an interrupt. */
+export function followOperation<Result>(id: number, context: CommandContext): Promise<OperationView<Result>> {
   return explainingInterrupt(continuesText(id), context.terminal, () => watchOperation<Result>(id, context));
-}
-
-/** Prints the operation's steps, and returns it when it has ended in any way. */
-export async function followOperation<Result>(
-  id: number,
-  context: CommandContext,
-): Promise<OperationView<Result>> {
-  const view = await awaitOperation<Result>(id, context);
-  if (view) return view;
-  throw failure(
-    `cannot follow operation ${id}, because a server runs an earlier release; upgrade all servers, and run the command again`,
-  );
 }
 
 /** Returns the result. Throws CliError unless the operation has succeeded. */

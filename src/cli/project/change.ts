@@ -1,18 +1,13 @@
 /** `agent project stop`, `start` and `rollback`. */
 
 import type { DeployResponse } from "../../apps/services/core/views.ts";
-import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
-import { switchInSteps } from "../earlier-servers/projects.ts";
-import { failure } from "../errors.ts";
-import { awaitOperation, type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
+import { type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
 import { releaseNumber } from "../release/list.ts";
 import { closeRelease, openingText } from "../release/report.ts";
-import { removeServices } from "../service/change.ts";
 import { followChanges, remarksText } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
 import { chooseSecrets } from "../service/old-secrets.ts";
@@ -27,8 +22,7 @@ function switching(verb: "stop" | "start"): Handler {
   return async (given, terminal) => {
     const input = { params: paramsOf(given), body: { stopped: verb === "stop" } };
     const context = { client: await connect(given, terminal), given, terminal };
-    const response = await unlessTooOld(context.client.call("PUT /argosy/v1/projects/:name/state", input));
-    if (!response) return switchInSteps(input.params.name, verb, context);
+    const response = await context.client.call("PUT /argosy/v1/projects/:name/state", input);
     const { changes, operation } = response;
     if (!operation) return show(given, terminal, response, () => `There is nothing to ${verb}.\n`);
     for (const text of changes.map(remarksText).filter(Boolean)) forSteps(given, terminal).out(text);
@@ -55,11 +49,9 @@ export const handleRollback: Handler = async (given, terminal) => {
   const text = given.maybe("to");
   const to = text === undefined ? undefined : releaseNumber(text);
   const client = await connect(given, terminal);
-  const project = await unlessTooOld(client.call("GET /argosy/v1/projects/:name", { params }));
-  if (to !== undefined && !project?.releases)
-    throw failure("the leader does not record releases; upgrade all servers");
+  const { lastFailed } = await client.call("GET /argosy/v1/projects/:name", { params });
   const preview = async () =>
-    to !== undefined || project?.lastFailed
+    to !== undefined || lastFailed
       ? { oldSecrets: [] }
       : client.call("GET /argosy/v1/projects/:name/rollback", { params });
   const secrets = await chooseSecrets(preview, given, terminal);
@@ -68,13 +60,7 @@ export const handleRollback: Handler = async (given, terminal) => {
     ...secrets,
     ...(to !== undefined && { to, keepSecrets: !given.flag("old-secrets") }),
   };
-  // An earlier server may stand between this client and the leader.
-  const recent =
-    project?.releases &&
-    (await unlessTooOld(client.call("POST /argosy/v1/projects/:name/releases/rollback", { params, body })));
-  if (!recent && (to !== undefined || project?.lastFailed))
-    throw failure("the server does not know releases; upgrade all servers");
-  const response = recent || (await client.call("POST /argosy/v1/projects/:name/rollback", { params, body }));
+  const response = await client.call("POST /argosy/v1/projects/:name/releases/rollback", { params, body });
   for (const note of response.notes ?? []) terminal.complain(`agent: note: ${note}`);
   return followRelease(response, { client, given, terminal }, { isRollback: true, prunes: true });
 };
@@ -96,32 +82,27 @@ export async function followRelease(
   const { changes, release, plan = [], operation } = response;
   const { given, terminal } = context;
   if (release && !wantsJson(given)) terminal.out(openingText(release, plan, how.isRollback === true));
-  let code = await followChanges(changes, context, response);
+  const code = await followChanges(changes, context, response);
   if (code === 0) {
-    if (how.prunes) code = await followPruning(response, context);
+    if (how.prunes) await followPruning(response, context);
     await how.beforeEnd?.();
   }
   return release ? closeRelease(release, { code, operation }, context) : code;
 }
 
-/** Waits until the leader has removed the orphans of a rollout that has succeeded. Returns the exit code. */
+/** Waits until the leader has removed the orphans of a rollout that has succeeded. Throws CliError if that fails. */
 async function followPruning(
   { orphans = [], operation }: DeployResponse,
   context: CommandContext,
-): Promise<number> {
-  const { client, given, terminal } = context;
-  const steps = forSteps(given, terminal);
-  if (orphans.length === 0) return 0;
-  if (operation && given.flag("detach")) {
-    for (const name of orphans)
-      steps.out(
-        escaping`${name}: removing once the rollout has succeeded; see agent operation follow ${operation}\n`,
-      );
-    return 0;
+): Promise<void> {
+  const { given, terminal } = context;
+  if (orphans.length === 0 || !operation) return;
+  if (!given.flag("detach")) {
+    resultOf(await followOperation(operation, context));
+    return;
   }
-  const view = operation && (await awaitOperation(operation, context));
-  // A leader before 0.5.0 leaves this to the client.
-  if (!view) return (await removeServices(orphans.map(exactName), { client, given, terminal: steps })).code;
-  resultOf(view);
-  return 0;
+  for (const name of orphans)
+    forSteps(given, terminal).out(
+      escaping`${name}: removing once the rollout has succeeded; see agent operation follow ${operation}\n`,
+    );
 }

@@ -17,14 +17,11 @@ import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
-import { deleteData, deriveProjects } from "../earlier-servers/projects.ts";
 import { failure } from "../errors.ts";
 import { followOperation, resultOf } from "../operation/follow.ts";
 import { show, timeText } from "../output.ts";
 import { liveText, releasesText } from "../release/list.ts";
 import { hasStatus } from "../response-errors.ts";
-import { removeServices } from "../service/change.ts";
 import { columns } from "../table.ts";
 import { confirm } from "../volume/confirm.ts";
 
@@ -35,16 +32,10 @@ interface Project extends Omit<ProjectSummary, "volumes"> {
 }
 
 async function readProjects(client: ApiClient): Promise<Project[]> {
-  const [listed, { volumes }] = await Promise.all([
-    unlessTooOld(client.call("GET /argosy/v1/projects")),
+  const [{ projects }, { volumes }] = await Promise.all([
+    client.call("GET /argosy/v1/projects"),
     client.call("GET /argosy/v1/volumes"),
   ]);
-  const projects =
-    listed?.projects ??
-    (await deriveProjects(
-      volumes.map(({ id }) => id),
-      client,
-    ));
   return projects.map((each) => ({
     ...each,
     volumes: volumes.filter(({ id }) => each.volumes.includes(id)),
@@ -74,9 +65,7 @@ export const handleList: Handler = async (given, terminal) => {
 export const handleStatus: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const project = await readProject(given.text("project"), client);
-  const record = await unlessTooOld(
-    client.call("GET /argosy/v1/projects/:name", { params: { name: project.name } }),
-  );
+  const record = await client.call("GET /argosy/v1/projects/:name", { params: { name: project.name } });
   const services = columns(project.services, {
     SERVICE: ({ name }) => name,
     VERSION: ({ version }) => version,
@@ -86,8 +75,8 @@ export const handleStatus: Handler = async (given, terminal) => {
     IMAGE: ({ image }) => image,
   });
   const volumes = columns(project.volumes, { VOLUME: ({ id }) => id, HOST: ({ host }) => host });
-  const parts = [services, project.volumes.length > 0 && volumes, ...(record ? recordTexts(record) : [])];
-  const { deploys = [], hostLoss, standby, releases } = record ?? {};
+  const parts = [services, project.volumes.length > 0 && volumes, ...recordTexts(record)];
+  const { deploys, hostLoss, standby, releases } = record;
   return show(given, terminal, { ...project, deploys, hostLoss, standby, releases }, () =>
     parts.filter(Boolean).join("\n"),
   );
@@ -106,17 +95,7 @@ function hostLossText(losses: readonly HostLoss[]): string {
 }
 
 function recordTexts(record: ProjectStatus): string[] {
-  const {
-    status,
-    stopped,
-    source,
-    operation,
-    deploys,
-    services,
-    hostLoss = [],
-    standby,
-    releases = [],
-  } = record;
+  const { status, stopped, source, operation, deploys, services, hostLoss, standby, releases } = record;
   const changesOf = ({ added, changed, pruned }: DeployView): string =>
     Object.entries({ added, changed, pruned })
       .flatMap(([verb, names]) => (names.length > 0 ? `${verb} ${names.join(", ")}` : []))
@@ -161,7 +140,7 @@ function recordTexts(record: ProjectStatus): string[] {
 export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const [name, deletes] = [given.text("project"), given.flag("volumes")];
-  const { services, ids, secrets, lost } = await contentsOf(name, deletes, client);
+  const { ids, lost } = await contentsOf(name, deletes, client);
   const command = `agent project remove ${name} --volumes${given.flag("forget") ? " --forget" : ""}`;
   if (deletes && lost.length > 0) {
     assertDeletesData(await ownGrant(client));
@@ -175,19 +154,10 @@ export const handleRemove: Handler = async (given, terminal) => {
   }
   const context = { client, given, terminal };
   const query = deletes ? { volumes: true, confirm: name, forget: given.flag("forget") } : {};
-  const accepted = await unlessTooOld(
-    client.call("DELETE /argosy/v1/projects/:name", { params: { name }, query }),
+  const { operation } = await client.call("DELETE /argosy/v1/projects/:name", { params: { name }, query });
+  const { removed, removedVolumes, removedSecrets } = resultOf(
+    await followOperation<RemovalResult>(operation!, context),
   );
-  let done: RemovalResult;
-  if (accepted) done = resultOf(await followOperation<RemovalResult>(accepted.operation!, context));
-  else {
-    const names = services.map((each) => each.name);
-    const { code, removed } = await removeServices(names, context);
-    if (code !== 0) return code;
-    done = { removed, removedVolumes: deletes ? ids : [], removedSecrets: secrets };
-    await deleteData(done.removedVolumes, secrets, context);
-  }
-  const { removed, removedVolumes, removedSecrets } = done;
   const result = {
     removed: removed.toSorted(),
     keptVolumes: deletes ? [] : ids,
@@ -200,15 +170,14 @@ export const handleRemove: Handler = async (given, terminal) => {
   return show(given, terminal, result, () => (lost.length > 0 ? text : ""));
 };
 
-interface Contents extends Pick<Project, "services"> {
+interface Contents {
   readonly ids: readonly string[];
-  readonly secrets: readonly string[];
   /** Describes all data, for the confirmation. */
   readonly lost: readonly string[];
 }
 
 async function contentsOf(name: string, withSecrets: boolean, client: ApiClient): Promise<Contents> {
-  const { services, volumes, imageData } = await readProject(name, client);
+  const { volumes, imageData } = await readProject(name, client);
   if (name === defaultProject)
     throw failure("the default project may hold several applications; use agent service remove NAME");
   const secrets = withSecrets ? await secretsOf(name, client) : [];
@@ -219,7 +188,7 @@ async function contentsOf(name: string, withSecrets: boolean, client: ApiClient)
     ...secrets.map((secret) => `the secret ${secret}`),
     ...new Set(imageData.map(({ service }) => `the data in the image's VOLUME of ${service}`)),
   ];
-  return { services, ids: volumes.map(({ id }) => id), secrets, lost };
+  return { ids: volumes.map(({ id }) => id), lost };
 }
 
 /** The confirmation lists them, and the cluster keeps one that another service uses. */

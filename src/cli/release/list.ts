@@ -9,7 +9,6 @@ import {
 import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { failure, usageError } from "../errors.ts";
 import { show, timeText } from "../output.ts";
 import { checkProjectName } from "../service/names.ts";
@@ -21,9 +20,7 @@ export const handleReleases: Handler = async (given, terminal) => {
   checkProjectName(name);
   const number = wanted === undefined ? undefined : releaseNumber(wanted);
   const client = await connect(given, terminal);
-  const { releases } =
-    (await unlessTooOld(client.call("GET /argosy/v1/projects/:name", { params: { name } }))) ?? {};
-  if (!releases) throw failure("the leader does not record releases; upgrade all servers");
+  const { releases } = await client.call("GET /argosy/v1/projects/:name", { params: { name } });
   if (number === undefined)
     return show(given, terminal, { releases }, () =>
       releases.length > 0 ? releasesText(releases) : `${name} has no recorded release.\n`,

@@ -65,7 +65,7 @@ export async function closeRelease(
     // It may also wait for services that an earlier deploy has left to it.
     if (code === 0 && operation)
       await watchOperation(operation, { ...context, terminal: { ...terminal, out() {}, complain() {} } });
-    ({ releases = [], stopped } = await readWhenServing(project, context));
+    ({ releases, stopped } = await readWhenServing(project, context));
   } catch (error) {
     if (error instanceof CliError) return code;
     throw error;

@@ -6,17 +6,16 @@ import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
-import { pollRemoval } from "../earlier-servers/statuses.ts";
 import { failure, usageError } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
 import { show, wantsJson } from "../output.ts";
-import { throughOutage } from "../response-errors.ts";
 import { each } from "../unit/each.ts";
 import { leftBehindWarning } from "../volume/image-data.ts";
 import { followChanges } from "./follow.ts";
 import { listServices } from "./list.ts";
 import { ofService, serviceName, serviceOf, withProject } from "./names.ts";
 import { chooseSecrets } from "./old-secrets.ts";
+import { awaitStatuses } from "./status-feed.ts";
 
 const removalsMax = 10;
 const requestMs = 60_000;
@@ -61,7 +60,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   return code;
 };
 
-export async function removeServices(
+async function removeServices(
   names: readonly string[],
   { client, given, terminal }: CommandContext,
 ): Promise<{ code: number; removed: string[] }> {
@@ -91,9 +90,9 @@ async function untilGone(name: string, client: ApiClient): Promise<void> {
   let after: number | undefined;
   for (const end = performance.now() + removalMs; performance.now() < end; ) {
     const query = { services: name, after, wait: operationLimits.waitMs };
-    const watched = await throughOutage(() => client.optional("GET /argosy/v1/rollouts", { query }));
-    if (watched ? watched.services.length === 0 : await pollRemoval(name, client)) return;
-    after = watched?.cursor;
+    const { services, cursor } = await awaitStatuses(query, client);
+    if (services.length === 0) return;
+    after = cursor;
   }
   throw failure(`${name} is still being removed; see agent service status ${name}`);
 }

@@ -115,8 +115,8 @@ async function followAll(
     status(status, lines) {
       const [progress, ...problems] = lines;
       if (board && !shown.includes(status.name)) return;
-      if (board) return board.set(status.name, [...problems, status.pulls?.[0] ?? progress].join("; "));
-      health.set(status.name, `${status.name}: ${status.pulls?.[0] ?? healthText(status)}`);
+      if (board) return board.set(status.name, [...problems, status.pulls[0] ?? progress].join("; "));
+      health.set(status.name, `${status.name}: ${status.pulls[0] ?? healthText(status)}`);
       terminal.progress?.([...health.values()].join("; "));
     },
   };
@@ -197,7 +197,7 @@ async function follow(
         if (!shown.has(line)) reporter.step(escaping`${name}: ${line}\n`);
       shown = new Set(lines);
 
-      const pulls = status.pulls?.slice(0, 5).join("; ");
+      const pulls = status.pulls.slice(0, 5).join("; ");
       if (pulls && pulls !== pulled.text && performance.now() > pulled.at + pullLineMs) {
         if (!reporter.isBrief) reporter.step(escaping`${name}: ${pulls}\n`);
         // A pull that makes progress does not use up the deadline.

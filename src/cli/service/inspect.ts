@@ -43,10 +43,10 @@ export const handleStatus: Handler = reading(
       ["Virtual IP", address],
       ["Ports", ports.join(", ") || null],
       ["Rollout", `version ${rollout.version}, ${rollout.phase}, started ${timeText(rollout.startedAt)}`],
-      ["Waits for", service.waitingFor?.join(", ") || null],
+      ["Waits for", service.waitingFor.join(", ") || null],
       ["Failure", rollout.failure?.reason ?? null],
       ["Next run", timeText(nextRunAt) || null],
-      ...(service.pulls ?? []).map((pull) => ["Pull", pull] as const),
+      ...service.pulls.map((pull) => ["Pull", pull] as const),
       ...warnings.map((warning) => ["Warning", warning] as const),
     ];
     const parts = [
@@ -66,7 +66,7 @@ export const handleStatus: Handler = reading(
           EXIT: ({ exitStatus }) => exitStatus,
           PROBLEM: ({ problem }) => problem,
           // Last, because scripts read the other columns by position.
-          SLOT: ({ slot }) => slot ?? null,
+          SLOT: ({ slot }) => slot,
         }),
       );
     if (runs.length > 0)

@@ -2,7 +2,6 @@
 import { isatty } from "node:tty";
 import { printable } from "../../base/printable.ts";
 import type { Arguments } from "../command.ts";
-import { unlessTooOld } from "../earlier-servers/detect.ts";
 import { failure, usageError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { readLine } from "../volume/confirm.ts";
@@ -16,11 +15,10 @@ export async function chooseSecrets(
   const [keeps, restores] = [given.flag("keep-secrets"), given.flag("old-secrets")];
   if (keeps && restores) throw usageError("--keep-secrets and --old-secrets contradict each other; pass one");
   if (restores) return {};
-  const found = await unlessTooOld(preview());
-  if (!found && keeps) throw failure("the server runs a release without --keep-secrets; upgrade all servers");
+  const { oldSecrets } = await preview();
   if (keeps) return { keepSecrets: true };
-  if (!found?.oldSecrets.length) return {};
-  const notice = `this rollback brings back an old value of ${printable(found.oldSecrets.join(", "))}`;
+  if (oldSecrets.length === 0) return {};
+  const notice = `this rollback brings back an old value of ${printable(oldSecrets.join(", "))}`;
   if (!isatty(0) || !(await terminal.screen?.())) {
     terminal.complain(`agent: warning: ${notice}; --keep-secrets keeps the current one`);
     return {};

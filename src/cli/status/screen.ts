@@ -38,7 +38,7 @@ export function screen(status: AgentStatus, found: readonly ClusterProblem[] = [
 
 /** The agent's own problems, and those of the leader's list that they do not cover. */
 export function problemLines(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  const own = status.findings?.problems ?? [];
+  const own = status.findings.problems;
   const others = found.filter(
     (problem) =>
       !own.some(
@@ -58,8 +58,7 @@ function memoryLine({ memory }: AgentStatus): string[] {
   return [`memory limit ${sizeText(memory.limitBytes)} (${memory.source}), ${clients}, ${index}`];
 }
 
-/** An agent of an older release sends no hosts. */
-function hosts({ hosts: list = [] }: AgentStatus, found: readonly ClusterProblem[]): string[] {
+function hosts({ hosts: list }: AgentStatus, found: readonly ClusterProblem[]): string[] {
   const rows = list.map(({ name, role, isWitness, address, state, version }) => [
     name,
     isWitness ? "witness" : role,

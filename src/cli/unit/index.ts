@@ -6,7 +6,7 @@ import { unitActions } from "./actions.ts";
 
 /** The commands that print the output of a program that they run on a machine. */
 const remoteOutput: Readonly<Record<string, Action["options"]>> = {
-  // Release 0.1.0 prints the output of systemctl even if AGENT_OUTPUT is set.
+  // AGENT_OUTPUT does not replace the output of systemctl; only the flag does.
   status: { output: { ...outputOption.output, noVariable: true } },
   journal: {},
   ssh: {},

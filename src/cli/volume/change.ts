@@ -8,7 +8,7 @@ import { usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { confirm } from "./confirm.ts";
 import { copyOf, ofVolume, removeCommand } from "./names.ts";
-import { awaitTask, completeMove, followTask, showResult } from "./task.ts";
+import { awaitTask, followTask } from "./task.ts";
 
 export const handleMove: Handler = async (given, terminal) => {
   const body = {
@@ -19,8 +19,7 @@ export const handleMove: Handler = async (given, terminal) => {
   const input = { ...ofVolume(given.text("volume")), body };
   const client = await connect(given, terminal);
   const start = await client.call("POST /argosy/v1/volumes/:id/move", input);
-  const context = { client, given, terminal };
-  return showResult(await completeMove(start, body, context), context);
+  return followTask(start, `moved to ${start.host}`, { client, given, terminal });
 };
 
 export const handlePromote: Handler = async (given, terminal) => {
@@ -74,7 +73,7 @@ export const handleRemove: Handler = async (given, terminal) => {
     query: { ...query, confirm: id },
   });
   const isDetached = given.flag("detach");
-  if (!isDetached) await awaitTask(start, { client, given, terminal }, { isRemoval: true });
+  if (!isDetached) await awaitTask(start, { client, given, terminal });
   const what = query.copy === undefined ? "" : ` kept copy ${query.copy}`;
   return show(given, terminal, start, () => escaping`${id}: ${isDetached ? "removing" : "removed"}${what}\n`);
 };

@@ -10,5 +10,5 @@ export async function knownImageData(client: ApiClient): Promise<readonly ImageD
 }
 
 export function leftBehindWarning({ service, host, paths }: ImageDataView): string {
-  return `agent: warning: a replica of ${service} that leaves ${host} starts without its data in ${paths.join(", ")}; a host with release 0.5.0 or later saves the data as a volume that you can mount (see agent volume list)`;
+  return `agent: warning: a replica of ${service} that leaves ${host} starts without its data in ${paths.join(", ")}; the host saves the data as a volume that you can mount (see agent volume list)`;
 }

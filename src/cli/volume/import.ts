@@ -73,7 +73,7 @@ async function upload(
 ): Promise<void> {
   const ended = new AbortController();
   const { signal } = ended;
-  const task = watchTask(start, context, { signal });
+  const task = watchTask(start, context, signal);
   const params = { task: String(start.task) };
   const sent = context.client.upload("PUT /argosy/v1/volume-uploads/:task", { params }, archive, signal);
   try {

@@ -45,7 +45,7 @@ export const handleStatus: Handler = async (given, terminal) => {
     ["Size", sizeOf(volume.sizeBytes)],
     ["Last backup", volume.type === "named" ? timeText(volume.lastBackupAt) || "none" : ""],
     ["Sharing", volume.sharing ?? ""],
-    ["Slot", `${volume.slot ?? ""}`],
+    ["Slot", `${volume.slot}`],
     ...(volume.standby ? standbyFacts(volume.standby) : []),
     ["Operation", volume.task ? taskText(volume.task) : ""],
     ...volume.problems.map((problem) => ["Problem", problem] as const),

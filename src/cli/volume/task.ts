@@ -2,7 +2,6 @@
 import { healthText, isBackUp } from "../../apps/services/core/verdict.ts";
 import {
   keptCopyLines,
-  type MoveRequest,
   type TaskProgress,
   type TaskStart,
   type VolumeView,
@@ -10,12 +9,11 @@ import {
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
-import { pollTask, type TaskOptions } from "../earlier-servers/volumes.ts";
 import { CliError } from "../errors.ts";
 import {
   type CommandContext,
-  continuesText,
   explainingInterrupt,
+  followOperation,
   progressOf,
   resultOf,
   watchOperation,
@@ -38,41 +36,44 @@ export interface TaskResult extends TaskStart {
   readonly problems: readonly string[];
 }
 
-/** Prints `completeTask`'s result, and returns the exit code. */
+/**
+ * Unless --detach is set, waits for the task and then for its services. Prints `outcome`, such as "moved to h2", for each volume, and the
+ * copies that the task has kept. Returns the exit code. Throws CliError if the task fails.
+ */
 export async function followTask(
   start: TaskStart,
   outcome: string,
   context: CommandContext,
 ): Promise<number> {
-  return showResult(await completeTask(start, outcome, context), context);
+  const { given, terminal } = context;
+  const result = given.flag("detach")
+    ? detachedResult(start, context)
+    : await completeTask(start, outcome, context);
+  show(given, terminal, result, () => "");
+  return reportProblems(result.problems, terminal);
 }
 
-export function showResult(result: TaskResult, context: CommandContext): number {
-  show(context.given, context.terminal, result, () => "");
-  return reportProblems(result.problems, context.terminal);
+/** For --detach: says how to follow the task. */
+export function detachedResult(start: TaskStart, { given, terminal }: CommandContext): TaskResult {
+  printWarnings(start, terminal);
+  const command = start.operation
+    ? `operation follow ${start.operation}`
+    : `volume status ${start.volumes[0]}`;
+  forSteps(given, terminal).out(
+    escaping`${start.volumes.join(", ")}: started; follow it with agent ${command}\n`,
+  );
+  return { ...start, results: [], problems: [] };
 }
 
-/**
- * Unless --detach is set, waits for the task and then for its services. Prints `outcome`, such as "moved to h2", for each volume, and the
- * copies that the task has kept. Throws CliError if the task fails.
- */
-export async function completeTask(
-  start: TaskStart,
-  outcome: string,
-  context: CommandContext,
-  options: TaskOptions = {},
-): Promise<TaskResult> {
-  const { client, given } = context;
-  const steps = forSteps(given, context.terminal);
-  for (const warning of start.warnings ?? []) context.terminal.complain(`agent: warning: ${warning}`);
-  if (given.flag("detach")) {
-    const command = start.operation
-      ? `operation follow ${start.operation}`
-      : `volume status ${start.volumes[0]}`;
-    steps.out(escaping`${start.volumes.join(", ")}: started; follow it with agent ${command}\n`);
-    return { ...start, results: [], problems: [] };
-  }
-  const done = await awaitTask(start, context, options);
+function printWarnings({ warnings = [] }: TaskStart, terminal: Terminal): void {
+  for (const warning of warnings) terminal.complain(`agent: warning: ${warning}`);
+}
+
+async function completeTask(start: TaskStart, outcome: string, context: CommandContext): Promise<TaskResult> {
+  const { client, given, terminal } = context;
+  const steps = forSteps(given, terminal);
+  printWarnings(start, terminal);
+  const done = await awaitTask(start, context);
   const results: VolumeView[] = [];
   for (const id of done.volumes) {
     steps.out(escaping`${id}: ${outcome}\n`);
@@ -84,38 +85,19 @@ export async function completeTask(
   return { ...start, ...done, results, problems: await awaitServices(done.services, context, done.host) };
 }
 
-export function completeMove(
-  start: TaskStart,
-  body: MoveRequest,
-  context: CommandContext,
-): Promise<TaskResult> {
-  const input = { ...ofVolume(start.volumes[0]!), body: { ...body, to: body.to ?? start.host } };
-  const restart = (): Promise<TaskStart> => context.client.call("POST /argosy/v1/volumes/:id/move", input);
-  return completeTask(start, `moved to ${start.host}`, context, { restart });
-}
-
 /** Resolves with the last attempt when it is done. Throws CliError if it fails. */
-export function awaitTask(
-  start: TaskStart,
-  context: CommandContext,
-  options: TaskOptions = {},
-): Promise<TaskStart> {
-  const text = start.operation
-    ? continuesText(start.operation)
-    : `the task continues; see agent volume status ${start.volumes[0]}`;
-  return explainingInterrupt(text, context.terminal, () => watchTask(start, context, options));
+export async function awaitTask(start: TaskStart, context: CommandContext): Promise<TaskStart> {
+  return resultOf(await followOperation<TaskProgress>(start.operation!, context)).task ?? start;
 }
 
-/** Like `awaitTask`, for a caller that explains an interrupt itself. It also resolves with `options.signal`. */
+/** Like `awaitTask`, for a caller that explains an interrupt itself. It also resolves with `signal`. */
 export async function watchTask(
   start: TaskStart,
   context: CommandContext,
-  options: TaskOptions,
-): Promise<TaskStart> {
-  const view =
-    start.operation && (await watchOperation<TaskProgress>(start.operation, context, options.signal));
-  if (options.signal?.aborted) return start;
-  return view ? (resultOf(view).task ?? start) : pollTask(start, context, options);
+  signal: AbortSignal,
+): Promise<void> {
+  const view = await watchOperation(start.operation!, context, signal);
+  if (!signal.aborted) resultOf(view);
 }
 
 /** Waits until the services, or a database's members on `host`, are healthy, for as long as a rollout would. Returns one line for each that is not. */

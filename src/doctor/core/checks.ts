@@ -229,8 +229,8 @@ const firewall: Check = ({ firewall }, report) => {
 };
 
 function reportPeers(peers: readonly OverlayPeer[], report: Report): void {
-  for (const [advice, some] of Map.groupBy(peers, ({ advice }) => advice ?? "")) {
-    const { problem, fix } = networkFinding(some[0]!.finding ?? problemOfText(advice));
+  for (const some of Map.groupBy(peers, ({ advice }) => advice).values()) {
+    const { problem, fix } = networkFinding(some[0]!.finding!);
     report.fail(`${listOf(some.map(({ publicIp }) => publicIp))}: ${problem}`, fix);
   }
 }
@@ -302,7 +302,7 @@ const versions: Check = ({ versions }, report) => {
     if (version === null) report.skipped.push(`cannot read the version of ${names}`);
     else if (version !== agent)
       report.fail(
-        `this host runs ${agent}, but ${version || "an older release"} runs on ${names}`,
+        `this host runs ${agent}, but ${version || "an unknown version"} runs on ${names}`,
         "upgrade all hosts to the same version; see docs/guide/upgrading.md",
       );
   }

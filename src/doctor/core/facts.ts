@@ -104,7 +104,7 @@ export interface OverlayPeer {
   readonly state: "ok" | "unreachable" | "mtu" | "checksum" | "tcp-silent" | "ping-silent";
   readonly pathMtu: number | null;
   readonly advice: string | null;
-  /** Older agents send only `advice`. */
+  /** Absent if the state is `ok`. */
   readonly finding?: Problem;
 }
 

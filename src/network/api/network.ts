@@ -58,7 +58,7 @@ export interface PeerCheck {
   readonly pathMtu: number | null;
   /** `finding` as one line. */
   readonly advice: string | null;
-  /** Absent if there is none, and from older releases. */
+  /** Absent if there is none. */
   readonly finding?: Problem;
 }
 

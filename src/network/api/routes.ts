@@ -70,7 +70,7 @@ export const networkRoutes = {
       ...reading,
       query: pageQuery,
       response: list(schemas.lease),
-      // Release 0.1.0 accepted any query here.
+      // Programs may pass other parameters here, which are ignored.
       paging: {
         field: null,
         keyOf: (lease: LeaseReport) => `${lease.network} ${lease.subnet} ${lease.subnet6}`,

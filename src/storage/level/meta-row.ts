@@ -15,7 +15,7 @@ export const metaKey: Buffer = Buffer.from([0]);
 /** Rows of the store are in here: behind the meta row and the rows of value files, in front of 0xff. */
 export const storeRange = { gte: Buffer.from([1]), lt: Buffer.from([0xff]) };
 
-/** A database has version 2 only while it has value files, so that release 0.1.0 opens every database that it can read. */
+/** A database has version 2 only while it has value files. Version 1 has all values in its rows. */
 export const metaRowVersions = { inline: 1, valueFiles: 2 } as const;
 
 export interface MetaRow {

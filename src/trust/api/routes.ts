@@ -154,7 +154,7 @@ export const credentialRoutes = {
         "The leader then encrypts all secrets with the new key and compacts the history. `rotatingRecoveryKey` of `GET /argosy/v1/ca` is true until it has finished.",
       ...forAdmins,
       response: schemas.recoveryKey,
-      errors: { 409: "A server runs an older release, or the last rotation is not finished" },
+      errors: { 409: "A server has not checked in yet, or the last rotation is not finished" },
       event: () => ({ adminsOnly: true, message: "recovery key replaced" }),
       handle: async (_request, { rotateKey }) => ({ key: await rotateKey() }),
     }),

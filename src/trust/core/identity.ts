@@ -16,16 +16,6 @@ export interface Identity {
 const hostUserPrefix = "host:";
 const serviceUserPrefix = "argosy:service:";
 
-/**
- * Starts the ID of a deployer or a metrics reader. Earlier releases would take those for applications, but accept only hexadecimal
- * IDs. As a part of the ID, it stays in a certificate that such a release renews.
- */
-export const limitedIdPrefix = "limited-";
-/** Likewise for a grant with limits that release 0.4.0 would ignore. */
-export const restrictedIdPrefix = "restricted-";
-/** Likewise for a viewer that gets no values of variables. */
-export const maskedIdPrefix = "masked-";
-
 /** The store's user, which is also the certificate's common name. */
 export function userOf({ kind, name }: Pick<Identity, "kind" | "name">): string {
   if (kind === "service") return serviceUserPrefix + name;
@@ -52,6 +42,7 @@ export function subjectOf(identity: Identity): {
 export function identityOf(subject: string): Identity | null {
   const service = /^O=argosy:service:([0-9a-f]+):([0-9a-f]+)\nCN=argosy:service:(.+)$/.exec(subject);
   if (service) return { kind: "service", name: service[3]!, id: service[1]!, host: service[2]! };
+  // The IDs of old credentials may have a prefix.
   const [, kind, id, user] =
     /^O=argosy:(server|worker|credential):((?:limited-|restricted-|masked-)?[0-9a-f]+)\nCN=(.+)$/.exec(
       subject,

@@ -11,14 +11,10 @@ export function recipientsOfNewKey({ authority, hosts }: TrustState): string[] {
     );
   const servers = hosts.filter(({ role }) => role === "server");
   const lacking = servers.filter(({ encryptionKey }) => encryptionKey === undefined).map(({ name }) => name);
-  if (lacking.length > 0) throw serversTooOld(lacking);
+  if (lacking.length > 0)
+    throw new TrustError(
+      "trust.conflict",
+      `cannot rotate the recovery key: these servers have not reported their encryption key: ${lacking.join(", ")}; start them, or remove them with agent machine remove NAME`,
+    );
   return servers.map(({ encryptionKey }) => encryptionKey!);
-}
-
-export function serversTooOld(names: readonly string[]): TrustError {
-  const problem = `cannot rotate the recovery key: these servers run an older release, or have not checked in since they joined or were upgraded: ${names.join(", ")}`;
-  return new TrustError(
-    "trust.conflict",
-    `${problem}; upgrade and start them, or remove them with agent machine remove NAME`,
-  );
 }

@@ -43,11 +43,11 @@ export interface CheckIn {
 
 export type CheckedIn = Pick<Issued, "authorities" | "servers"> & {
   readonly joined: boolean;
-  /** The IDs of removed servers, oldest first. A leader of an older release leaves it out. */
-  readonly revoked?: readonly string[];
-  /** How long a server may wait with its next check-in while nothing changes. A leader of an older release leaves it out. */
+  /** The IDs of removed servers, oldest first. */
+  readonly revoked: readonly string[];
+  /** How long a server may wait with its next check-in while nothing changes. */
   readonly intervalMs?: number;
-  /** For a worker to send with its reports. It changes whenever this response may have. A leader of an older release leaves it out. */
+  /** For a worker to send with its reports. It changes whenever this response may have. */
   readonly tag?: string;
 };
 

@@ -37,10 +37,6 @@ export function roleFieldsOf(name: RoleName): RoleFields {
   return name === "witness" ? { role: "server", isWitness: true } : { role: name };
 }
 
-export function isServerBefore06({ role, version }: Pick<HostRecord, "role" | "version">): boolean {
-  return role === "server" && /^0\.[0-5]\./.test(version);
-}
-
 export interface AuthorityRecord {
   readonly format: 1;
   /** Random. Unlike the raft cluster ID, it survives a restore. */
@@ -65,7 +61,7 @@ export interface HostRecord extends RoleFields {
   readonly version: string;
   /** Pin of the CA that signed the host's current certificate. */
   readonly issuer: string;
-  /** The X25519 public key of a server. Servers of older releases have none. */
+  /** The X25519 public key of a server. Absent until the server has reported it. */
   readonly encryptionKey?: string | undefined;
   /** Present until the host has checked in and, if it is a server, has become a member. */
   readonly joining?: { readonly token: string; readonly since: number; readonly attemptHash?: string };
@@ -88,14 +84,14 @@ export interface CredentialRecord extends Partial<Grant> {
   readonly role: CredentialRole;
   /** The keys of an application. */
   readonly prefix?: string;
-  /** Set on viewers since 0.6.0, which get no value of a variable. */
+  /** The viewer gets no value of a variable. Absent in old records. */
   readonly hidesValues?: boolean | undefined;
   /** The type and data of a public key that may reach the API over ssh. */
   readonly sshKey?: string | undefined;
   /** These two describe the latest certificate. */
   readonly issuer: string;
   readonly expires: number;
-  /** Of the latest certificate. Earlier releases do not write it. */
+  /** Of the latest certificate. Absent in old records. */
   readonly lifetimeMs?: number;
   /** By the pin of a trusted CA: when the last of the earlier certificates from that CA expires. */
   readonly earlier?: Readonly<Record<string, number>>;

@@ -20,7 +20,7 @@ const roleNames = {
 export const readerRoles: readonly string[] = [roleNames.operator, roleNames.viewer, roleNames.worker];
 export const clusterPrefixes: readonly string[] = [registryPrefix, `${networkPrefix}/`];
 
-/** The role of viewers since 0.6.0. It cannot read the registry, whose keys hold the values of variables. */
+/** The role of viewers whose record has `hidesValues`. It cannot read the registry, whose keys hold the values of variables. */
 export const maskedViewerRole = "argosy:masked-viewer";
 export const maskedViewerPrefixes: readonly string[] = [`${networkPrefix}/`];
 

@@ -7,7 +7,6 @@ import type { AuthorityView, Hello, Issued, TokenView } from "../core/messages.t
 import {
   type AuthorityRecord,
   clientUrlOf,
-  isServerBefore06,
   type RoleName,
   roleFieldsOf,
   tokensMax,
@@ -139,12 +138,7 @@ export class Authority {
     const expires = Math.round(this.#modules.clock.wallMs() + ttlMs);
     const role = roleFieldsOf(roleName);
     let pin = "";
-    await this.#modules.records.change(({ authority, tokens, hosts }) => {
-      if (role.isWitness && hosts.some(isServerBefore06))
-        throw new TrustError(
-          "trust.conflict",
-          "a server runs a release without witnesses; upgrade all servers",
-        );
+    await this.#modules.records.change(({ authority, tokens }) => {
       if (tokens.length >= tokensMax)
         throw new TrustError(
           "trust.conflict",

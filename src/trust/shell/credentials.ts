@@ -1,11 +1,9 @@
 /** Certificates for people and applications. Each belongs to the store's user of the same name. */
 
-import { hasNewerLimits } from "../../api/core/access.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { TrustError } from "../core/errors.ts";
 import { lastExpiry } from "../core/housekeeping.ts";
-import { limitedIdPrefix, maskedIdPrefix, restrictedIdPrefix } from "../core/identity.ts";
 import type { CredentialView, Issued } from "../core/messages.ts";
 import {
   type AuthorityRecord,
@@ -74,14 +72,14 @@ export class Credentials {
         throw new TrustError("trust.not-found", `the store has no user ${name}; see agent user list`);
       if (credentials.length >= credentialsMax)
         throw conflict(`there are already ${credentialsMax} credentials; revoke some`);
-      return { ...wanted, id: idPrefixOf(wanted) + randomHex(8) };
+      return { ...wanted, id: randomHex(8) };
     });
     if (role === null) return issued;
     if (prefix !== undefined) {
       await deleteRole(admin, role);
       await addRole(admin, role, "READWRITE", [prefix]);
     }
-    if (idPrefixOf(wanted) !== "")
+    if (needsOwnRole(wanted))
       await addRole(admin, role, "READ", wanted.hidesValues ? maskedViewerPrefixes : []);
     await addUser(admin, name, role);
     return issued;
@@ -132,11 +130,9 @@ export class Credentials {
   }
 }
 
-/** Not empty for the roles that `agent init` does not create. */
-function idPrefixOf(wanted: Omit<Unsigned, "id">): string {
-  if (wanted.hidesValues) return maskedIdPrefix;
-  if (hasNewerLimits(wanted)) return restrictedIdPrefix;
-  return wanted.role === "deployer" || wanted.role === "metrics" ? limitedIdPrefix : "";
+/** True for the roles that `agent init` does not create. */
+function needsOwnRole({ role, hidesValues }: Omit<Unsigned, "id">): boolean {
+  return hidesValues === true || role === "deployer" || role === "metrics";
 }
 
 function find({ credentials }: TrustState, name: string): CredentialRecord {

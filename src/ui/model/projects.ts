@@ -14,7 +14,7 @@ export interface Project {
   readonly routes: readonly RouteView[];
 }
 
-/** Those with problems first. `summaries` is undefined until the leader has sent them, which one before 0.5.0 never does. */
+/** Those with problems first. `summaries` is undefined until the leader has sent them. */
 export function projectsOf(
   services: readonly ServiceSummary[],
   summaries: readonly ProjectSummary[] | undefined,

@@ -19,7 +19,7 @@ export function settingLines({ spec, compose }: Version, shown: Shown): string[]
   return printSpec(shown === "names" ? withoutValues(masked) : masked, compose ? "compose" : "unit");
 }
 
-/** Releases before 0.5.0 do not record it, and their failed versions were never in its place. */
+/** Old records lack `replaces`. They replaced the last version that had not failed. */
 export function replacedBy(own: VersionView, versions: readonly VersionView[]): VersionView | undefined {
   return own.replaces === undefined
     ? versions.find(({ version, outcome }) => version < own.version && outcome !== "failed")

@@ -33,10 +33,7 @@ export interface Lists {
 
 /** The findings are those of `agent status`. The page adds only its own failures to fetch something. */
 export function verdictOf(status: AgentStatus, lists: Lists): Verdict {
-  const { problems, warnings } = status.findings ?? {
-    problems: status.problems.map(problemOfText),
-    warnings: status.warnings.map(problemOfText),
-  };
+  const { problems, warnings } = status.findings;
   const [missing, reason] = Object.entries(lists).find(([, list]) => typeof list === "string") ?? [];
   const all = [
     ...problems.map((problem) => findingOf("bad", problem)),

@@ -13,9 +13,8 @@ const states: Readonly<Record<HostLoss["outcome"], State>> = {
   stops: { label: "stops", tone: "warn" },
 };
 
-/** Renders nothing if the server runs an earlier release. */
 export function HostLossCard({ status }: { status: ProjectStatus | undefined }): JSX.Element | null {
-  if (!status?.hostLoss) return null;
+  if (!status) return null;
   return (
     <Card title="If a host is lost">
       <Table

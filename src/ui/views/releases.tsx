@@ -18,7 +18,7 @@ const tones: Readonly<Record<ReleaseView["state"], State["tone"]>> = {
   unknown: "warn",
 };
 
-/** Renders nothing for the default project, or if the leader runs an earlier release. */
+/** Renders nothing for the default project. */
 export function ReleasesCard({
   status,
   mayOperate,
@@ -26,7 +26,7 @@ export function ReleasesCard({
   status: ProjectStatus | undefined;
   mayOperate: boolean;
 }): JSX.Element | null {
-  if (!status?.releases?.length) return null;
+  if (!status?.releases.length) return null;
   const changed = status.release?.changed ?? [];
   return (
     <Card title="Releases">

@@ -118,7 +118,7 @@ export function Volume({ id, mayOperate }: Cluster & { id: string }): JSX.Elemen
                 facts={[
                   ["Used by", volume.services.join(", ") || "no service"],
                   ["Sharing", volume.sharing ?? null],
-                  ["Slot", volume.slot ?? null],
+                  ["Slot", volume.slot],
                   ["Machine", visible(volume.host)],
                   ["Size", volume.sizeBytes === null ? null : sizeText(volume.sizeBytes)],
                   ["Last backup", <BackupState key="state" volume={volume} status={backups.data} />],

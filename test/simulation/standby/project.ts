@@ -125,7 +125,7 @@ export class Project {
       environment: {},
     });
     const sent = { ...application, prune: true, readsStandby: !isOldClient };
-    return this.command(`deploy ${JSON.stringify(file)}${isOldClient ? " with 0.4.0" : ""}`, () =>
+    return this.command(`deploy ${JSON.stringify(file)}${isOldClient ? " without readsStandby" : ""}`, () =>
       operations().deploy(specs, false, {}, sent),
     );
   }

@@ -40,7 +40,7 @@ test("credentials learn servers", async (t) => {
     return readFileSync(path, "utf8");
   };
   t.equal(learn(a, `${a},${b},${c}`), fileOf(`${a},${b},${c}`));
-  t.equal(learn(b), fileOf(`${b},${a},${c}`), "an older server");
+  t.equal(learn(b), fileOf(`${b},${a},${c}`), "a response without the list");
   t.equal(learn(c, `${b},${c}`), fileOf(`${c},${b}`), "a removed server");
   for (const bad of ["", "http://10.0.0.1:2379", "https://-v:1", `${a}\n# ssh: u`])
     t.equal(learn(c, bad), fileOf(`${c},${b}`));

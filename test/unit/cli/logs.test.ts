@@ -1,6 +1,5 @@
 /** `agent logs --grep` with context lines. */
 import { test } from "tap";
-import { searchHeader } from "../../../src/apps/logs/core/records.ts";
 import { scripted } from "./scripted.ts";
 
 test("context lines come from the replica that has the match", async (t) => {
@@ -13,7 +12,7 @@ test("context lines come from the replica that has the match", async (t) => {
     "/logs/web": [
       (request, response) => {
         urls.push(request.url!);
-        response.writeHead(200, { [searchHeader]: "1" }).end(`${log.join("\n")}\n`);
+        response.end(`${log.join("\n")}\n`);
       },
     ],
   });

@@ -13,7 +13,7 @@ test("an arm64 machine builds for the cluster", async (t) => {
   t.equal(choose(mixed, ["arch=amd64"]), "linux/amd64");
   t.equal(choose(mixed, ["arch!=arm64"]), "linux/amd64");
   t.equal(choose(mixed, [], "linux/amd64/v3"), "linux/amd64/v3");
-  t.equal(choose([]), undefined, "an earlier release reports no architecture");
+  t.equal(choose([]), undefined, "no host reports an architecture");
   t.equal(choose([], ["arch=amd64"]), "linux/amd64");
   t.throws(
     () => choose(["amd64"], [], "linux/arm64"),

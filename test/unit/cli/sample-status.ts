@@ -50,4 +50,7 @@ export const sampleStatus: AgentStatus = {
     { subnet: "10.5.35.0/24", publicIp: "10.0.0.2", backend: "vxlan", self: false },
   ],
   problems: ["units are off: no systemd"],
+  hosts: [],
+  off: {},
+  findings: { problems: [{ problem: "units are off: no systemd", advice: "" }], warnings: [] },
 };

@@ -3,8 +3,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { withoutSurplusSpares } from "../../../src/apps/services/core/earlier-releases.ts";
 import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
+import { serviceLimits } from "../../../src/apps/spec/spec.ts";
 import { agentFront } from "../../../src/cli/agent-front.ts";
 import { type Reply, scripted } from "./scripted.ts";
 
@@ -19,10 +19,13 @@ const status = (phase: string, more = {}, rollout = {}) => ({
     updated: 1,
     replicas: [{ problem: null }],
     warnings: [],
+    waitingFor: [],
+    pulls: [],
   },
   rollout: { version: 2, phase, failure: null, ...rollout },
   ...more,
 });
+const statuses = (...services): Reply => [200, { services, cursor: 1 }];
 const unavailable: Reply = [503, { error: { message: "no leader" } }];
 
 test("the verdict on a change", async (t) => {
@@ -68,7 +71,7 @@ test("a verdict says whether the old version came back, and why a rollout was re
 test("a rollout is followed through an outage", async (t) => {
   const agent = await scripted(t, {
     "/services/web/restart": [[200, { changes: [change("update")] }]],
-    "/services/web": [[200, status("rolling", { updated: 0 })], unavailable, [200, status("deployed")]],
+    "/rollouts": [statuses(status("rolling", { updated: 0 })), unavailable, statuses(status("deployed"))],
   });
   t.strictSame(await agent("service restart web"), {
     code: 0,
@@ -83,10 +86,8 @@ test("a rollout prints each warning once, and the status shows how to reach the 
   const deployed = status("deployed", { ...more, runs: [], nextRunAt: null }, { startedAt: 0 });
   const agent = await scripted(t, {
     "/services/web/restart": [[200, { changes: [{ ...change("update"), warnings: ["early"] }] }]],
-    "/services/web": [
-      [200, status("rolling", more)],
-      [200, deployed],
-    ],
+    "/rollouts": [statuses(status("rolling", more)), statuses(deployed)],
+    "/services/web": [[200, deployed]],
   });
   const { out } = await agent("service restart web");
   t.strictSame(out.match(/warning: .*/g), ["warning: early", "warning: h2 is busy"]);
@@ -101,7 +102,7 @@ test("scaling fails at the deadline, and a server's text cannot forge a line", a
   const replicas = [{ unit: "web@2.service", health: "unhealthy", problem: "no room\nweb: done" }];
   const agent = await scripted(t, {
     "/services/web/scale": [[200, { changes: [change("scale")] }]],
-    "/services/web": [[200, status("deployed", { healthy: 0, replicas })]],
+    "/rollouts": [statuses(status("deployed", { healthy: 0, replicas }))],
     "/services/web/history": [
       [200, { versions: [{ version: 2, spec: { rollout: { deadlineMs: 100, drainForMs: 50 } } }] }],
     ],
@@ -120,8 +121,7 @@ test("a failed deploy does not wait for an unchanged service that is down", asyn
   writeFileSync(file, "[Service]\nExecStart=/bin/web\n");
   const agent = await scripted(t, {
     "/deploys": [[200, { changes: [change("update"), { ...change("none"), name: "db" }] }]],
-    "/services/web": [[200, status("rolled-back")]],
-    "/services/db": [[200, status("deployed", { name: "db", healthy: 0 })]],
+    "/rollouts": [statuses(status("rolled-back"), status("deployed", { name: "db", healthy: 0 }))],
     "/services/db/history": [[200, { versions: [] }]],
   });
   t.match(await agent(`deploy ${file}`), {
@@ -177,22 +177,6 @@ test("drain waits for what can move, and names what stays", async (t) => {
   ]);
 });
 
-test("a deploy to a leader of an earlier release leaves out the create field of volumes", async (t) => {
-  const at = { service: "web", field: "volumes.0.create" };
-  const agent = await scripted(t, {
-    "/deploys": [
-      [400, { error: { message: "unknown field", at } }],
-      [200, { changes: [change("create")] }],
-    ],
-  });
-  const file = join(t.testdir(), "compose.yaml");
-  writeFileSync(file, "services:\n  web:\n    image: web\n    volumes: ['/srv/web:/data']\n");
-  t.match(await agent(`deploy ${file} --detach`), { code: 0, err: /^$/ });
-  t.equal(agent.changes.length, 2);
-  t.notMatch(agent.changes[1], '"create"');
-  t.match(agent.changes[1], "/srv/web");
-});
-
 test("a rename says what happens to the data, and why the old service stops", async (t) => {
   const file = join(t.testdir(), "web.service");
   writeFileSync(file, "[Service]\nExecStart=/bin/web\n");
@@ -225,21 +209,10 @@ old: stopping, because another service takes over its data
   ]) {
     const agent = await scripted(t, {
       "/deploys": [[200, { changes, orphans: ["old"] }]],
-      "/services/web": [[200, status("deployed")]],
+      "/rollouts": [statuses(status("deployed"))],
     });
     t.has(await agent(`deploy ${file}${flag}`), { code: 0, out: text + end });
   }
-});
-
-test("a released client is not shown a spare beside a working replica, which it would wait for", async (t) => {
-  const listed = (health) =>
-    withoutSurplusSpares({
-      replicas: [
-        { unit: "a", health },
-        { unit: "b", health: "stable", spareFor: "a" },
-      ],
-    }).replicas.length;
-  t.same(["stable", "unknown"].map(listed), [1, 2]);
 });
 
 test("a rollout is followed with requests that wait for a change", async (t) => {
@@ -254,6 +227,34 @@ test("a rollout is followed with requests that wait for a change", async (t) => 
   });
   t.match(await agent("service restart web"), { code: 0 });
   t.same(cursors, [null, "7"]);
+});
+
+test("a rollout is polled while the leader has too many waiting clients", async (t) => {
+  const reply = (request, response) => {
+    if (request.url.includes("wait=")) return response.writeHead(429).end("{}");
+    response.end(JSON.stringify({ services: [status("deployed")], cursor: 1 }));
+  };
+  const agent = await scripted(t, {
+    "/services/web/restart": [[200, { changes: [change("update")] }]],
+    "/rollouts": [reply],
+  });
+  t.match(await agent("service restart web"), { code: 0 });
+});
+
+test("more services are followed than one request may name", async (t) => {
+  const names = Array.from({ length: serviceLimits.servicesPerDeploy + 1 }, (_, at) => `s${at}`);
+  const sizes = [];
+  const reply = (request, response) => {
+    const named = new URL(request.url, "http://agent").searchParams.get("services").split(",");
+    sizes.push(named.length);
+    response.end(JSON.stringify({ services: named.map((name) => status("deployed", { name })), cursor: 1 }));
+  };
+  const agent = await scripted(t, {
+    "/services/web/restart": [[200, { changes: names.map((name) => ({ ...change("update"), name })) }]],
+    "/rollouts": [reply],
+  });
+  t.match(await agent("service restart web"), { code: 0 });
+  t.same(new Set(sizes), new Set([1, serviceLimits.servicesPerDeploy]));
 });
 
 test("the short view of events, and the filter by kind", async (t) => {
@@ -276,17 +277,4 @@ test("the short view of events, and the filter by kind", async (t) => {
   for (const flags of ["--verbose", "-o json"])
     t.equal(await shown(flags, onTerminal), "step change problem");
   t.match(await agent("events --kind release"), { err: /choose from change, problem/ });
-});
-
-test("events of a period warn of a server without the timeline", async (t) => {
-  const page = { events: [], cursor: 0 };
-  const agent = await scripted(t, {
-    "/events": [
-      [200, { ...page, hasTimeline: true }],
-      [200, page],
-    ],
-  });
-  t.match(await agent("events --since 1h"), { code: 0, err: /^$/ });
-  t.match(await agent("events --since 1h"), { code: 0, err: /has only the recent events; upgrade it/ });
-  t.match(await agent("events"), { code: 0, err: /^$/ });
 });

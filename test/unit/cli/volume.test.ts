@@ -31,6 +31,7 @@ const view = (more = {}) => ({
     id: "db/data",
     name: "data",
     type: "named",
+    slot: 1,
     services: ["db"],
     host: "h1",
     machineId: "m1",
@@ -48,12 +49,26 @@ const view = (more = {}) => ({
 });
 const volume = (more = {}): Reply => [200, view(more)];
 const copy = (id: number, keptAt: number) => ({ id, host: "h1", keptAt, cause: "move", sizeBytes: null });
-const started: Reply = [200, { task: 7, volumes: ["db/data"], services: ["db"], host: "h2" }];
+const started: Reply = [200, { operation: 3, task: 7, volumes: ["db/data"], services: ["db"], host: "h2" }];
+const operationView = (state: string, more = {}) => ({
+  id: 3,
+  kind: "move",
+  subject: "db/data",
+  state,
+  problem: null,
+  log: [],
+  result: { task: null },
+  cursor: 1,
+  ...more,
+});
+const operation = (state: string, more = {}): Reply => [200, operationView(state, more)];
 const service = (healthy: number, problem: string | null = null): Reply => [
   200,
-  { mode: "service", version: 1, wanted: 1, healthy, replicas: [{ problem }] },
+  {
+    services: [{ name: "db", mode: "service", version: 1, wanted: 1, healthy, replicas: [{ problem }] }],
+    cursor: 1,
+  },
 ];
-const missing: Reply = [404, { error: { code: "services.not-found", message: "no such volume" } }];
 const history = (deadlineMs: number): Reply[] => [
   [200, { versions: [{ version: 1, spec: { rollout: { deadlineMs, drainForMs: 0 } } }] }],
 ];
@@ -70,7 +85,7 @@ test("list and status", async (t) => {
   );
   t.match(
     (await agent("volume status db")).out,
-    /Last backup: none\nProblem: +its host h1 is down\n\nKEPT COPY.*\n3 +h1/,
+    /Last backup: none\nSlot: +1\nProblem: +its host h1 is down\n\nKEPT COPY.*\n3 +h1/,
   );
   t.strictSame(JSON.parse((await agent("volume list -o json")).out), [view(lost)]);
   t.match(await agent("volume status .."), { code: 2 });
@@ -79,12 +94,13 @@ test("list and status", async (t) => {
 test("a move is followed through a change of leader until the service is healthy", async (t) => {
   const agent = await scripted(t, {
     "/volumes/db/move": [started],
-    "/volumes/db/data": [
-      volume({ task: task("copying", { bytes: 2048 }) }),
+    "/operations/3": [
+      operation("running", { step: "db/data: copying to h2", bytes: 2048 }),
       [503, { error: { message: "no leader" } }],
-      volume({ task: task("done"), copies: [copy(1, 10), copy(2, 60)] }),
+      operation("succeeded"),
     ],
-    "/services/db": [service(0), service(1)],
+    "/volumes/db/data": [volume({ task: task("done"), copies: [copy(1, 10), copy(2, 60)] })],
+    "/rollouts": [service(0), service(1)],
     "/services/db/history": history(60_000),
   });
   t.strictSame((await agent("volume move db --to h2")).out.split("\n"), [
@@ -96,42 +112,18 @@ test("a move is followed through a change of leader until the service is healthy
     "",
   ]);
   t.match(JSON.parse((await agent("volume move db -o json")).out), { task: 7, results: [{ id: "db/data" }] });
-  t.match(await agent("volume move db --detach"), { code: 0, out: "agent volume status db/data" });
+  t.match(await agent("volume move db --detach"), { code: 0, out: "agent operation follow 3" });
 });
 
-test("only a move that a new leader has cancelled starts again, and at most twice", async (t) => {
-  const failed = (problem: string) => volume({ task: task("failed", { problem }) });
-  const cancelled = failed("the leader changed; the data is as it was, so run the command again");
-  for (const [replies, code, starts] of [
-    [[cancelled, volume({ task: task("done") })], 0, 2],
-    [[cancelled], 1, 3],
-    [[failed("h2 has no space left")], 1, 1],
-  ]) {
-    const agent = await scripted(t, {
-      "/volumes/db/data/move": [started],
-      "/volumes/db/data": replies,
-      "/services/db": [service(1)],
-    });
-    t.same([(await agent("volume move db/data")).code, agent.changes.length], [code, starts]);
-  }
-});
-
-test("a failed task, a replaced task and an unhealthy service each exit with 1", async (t) => {
+test("a failed task and an unhealthy service each exit with 1", async (t) => {
   const agent = await scripted(t, {
     "/volumes/db/reset": [started],
-    "/volumes/db/data": [
-      volume({ task: task("failed", { problem: "h2 has no space left" }) }),
-      volume({ task: task("done", { id: 8 }) }),
-      volume({ task: task("done") }),
-    ],
-    "/services/db": [service(0, "exited with 3")],
+    "/operations/3": [operation("failed", { problem: "h2 has no space left" }), operation("succeeded")],
+    "/volumes/db/data": [volume({ task: task("done") })],
+    "/rollouts": [service(0, "exited with 3")],
     "/services/db/history": history(1),
   });
-  for (const err of [
-    "failed: h2 has no space left",
-    "the result is unknown",
-    "healthy after 1ms: exited with 3",
-  ])
+  for (const err of ["failed: h2 has no space left", "healthy after 1ms: exited with 3"])
     t.match(await agent("volume restore db --empty"), { code: 1, err });
   t.match(await agent("volume restore --empty"), { code: 2 });
 });
@@ -140,7 +132,7 @@ test("remove deletes only after a confirmation with the full ID", async (t) => {
   const agent = await scripted(t, {
     "/volumes/db": [volume({ copies: [copy(3, 0)] })],
     "DELETE /volumes/db/data": [started],
-    "/volumes/db/data": [missing],
+    "/operations/3": [operation("succeeded")],
   });
   t.match(await agent("volume remove db"), {
     code: 2,
@@ -177,14 +169,14 @@ test("a directory survives import and export; a broken download leaves nothing",
         response.writeHead(204).end();
       },
     ],
-    "/volumes/db/data": [
-      (_, response) =>
-        response.end(JSON.stringify(view({ task: task(archive.length ? "done" : "copying") }))),
+    "/operations/3": [
+      (_, response) => response.end(JSON.stringify(operationView(archive.length ? "succeeded" : "running"))),
     ],
+    "/volumes/db/data": [volume()],
     "/volumes/db/data/archive": [
       (_, response) => (isBroken ? response.write(archive, () => response.destroy()) : response.end(archive)),
     ],
-    "/services/db": [service(1)],
+    "/rollouts": [service(1)],
   });
   t.match(await agent(`volume import db ${root}/in`), { code: 0, out: "db/data: imported on h2" });
   t.match(await agent(`volume export db/data ${root}/out`), { code: 0, err: "db/data is in use" });
@@ -266,13 +258,13 @@ test("an export is closed to other users, whatever its target and the archive's 
 
 test("a failed import names its cause, and never completes its upload", async (t) => {
   const root = t.testdir({ "bad.tgz": "not gzip", "big.tar": randomBytes(2 ** 24) });
-  let state = task("copying");
+  let state = operationView("running");
   const agent = await scripted(t, {
     "/volumes/db/import": [started],
-    "/volumes/db/data": [(_, response) => response.end(JSON.stringify(view({ task: state })))],
+    "/operations/3": [(_, response) => response.end(JSON.stringify(state))],
     "/volume-uploads/7": [
       (request) => {
-        state = task("failed", { kind: "import", problem: "h2 has no space left" });
+        state = operationView("failed", { kind: "import", problem: "h2 has no space left" });
         request.on("end", () => t.fail("the upload is complete")).once("data", () => request.destroy());
       },
     ],
@@ -301,9 +293,19 @@ test("the machine commands name the volumes of the host", async (t) => {
     "/volumes": [
       [200, { volumes: [view(), second, path, view({ id: "other/data", machineId: "m2", host: "h2" })] }],
     ],
-    "/volumes/db/data/move": [[200, { task: 7, volumes: ["db/data", "db/wal@2"], services: [], host: "h2" }]],
-    "/volumes/web:/srv/web/move": [[409, { error: { message: "it is a host path" } }]],
-    "/volumes/db/data": [volume({ task: task("done") })],
+    "/machines/m1/drain": [[200, { operation: 3 }]],
+    "/operations/3": [
+      operation("failed", {
+        log: ["db/data: moved to h2", "db/wal@2: moved to h2"],
+        result: {
+          volumes: [
+            { volume: "db/data", host: "h2" },
+            { volume: "db/wal@2", host: "h2" },
+            { volume: "web:/srv/web", host: null, error: "it is a host path" },
+          ],
+        },
+      }),
+    ],
     "/machines/m1": [[200, { units: 0 }]],
     "/projects": [[200, { projects: [{ imageData: [{ service: "cache", host: "h1", paths: ["/data"] }] }] }]],
     "/hosts/h1": [[200, {}]],
@@ -342,6 +344,7 @@ test("a server is removed through another one", async (t) => {
   const script = () => ({
     "/hosts": [[200, { hosts: [{ name: "h1", address: "127.0.0.1" }] }]],
     "/hosts/h1": [[200, {}]],
+    "/projects": [[200, { projects: [] }]],
     "/volumes": [[503, { error: { message: "the cluster has no leader" } }]],
   });
   const [removed, other] = [await scripted(t, script()), await scripted(t, script())];

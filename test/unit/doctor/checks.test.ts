@@ -1,5 +1,7 @@
 /** The decisions of `agent doctor`. test/lab/doctor.test.ts covers the collection of the facts. */
+
 import { test } from "tap";
+import { problemOfText } from "../../../src/base/problem.ts";
 import { diagnose, withoutConfiguration } from "../../../src/doctor/core/checks.ts";
 import { serviceTargets } from "../../../src/doctor/core/service-targets.ts";
 
@@ -21,7 +23,7 @@ const memory = (limitBytes, availableBytes, used = null) => ({
 });
 const port = (more) => ({ ports: [{ address: "10.0.0.1:2379", flag: "listen-client-urls", ...more }] });
 const peer = (state, pathMtu, advice = null) => ({
-  overlay: [{ publicIp: "10.0.0.2", state, pathMtu, advice }],
+  overlay: [{ publicIp: "10.0.0.2", state, pathMtu, advice, finding: advice && problemOfText(advice) }],
 });
 const certificate = (from, until, isCa = false) => ({
   certificates: [{ path: "/c.pem", isCa, from: now + from * day, until: now + until * day }],
@@ -213,7 +215,7 @@ const cases = [
   [certificate(-3000, -1, true), { certificates: /^failed.*expired on 2029-12-31 => run agent ca rotate/ }],
   [certificate(1, 90), { certificates: /^failed.*not valid before.*clock/ }],
   [version("0.9"), { versions: /^failed.*0.9 runs on h2/ }],
-  [version(""), { versions: /^failed.*an older release/ }],
+  [version(""), { versions: /^failed.*an unknown version/ }],
   [version(null), { versions: /^skipped cannot read the version of h2/ }],
   [version("1.0", "1.1"), { versions: /^failed.*restart the agent/ }],
   [{ open: { clients: ["0.0.0.0:2379"], peers: [] } }, { authentication: /^failed.*0.0.0.0:2379/ }],

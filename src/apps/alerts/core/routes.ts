@@ -88,7 +88,7 @@ export function* routeFindings(
 
 /** True for a route that a proxy could not load. That ends without requests. */
 export function isRejection({ id, command }: Pick<Finding, "id" | "command">): boolean {
-  // Release 0.5.0 gave it the ID of a route with failing requests.
+  // In old records it has the ID of a route with failing requests.
   return id.startsWith(rejectionPrefix) || command === "agent route list";
 }
 

@@ -79,7 +79,7 @@ export function problemsOf({
   return problems.length === 0 && problem !== null ? [problem] : problems;
 }
 
-/** The job of a restore ends when its tasks have started. Clients before 0.5.0 then poll each for the ID of its first attempt. */
+/** The job of a restore ends when its tasks have started. */
 export function jobOf(
   operation: Operation<unknown, Report & Partial<RestoreResult>>,
   { step, bytes }: Pick<OperationSummary, "step" | "bytes">,
@@ -95,6 +95,6 @@ export function jobOf(
     notes: log,
     problems: problemsOf(operation),
     backups,
-    tasks: parts.map(({ task, attempts }) => ({ ...task!, task: attempts[0]! })),
+    tasks: parts.map(({ task }) => task!),
   };
 }

@@ -49,7 +49,7 @@ export type Method = "idle" | "reflink" | "freeze" | "dump" | "snapshot";
 export interface Pause {
   readonly method: Method;
   readonly pauseMs: number;
-  /** How long the whole backup took. Releases before 0.5.0 do not record it. */
+  /** How long the whole backup took. Absent in old records. */
   readonly tookMs?: number;
 }
 

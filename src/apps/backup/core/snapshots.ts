@@ -34,7 +34,7 @@ export interface Backup {
   readonly generation: string;
   /** When the volume was created. */
   readonly createdAt: number;
-  /** The services that wrote to the volume. Earlier releases recorded none. */
+  /** The services that wrote to the volume. Empty in old backups. */
   readonly writers: readonly string[];
 }
 

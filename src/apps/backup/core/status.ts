@@ -89,7 +89,7 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
     const { method = null, pauseMs = null } = pauses[id] ?? {};
     const common = { id, lastBackupAt: volume.lastBackupAt, method, pauseMs };
     if (policy === "off") return { ...common, state: "off", problem: null };
-    // Earlier releases saved only the dump.
+    // An old backup has only the dump.
     const lacksFiles = policy !== "files" && policy.isExtra && common.method === "dump";
     const lastBackupAt = lacksFiles ? null : volume.lastBackupAt;
     const since = hasData ? (volume.lastBackupAt ?? createdAt) : now;

@@ -74,7 +74,7 @@ export interface BackupView extends Pick<Backup, "volume" | "time" | "kind" | "s
 export interface JobView {
   readonly id: string;
   readonly operation?: number | undefined;
-  /** Absent in the response that starts the job, and in earlier releases. */
+  /** Absent in the response that starts the job. */
   readonly cursor?: number | undefined;
   readonly isDone: boolean;
   /** The present step, and the bytes that it has processed. */

@@ -107,7 +107,7 @@ export class BackupOperations {
     });
   }
 
-  /** Runs a command of a deployer. A leader of an earlier release would ignore a grant among the arguments. */
+  /** Runs a command of a deployer. */
   async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
     const [subject, second] = args as [string, never];
     if (operation === "list") return this.list(subject, grant);

@@ -4,12 +4,11 @@ import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import { servicePrefixOf } from "../../../trust/core/service-access.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { decideScale, stateOf } from "../../services/core/commands.ts";
-import { hostName, isExiting } from "../../services/core/observe.ts";
+import { isExiting } from "../../services/core/observe.ts";
 import { goalOf } from "../../services/core/records.ts";
 import type { ServiceStatus } from "../../services/core/views.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { operationsFeature } from "../../spec/replica-unit.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
 import { outcomeLines } from "../../volumes/core/describe.ts";
@@ -99,14 +98,7 @@ export class ServiceRestore {
       throw conflict(
         `${skipped[0]} has no copy that a restore has kept after ${isoTime(at)}, so the members would differ; choose an earlier time with --at, or use agent volume restore ID --copy`,
       );
-    for (const choice of choices) {
-      assertNoTask(choice.volumes, "restore");
-      if (
-        command &&
-        !cluster.table.machines.get(choice.to)?.report.machine.offer?.features.includes(operationsFeature)
-      )
-        throw conflict(`${hostName(choice.to, cluster)} runs a release that cannot load a dump; upgrade it`);
-    }
+    for (const choice of choices) assertNoTask(choice.volumes, "restore");
     if (command) {
       const progress = this.#progress("verifying the dump");
       await restic!.dump(backups[0]!.snapshot, fileNames.dump, async (output) => {
@@ -202,9 +194,8 @@ export class ServiceRestore {
       { signal, progress },
     );
     const { problem, errors } = (response ?? {}) as Partial<LoadResult>;
-    // An earlier release responds to an unknown request with null.
     if (typeof errors !== "string")
-      throw conflict(`${volume.host} runs a release that cannot load a dump; upgrade it`);
+      throw conflict(`${volume.host} sent a malformed result of loading the dump`);
     leader.keepLoadErrors(record.id, errors);
     if (problem !== null) throw conflict(`the command that loads the dump ${String(problem).slice(0, 100)}`);
     if (volumeId(this.#volumeToLoad()) !== volumeId(volume))

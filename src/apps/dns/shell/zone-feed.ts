@@ -34,7 +34,7 @@ interface SavedZones {
   readonly services: readonly Endpoints[] | null;
   readonly skydns: readonly SkydnsKey[] | null;
   readonly machines: readonly MachineAddress[] | null;
-  /** Absent in the files of older releases. */
+  /** Absent in old files. */
   readonly allowedDomains?: readonly string[];
   readonly members?: readonly Membership[];
 }

@@ -94,7 +94,6 @@ async function dialHost(host: AgentHost, unit: string, pass: PassHolder): Promis
   let result = await attempt();
   if (!(result instanceof Link) && result.status === 401 && (await pass.renew())) result = await attempt();
   if (result instanceof Link) return result;
-  if (result.status === 404) throw failure("runs a release without agent exec; upgrade it");
   const [, message = `HTTP status ${result.status}`] = /"message":"([^"]{1,300})"/.exec(result.text) ?? [];
   throw failure(`rejected the session: ${message}`);
 }

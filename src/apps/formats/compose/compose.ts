@@ -132,7 +132,7 @@ function readModel(
   };
 }
 
-/** Earlier releases ignore this block, and files keep anchors there, so only a key that resembles a setting is an error. */
+/** Files keep anchors in this block, so only a key that resembles a setting is an error. */
 function standbyOf(block: ComposeValue): StandbySetting | undefined {
   const namesIt = (value: ComposeValue): boolean =>
     value.kind === "list"

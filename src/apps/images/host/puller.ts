@@ -1,14 +1,7 @@
 /** Puts the exact image of a version into this host's podman. podman unpacks it, and the agent gets its layers from the servers. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Failure, ImageFetch, PinnedImages } from "../../replicas/host/replica-host.ts";
-import {
-  type ImageName,
-  type ImagePin,
-  imagesFeature,
-  imageText,
-  parseImage,
-  pushedRepository,
-} from "../../spec/image.ts";
+import { type ImageName, type ImagePin, imageText, parseImage, pushedRepository } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import {
   entryFor,
@@ -126,7 +119,7 @@ export class Puller implements PinnedImages {
     } catch (error) {
       if (transfer.signal.aborted) return { problem: "it was cancelled" };
       if (!(error instanceof ImageError)) throw error;
-      // This host may have a login, a mirror, a route or disk space that the servers lack. Earlier releases serve no tools.
+      // This host may have a login, a mirror, a route or disk space that the servers lack. A tool's image can always be pulled directly.
       const mayHelp =
         hasRegistry &&
         (wanted.version === toolVersion ||
@@ -241,10 +234,7 @@ export class Puller implements PinnedImages {
       };
     const rank = (id: string): string => digestOf(Buffer.from(machineId + id));
     const servers = (await this.#host.hosts())
-      .filter(
-        ({ id, isServer, isLive, features }) =>
-          isServer && isLive && id !== machineId && features?.includes(imagesFeature) !== false,
-      )
+      .filter(({ id, isServer, isLive }) => isServer && isLive && id !== machineId)
       .sort((a, b) => rank(a.id).localeCompare(rank(b.id)));
     for (const server of servers) yield peers.part(server, part, records.registry.changeRevision);
   }

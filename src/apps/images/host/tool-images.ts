@@ -91,7 +91,7 @@ export class ToolImages {
     throw new ImageError("images.missing", `podman did not keep ${local}`);
   }
 
-  /** The servers may run an earlier release, or lack this host's login or mirror. */
+  /** The servers may lack this host's login or mirror. */
   async #pullDirectly(image: string, obstacle: Error, signal: AbortSignal): Promise<string> {
     if (hasCode(obstacle, "images.missing") && !(await this.#findsItself(image, signal))) throw obstacle;
     this.#host.logger.warn(

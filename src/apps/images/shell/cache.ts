@@ -3,7 +3,7 @@
  * the leader. Only the leader downloads from a registry, and requests for one digest share one download.
  */
 import { AgentError } from "../../../base/errors.ts";
-import { type ImageName, type ImagePin, imagesFeature, parseImage } from "../../spec/image.ts";
+import { type ImageName, type ImagePin, parseImage } from "../../spec/image.ts";
 import { hasCode, ImageError } from "../core/errors.ts";
 import {
   type Descriptor,
@@ -183,9 +183,7 @@ export class ImageCache {
     manifest: string | undefined,
   ): AsyncGenerator<Source> {
     const { peers, machineId, records, store } = this.#host;
-    const others = (await this.#host.hosts()).filter(
-      ({ id, isLive, features }) => id !== machineId && isLive && features?.includes(imagesFeature) !== false,
-    );
+    const others = (await this.#host.hosts()).filter(({ id, isLive }) => id !== machineId && isLive);
     const servers = others.filter(({ isServer }) => isServer);
     // Workers hold copies only of pushed images.
     for (const group of name ? [servers] : [servers, others.filter(({ isServer }) => !isServer)])

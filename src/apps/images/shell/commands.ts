@@ -5,7 +5,6 @@ import { pushedTag } from "../../services/core/pushed-tags.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import {
   familiarName,
-  imagesFeature,
   loginScope,
   parseImage,
   pushedName,
@@ -17,7 +16,7 @@ import { imageKeys, type KnownImage, knownImages } from "../core/records.ts";
 import type { Login } from "../core/registry-settings.ts";
 import type { ImageList, LoginView, PruneResult } from "../core/views.ts";
 import type { Logins } from "./logins.ts";
-import { queryMs } from "./peers.ts";
+import { mayHaveImages, queryMs } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
 
@@ -182,9 +181,7 @@ export class ImageCommands {
     operation: keyof typeof timeoutMs,
     withinMs: number = timeoutMs[operation],
   ): Promise<{ results: HostResult[]; problems: string[] }> {
-    const hosts = (await this.#host.hosts()).filter(
-      ({ features }) => features?.includes(imagesFeature) !== false,
-    );
+    const hosts = (await this.#host.hosts()).filter(mayHaveImages);
     const problems: string[] = [];
     const results = await Promise.all(
       hosts

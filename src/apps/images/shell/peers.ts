@@ -28,6 +28,11 @@ export interface Peer {
   readonly features: readonly string[] | null;
 }
 
+/** False for a machine that has reported neither a client URL nor an offer, such as one that was lost before this leader's term. */
+export function mayHaveImages({ url, features }: Peer): boolean {
+  return url !== "" || features !== null;
+}
+
 /** What a host asks a server for: one part of the image of a version. */
 export interface PartRequest {
   readonly service: string;
@@ -164,7 +169,5 @@ function imageError(peer: string, error: unknown): unknown {
   const code = error.remoteCode(statusOfImageError);
   if (code && remoteMessage !== undefined)
     return new ImageError(code, printable(remoteMessage.slice(0, 400)));
-  const problem =
-    status === 404 ? "runs a release without images; upgrade it" : `responded with status ${status}`;
-  return new ImageError("images.unreachable", `${peer} ${problem}`);
+  return new ImageError("images.unreachable", `${peer} responded with status ${status}`);
 }

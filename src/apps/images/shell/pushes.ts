@@ -3,7 +3,7 @@ import { AgentError } from "../../../base/errors.ts";
 import { type PushedTag, pushedTag, pushedTags } from "../../services/core/pushed-tags.ts";
 import { keptMs } from "../../services/core/records.ts";
 import { projectOfRepository } from "../../spec/grant.ts";
-import { imagesFeature, isDigest, shortDigest } from "../../spec/image.ts";
+import { isDigest, shortDigest } from "../../spec/image.ts";
 import { defaultProject } from "../../spec/names.ts";
 import { ImageError } from "../core/errors.ts";
 import { imageLimits, nestedIndex, parseDocument, partsOf } from "../core/manifest.ts";
@@ -11,9 +11,9 @@ import { imageKeys, knownImages } from "../core/records.ts";
 import type { ImageCache } from "./cache.ts";
 import { digestOf, mismatch } from "./content-store.ts";
 import type { Destination } from "./distribution.ts";
-import type { Peer } from "./peers.ts";
+import { mayHaveImages, type Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
-import { clusterArchitectures, outdatedServer, type Resolver } from "./resolver.ts";
+import { clusterArchitectures, type Resolver } from "./resolver.ts";
 
 const pushed = { name: null } as const;
 
@@ -84,12 +84,6 @@ export class Pushes implements Destination {
     if (isDigest(reference)) return;
 
     const hosts = await this.#host.hosts();
-    const old = outdatedServer(hosts);
-    if (old)
-      throw new ImageError(
-        "images.invalid",
-        `the server ${old.name} runs a release without images; upgrade all servers first`,
-      );
     const name = `${repository}:${reference}`;
     const tags = pushedTags(records.registry);
     if (tags.size >= imageLimits.pushedTags && !tags.has(name))
@@ -111,9 +105,7 @@ export class Pushes implements Destination {
   /** Makes sure that one other host has the image: a server if possible, since all of them fetch it anyway. */
   async copyElsewhere(digest: string, hosts: readonly Peer[]): Promise<void> {
     const { store, peers, machineId, signal } = this.#host;
-    const others = hosts.filter(
-      ({ id, features }) => id !== machineId && features?.includes(imagesFeature) !== false,
-    );
+    const others = hosts.filter((peer) => peer.id !== machineId && mayHaveImages(peer));
     const candidates = others
       .filter(({ isLive }) => isLive)
       .sort((a, b) => Number(b.isServer) - Number(a.isServer) || a.id.localeCompare(b.id));

@@ -6,7 +6,6 @@ import {
   architectureIn,
   type ImageName,
   type ImagePin,
-  imagesFeature,
   isDigest,
   type PullPolicy,
   parseImage,
@@ -41,10 +40,6 @@ const deployMs = 30_000;
 export function clusterArchitectures(hosts: readonly Peer[]): string[] {
   const running = hosts.filter(({ features }) => features?.includes("podman"));
   return [...new Set(running.flatMap(({ features }) => architectureIn(features!) ?? []))].sort();
-}
-
-export function outdatedServer(hosts: readonly Peer[]): Peer | undefined {
-  return hosts.find(({ isServer, features }) => isServer && features?.includes(imagesFeature) === false);
 }
 
 export class Resolver {
@@ -82,12 +77,7 @@ export class Resolver {
     if (!name) return { type: "hosts", problem: null };
     let pin = access ? undefined : this.#pushed(name);
     if (pin) this.#host.store.hold(pin.digest, deployMs);
-    else if (
-      architectures.length === 0 ||
-      outdatedServer(hosts) ||
-      name.registry === "localhost" ||
-      pull === "never"
-    )
+    else if (architectures.length === 0 || name.registry === "localhost" || pull === "never")
       return { type: "hosts", problem: null };
     try {
       if (access === "anonymous") await this.#assertPublic(name);
@@ -221,10 +211,9 @@ export class Resolver {
     return knownImages(catalog).get(name.reference)?.pin;
   }
 
-  /** Whether some host has an image of this name, or a login that the leader lacks. A host of an earlier release may. */
+  /** Whether some host has an image of this name, or a login that the leader lacks. */
   async #hostsCan(image: string, error: unknown, hosts: readonly Peer[]): Promise<boolean> {
     const can = async (peer: Peer): Promise<boolean> => {
-      if (!peer.features?.includes(imagesFeature)) return true;
       const found = await this.#host.peers.call(peer, "probe", image, probeMs).catch(() => null);
       const { hasImage, login } = (found ?? {}) as Record<string, unknown>;
       const isUntried = login === "podman" || (login === "file" && peer.id !== this.#host.machineId);

@@ -6,7 +6,7 @@ import { type Cluster, replicasOf } from "../../services/core/observe.ts";
 import { isInProgress, type ServiceState, type Version } from "../../services/core/records.ts";
 import type { LeaderAccess } from "../../services/shell/leader-access.ts";
 import { defaultAutoUpdateMs } from "../../spec/container.ts";
-import { type ImagePin, imagesFeature, isDigest, parseImage } from "../../spec/image.ts";
+import { type ImagePin, isDigest, parseImage } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { hasCode } from "../core/errors.ts";
 import { runsOn } from "../core/manifest.ts";
@@ -14,7 +14,7 @@ import { wasTried } from "../core/records.ts";
 import { type ImageCache, originOf } from "./cache.ts";
 import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
-import { clusterArchitectures, outdatedServer, type Resolver } from "./resolver.ts";
+import { clusterArchitectures, type Resolver } from "./resolver.ts";
 
 const pinRetryMs = { first: 15_000, max: 3_600_000 } as const;
 
@@ -114,7 +114,6 @@ export class Updates {
   /** A host's report counts only if the registry has that digest in the same repository. */
   async #pin(version: Version, cluster: Cluster): Promise<void> {
     const hosts = await this.#host.hosts();
-    if (outdatedServer(hosts)) return;
     const name = parseImage(version.spec.container!.image)!;
     const architectures = clusterArchitectures(hosts);
     let pin: ImagePin | null = null;
@@ -141,7 +140,7 @@ export class Updates {
   ): Promise<string[]> {
     const replicas = replicasOf(spec.name, cluster);
     const running = replicas.flatMap(({ name: unit, machine, health, version: own }) => {
-      const peer = hosts.find(({ id, features }) => id === machine && features?.includes(imagesFeature));
+      const peer = hosts.find(({ id }) => id === machine);
       return peer && own === version && health === "stable" ? [{ unit, peer }] : [];
     });
     if (keepsData(spec) && running.length < replicas.length) return [];

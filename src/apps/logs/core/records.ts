@@ -14,9 +14,6 @@ export const logLimits = {
   streams: 16,
 } as const;
 
-/** An agent that sends this response header knows `all`, `until` and `grep`. Earlier releases ignore them. */
-export const searchHeader = "argosy-log-search";
-
 export const defaultLines = 100;
 
 /** How long a host waits for journald to store queued lines, and its warning if that was not enough. */

@@ -8,21 +8,10 @@ import {
   TransportError,
 } from "../../../host/agent-client.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
-import {
-  type HostRecord,
-  isSearch,
-  LineSplitter,
-  type LogQuery,
-  logLimits,
-  parseHostRecord,
-  queryText,
-  searchHeader,
-} from "../core/records.ts";
+import { type HostRecord, LineSplitter, type LogQuery, parseHostRecord, queryText } from "../core/records.ts";
 
 /** Longer than two heartbeats. */
 const silenceMs = 5000;
-const tooOld = "its agent is too old to serve logs; upgrade it";
-const cannotSearch = `its agent searches only the last lines, at most ${logLimits.lines}; upgrade it`;
 
 export interface RemoteRequest {
   readonly host: AgentHost;
@@ -38,8 +27,8 @@ export async function* remoteRecords(
 ): AsyncGenerator<readonly HostRecord[]> {
   const { host, name, query } = request;
   const { url, tls, machineId } = host;
-  if (url === undefined) throw unavailable(tooOld);
-  if (!/^https?:\/\//.test(url)) throw unavailable("it advertises no http or https client URL");
+  if (url === undefined || !/^https?:\/\//.test(url))
+    throw unavailable("it advertises no http or https client URL");
   const silence = new AbortController();
   const signal = AbortSignal.any([request.signal, silence.signal]);
   const expectData = (): NodeJS.Timeout => setTimeout(() => silence.abort(), silenceMs);
@@ -58,7 +47,6 @@ export async function* remoteRecords(
       });
       timer = expectData();
     }
-    if (isSearch(query) && !response.headers[searchHeader]) yield [{ warning: cannotSearch }];
   } catch (error) {
     if (error instanceof ServiceError) throw error;
     if (error instanceof StatusError) throw rejection(error);
@@ -72,7 +60,6 @@ export async function* remoteRecords(
   }
 }
 
-function rejection({ status, body, remoteMessage }: StatusError): ServiceError {
-  if (status === 404 && body?.error?.code !== "services.not-found") return unavailable(tooOld);
+function rejection({ status, remoteMessage }: StatusError): ServiceError {
   return unavailable(remoteMessage?.slice(0, 512) ?? `it responded with status ${status}`);
 }

@@ -74,8 +74,6 @@ export interface Operation<Request = unknown, Result = unknown> extends Intent<R
   readonly log: readonly string[];
   /** The raft cluster ID. */
   readonly storeId: string;
-  /** A server ran a release without operations when it began. */
-  readonly hadOlderServer?: true;
 }
 
 export interface OperationSummary
@@ -129,7 +127,6 @@ export function operationTitle({ kind, subject }: Pick<Operation, "kind" | "subj
 /** Why a new leader must not continue the operation; null if it may. */
 export function staleReason(operation: Operation, storeId: string, wallMs: number): string | null {
   if (operation.storeId !== storeId) return "the store was restored from a snapshot";
-  if (operation.hadOlderServer) return "the leader changed before all servers were upgraded";
   if (wallMs - operation.startedAt > operationLimits.resumeWithinMs)
     return "the leader changed more than a day after it began";
   return null;

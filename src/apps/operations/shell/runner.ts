@@ -28,7 +28,6 @@ export interface RunnerModules {
   readonly signal: AbortSignal;
   readonly registry: Registry;
   readonly storeId: string;
-  hasOlderServer(): boolean;
   /** One transaction that compares the leadership, and works on a full disk. */
   change<Result>(decide: (write: RecordWrite) => Result): Promise<Result>;
 }
@@ -152,7 +151,6 @@ export class OperationRunner {
       problem: null,
       log: [],
       storeId,
-      ...(this.#modules.hasOlderServer() && { hadOlderServer: true }),
     });
     return id;
   }

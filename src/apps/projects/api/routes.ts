@@ -21,7 +21,6 @@ import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { operationId } from "../../operations/api/schemas.ts";
 import { liveRelease, releaseList } from "../../releases/api/schemas.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
-import { serviceNotes } from "../../services/api/notes.ts";
 import {
   changed,
   closed,
@@ -36,11 +35,9 @@ import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.
 import { standbyStates } from "../../spec/volumes.ts";
 import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/status.ts";
 import type { ProjectCommands } from "../shell/commands.ts";
-import type { RollbackClients } from "./earlier-clients.ts";
 
 interface Modules {
   readonly leader: LeaderCommands<ProjectCommands>;
-  readonly clients: RollbackClients;
   readonly userOf: (request: FastifyRequest) => string | undefined;
 }
 
@@ -61,7 +58,7 @@ const summary: PropertiesOf<ProjectSummary> = {
   source: nullable(
     object({ path, profiles: list(text("debug")), services: list(name, "Also those of inactive profiles") }),
   ),
-  release: optional(nullable(liveRelease)),
+  release: nullable(liveRelease),
   expiresAt: optional(time),
   operation: nullable(operationId),
   services: list(serviceSummary),
@@ -89,23 +86,6 @@ const hostLoss = view<HostLoss>("HostLoss", {
   loses: list(text("the last seconds of writes")),
   advice: list(text("remove Lost=wait from web.shop")),
 });
-
-const stepwise = {
-  ...changing,
-  description:
-    "For clients of release 0.4.0. With PUT /argosy/v1/projects/NAME/state, the cluster keeps the order.",
-  body: closed(
-    {
-      inOrder: optional(
-        flag(
-          true,
-          "Change only the next services in the order of their dependencies. Repeat until nothing changes.",
-        ),
-      ),
-    },
-    {},
-  ),
-};
 
 export const projectRoutes = {
   tag: "Services",
@@ -144,8 +124,7 @@ export const projectRoutes = {
           }),
         ),
         deploys: list(deploy, "Newest first"),
-        releases: optional(releaseList.releases),
-        lastFailed: optional(releaseList.lastFailed),
+        ...releaseList,
       }),
       errors: { 404: "Not found" },
       handle: ({ params }, { leader }) => leader.call("project", params.name),
@@ -166,24 +145,19 @@ export const projectRoutes = {
       ...reading,
       response: rollbackPreview,
       errors: changing.errors,
-      handle(request, { leader, clients, userOf }) {
-        clients.notePreview(userOf(request), request.params.name);
-        return leader.call("previewProjectRollback", request.params.name);
-      },
+      handle: ({ params }, { leader }) => leader.call("previewProjectRollback", params.name),
     }),
     route("POST /argosy/v1/projects/:name/rollback", {
       summary: "Cancel a project's rollouts, or undo its last deploy",
+      description: "Unlike the rollback of releases, it also goes back right after a failed release.",
       ...changing,
       body: closed({ force, keepSecrets }, {}),
       event: ({ params }) => ({ project: params.name, message: "project rolled back" }),
-      handle(request, { leader, clients, userOf }) {
+      handle(request, { leader, userOf }) {
         const { name: project } = request.params;
         const { force = false, keepSecrets } = request.body;
-        const user = userOf(request);
-        const client = clients.takeRollback(request, user, project);
-        return keepSecrets
-          ? leader.call("rollbackProjectWithSecrets", project, force, user)
-          : leader.call("rollbackProject", project, force, user, client === "0.4.0");
+        const command = keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject";
+        return leader.call(command, project, force, userOf(request));
       },
     }),
     route("POST /argosy/v1/projects/:name/releases/rollback", {
@@ -195,8 +169,7 @@ export const projectRoutes = {
       body: closed({ to: optional(integer(13, "The number of a release")), force, keepSecrets }, {}),
       event: ({ params }, { changes }) =>
         changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
-      handle(request, { leader, clients, userOf }) {
-        clients.takeRollback(request, userOf(request), request.params.name);
+      handle(request, { leader, userOf }) {
         const { to, force = false, keepSecrets = false } = request.body;
         return leader.call(
           "rollbackRelease",
@@ -257,20 +230,6 @@ export const projectRoutes = {
         const options = { volumes: volumes === "true", confirm, forget: forget === "true" };
         return leader.call("removeProject", request.params.name, options, userOf(request));
       },
-    }),
-    route("POST /argosy/v1/projects/:name/stop", {
-      summary: "Stop a project's services and scheduled jobs",
-      ...stepwise,
-      event: (_request, response) => serviceNotes(response, () => "stopped"),
-      handle: ({ params, body }, { leader }) =>
-        leader.call("stopProject", params.name, body.inOrder === true),
-    }),
-    route("POST /argosy/v1/projects/:name/start", {
-      summary: "Start a stopped project with its earlier numbers of replicas",
-      ...stepwise,
-      event: (_request, response) => serviceNotes(response, () => "started"),
-      handle: ({ params, body }, { leader }) =>
-        leader.call("startProject", params.name, body.inOrder === true),
     }),
   ],
 } satisfies RouteGroup<Modules>;

@@ -16,8 +16,8 @@ export interface ProjectSummary extends ProjectHealth {
   readonly name: string;
   readonly stopped: boolean;
   readonly source: Source | null;
-  /** Null if none is known to be live. Absent before release 0.6.0. */
-  readonly release?: LiveRelease | null;
+  /** Null if none is known to be live. */
+  readonly release: LiveRelease | null;
   /** The end of its lifetime, if it has one. */
   readonly expiresAt?: number;
   /** The ID of the newest operation that is changing it. */
@@ -86,7 +86,7 @@ export function lossOutcomeText({ outcome, services }: HostLoss): string {
   }[outcome];
 }
 
-export interface ProjectStatus extends ProjectSummary, Partial<ReleaseList> {
+export interface ProjectStatus extends ProjectSummary, ReleaseList {
   /** A host that is not listed has nothing of the project. */
   readonly hostLoss: readonly HostLoss[];
   /** Null without one. */

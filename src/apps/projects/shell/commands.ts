@@ -1,4 +1,4 @@
-/** The commands on projects, under the names and with the arguments that every release forwards to the leader. */
+/** The commands on projects, as other agents forward them to the leader: by name, with positional arguments. */
 import type { Grant } from "../../../api/core/access.ts";
 import type { ClientFailure } from "../../releases/core/views.ts";
 import type { DeployResponse } from "../../services/core/views.ts";
@@ -19,8 +19,6 @@ const projectCommandNames = [
   "projects",
   "project",
   "switchProject",
-  "stopProject",
-  "startProject",
   "removeProject",
   "rollbackProject",
   "rollbackProjectWithSecrets",
@@ -67,10 +65,6 @@ export class ProjectCommands {
     return Reflect.apply(commands[command], commands, args);
   }
 
-  restricted(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
-    return this.confined(grant, operation, args);
-  }
-
   async projects(): Promise<{ projects: ProjectSummary[] }> {
     return {
       projects: this.#projects.list(await summariesOf(this.#controller, this.#ports.clock, this.#grant)),
@@ -86,21 +80,8 @@ export class ProjectCommands {
     return this.#projects.switch(project, stops, userName(user));
   }
 
-  stopProject(project: string, inOrder: boolean): Promise<DeployResponse> {
-    return this.#projects.step(project, true, inOrder);
-  }
-
-  startProject(project: string, inOrder: boolean): Promise<DeployResponse> {
-    return this.#projects.step(project, false, inOrder);
-  }
-
-  rollbackProject(
-    project: string,
-    force: boolean,
-    user?: unknown,
-    undoesLastChange = false,
-  ): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { force, keepsSecrets: false, undoesLastChange }, userName(user));
+  rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: false }, userName(user));
   }
 
   rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {

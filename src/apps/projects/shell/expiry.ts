@@ -98,7 +98,7 @@ export class Expiry {
       const expiries = expiriesIn(catalog, this.#ports.toolImages?.() ?? []);
       const due = expiries.filter(({ at }) => at <= wallMs).slice(0, recordsPerWrite);
       for (const { key, rest } of due) write.record(key, rest ?? null);
-      // An earlier release has not recorded the time.
+      // Old records have no time.
       const undated = catalog.removedNames().filter((name) => {
         const remains = catalog.remains(name);
         return remains && remains.removedAt === undefined && remains.deletedAt === undefined;

@@ -19,7 +19,6 @@ import {
 } from "../../services/core/project-commands.ts";
 import {
   afterSuccess,
-  assertNotDeployedSince,
   failuresOf,
   type RemovalRequest,
   type RemovalResult,
@@ -252,7 +251,6 @@ export class ProjectProcedures {
   async #remove(operation: Removal): Promise<void> {
     const { subject: project, request } = operation.record;
     const catalog = this.#catalog;
-    assertNotDeployedSince(request.revision, statesIn(project, catalog));
     while (statesIn(project, catalog).length > 0) await this.#removeSome(operation);
     await this.#removing(prunedIn(storedProject(project, catalog), catalog), operation, (_cluster, write) => {
       putProject(write, project, null, catalog);

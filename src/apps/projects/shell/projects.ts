@@ -24,7 +24,7 @@ import {
   assertUnprotected,
 } from "../../services/core/confinement.ts";
 import { summaryOf } from "../../services/core/describe.ts";
-import { beforeLastChange, decideStep, projectRecord } from "../../services/core/earlier-releases.ts";
+import { projectRecord } from "../../services/core/earlier-releases.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import {
   assertDeletable,
@@ -89,10 +89,8 @@ export interface RollbackOptions {
   readonly keepsSecrets: boolean;
   /** The number of a release. */
   readonly to?: number | undefined;
-  /** Clients before 0.6.0 expect a rollback to go back even right after a failed release. */
+  /** Right after a failed release, the rollback changes nothing. */
   readonly staysAfterFailure?: boolean;
-  /** For a client of release 0.4.0. */
-  readonly undoesLastChange?: boolean;
 }
 
 export class Projects {
@@ -180,20 +178,9 @@ export class Projects {
     );
   }
 
-  /** For the routes of 0.4.0, whose client repeats the request. */
-  async step(project: string, stops: boolean, inOrder: boolean): Promise<DeployResponse> {
-    await this.#prepare(project);
-    const decide = (cluster: Cluster, write: Write): Outcome => {
-      this.#wantSwitch(project, stops, cluster, write);
-      return decideStep(project, stops, inOrder, cluster);
-    };
-    const { changes } = await writeOutcome(this.#controller, this.#grant, decide, stops ? freesSpace : {});
-    return { changes };
-  }
-
   async rollback(
     project: string,
-    { force, keepsSecrets, to, staysAfterFailure, undoesLastChange }: RollbackOptions,
+    { force, keepsSecrets, to, staysAfterFailure }: RollbackOptions,
     user: string | undefined,
   ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
@@ -205,7 +192,7 @@ export class Projects {
       const note = staysAfterFailure && failureNote(project, this.#recordOf(project));
       if (note) return { changes, notes: [note] };
     }
-    const earlier = this.#earlier(project, to, undoesLastChange).drafts;
+    const earlier = this.#earlier(project, to).drafts;
     const current = await currentSecrets(
       earlier.map(({ version }) => version),
       this.#ports,
@@ -219,7 +206,7 @@ export class Projects {
           ({ result }) => !(result as Partial<RolloutResult>).isRecorded,
         ),
       );
-      const { wayBack, drafts, orphans, notes } = this.#earlier(project, to, undoesLastChange);
+      const { wayBack, drafts, orphans, notes } = this.#earlier(project, to);
       const claims = claimTableOf(cluster.catalog);
       for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, claims);
       for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
@@ -256,13 +243,12 @@ export class Projects {
     };
   }
 
-  #earlier(project: string, to?: number, undoesLastChange = false): EarlierProject & { wayBack: WayBack } {
+  #earlier(project: string, to?: number): EarlierProject & { wayBack: WayBack } {
     const { cluster } = this.#controller;
     const record = this.#recordOf(project);
     const present = servicesOf(project, cluster.catalog).map(({ name }) => name);
     const wayBack =
-      (undoesLastChange && beforeLastChange(project, record, cluster)) ||
-      (to === undefined ? beforeLastDeploy(project, record) : toRelease(project, to, record, present));
+      to === undefined ? beforeLastDeploy(project, record) : toRelease(project, to, record, present);
     return { ...earlierProject(wayBack, record, cluster), wayBack };
   }
 
@@ -350,7 +336,6 @@ export class Projects {
       const request = {
         deletesData: deletesData && (!grant || grant.deleteData === true),
         forget,
-        revision: cluster.catalog.registry.revision,
         volumes,
         secrets,
         imageHosts: imageHostsOf(project, cluster.catalog),

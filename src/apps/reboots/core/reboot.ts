@@ -53,10 +53,8 @@ export function hostObstacle(
   const liveServers = [...table.machines]
     .filter(([id, { report }]) => isReporting(id, cluster) && !ending.includes(report.incarnation))
     .flatMap(([id]) => (servers.includes(nameOf(id)) ? id : []));
-  // Any server may become the leader, and has to continue.
-  const unable = [machine, ...liveServers].find((id) => !offers(id, rebootFeature, cluster));
-  if (unable)
-    return `${hostName(unable, cluster)} runs an earlier release, or its agent does not run under systemd`;
+  if (!offers(machine, rebootFeature, cluster))
+    return `the agent of ${name} does not run as root under systemd`;
   const up = liveServers.length + [...witnesses.values()].filter(Boolean).length;
   return servers.includes(name) && up - Number(liveServers.includes(machine)) <= servers.length / 2
     ? `${up} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`

@@ -49,7 +49,7 @@ export interface Release extends Origin {
   readonly deploy?: number | undefined;
 }
 
-/** A leader of release 0.5.0 keeps these fields, but does not update them. Two of them therefore name the `latest` for which they hold. */
+/** In an old record, `latest` may have advanced without the other fields. Two of them therefore name the `latest` for which they hold. */
 export interface ReleaseHistory {
   /** The ID of the last rollout that the record accounts for. */
   readonly latest: number;

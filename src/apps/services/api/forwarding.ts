@@ -2,6 +2,7 @@
 import { admins } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { routesWith } from "../../../api/route.ts";
+import { withCurrentNames } from "../../../previous-release/forwarded-commands.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import {
   commandOf,
@@ -15,6 +16,12 @@ interface Forwarding<Modules> {
   readonly commands: (modules: Modules) => { perform(call: ForwardedCall): Promise<ForwardedResult> };
 }
 
+/** Null if the body is malformed. */
+function callOf(body: unknown): ForwardedCall | null {
+  const call = body as ForwardedCall | null;
+  return typeof call?.operation === "string" && Array.isArray(call.args) ? withCurrentNames(call) : null;
+}
+
 export function forwardingRoute<const Subject extends string, Modules>(
   subject: Subject,
   { bodyLimit, commands }: Forwarding<Modules>,
@@ -24,14 +31,13 @@ export function forwardingRoute<const Subject extends string, Modules>(
     internal: true,
     roles: admins,
     permission: "agent",
-    audit: ({ body }) => !readCommands[subject]?.includes(commandOf(body as Partial<ForwardedCall> | null)),
+    audit: ({ body }) => !readCommands[subject]?.includes(commandOf(callOf(body))),
     bodyLimit,
     parsedByHandler: true,
     response: undescribed<ForwardedResult>(),
     handle({ body }, modules) {
-      const call = body as ForwardedCall | null;
-      if (typeof call?.operation === "string" && Array.isArray(call.args))
-        return commands(modules).perform(call);
+      const call = callOf(body);
+      if (call) return commands(modules).perform(call);
       throw new ServiceError("services.invalid", '"operation" and "args" are required');
     },
   });

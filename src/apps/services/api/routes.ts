@@ -26,16 +26,10 @@ import {
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { cursor, waitOf, waitQuery, wholeNumber } from "../../operations/api/schemas.ts";
-import {
-  type Application,
-  applicationSchema,
-  fileLimits,
-  needsProjects,
-  readApplication,
-} from "../../spec/application.ts";
+import { type Application, applicationSchema, fileLimits } from "../../spec/application.ts";
 import { specWithHiddenValues } from "../../spec/hidden-values.ts";
 import { serviceLimits } from "../../spec/spec.ts";
-import { withoutSurplusSpares } from "../core/earlier-releases.ts";
+import type { ServiceStatus } from "../core/views.ts";
 import type { EventFeed } from "../shell/event-feed.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
 import { serviceErrors } from "./errors.ts";
@@ -67,6 +61,15 @@ function namesOneVersion(body: unknown): boolean {
     ([name]) => name !== "keepSecrets",
   );
   return others.length === 0 && (key === "version" || key === "abort") && Number.isInteger(value);
+}
+
+/** On an evicted host, a replica keeps working beside its spare. Without `spares`, the two are listed as one. */
+function withoutSurplusSpares(status: ServiceStatus): ServiceStatus {
+  const working = status.replicas.filter(({ health }) => health === "healthy" || health === "stable");
+  return {
+    ...status,
+    replicas: status.replicas.filter(({ spareFor }) => !working.some(({ unit }) => unit === spareFor)),
+  };
 }
 
 export const serviceRoutes = {
@@ -108,12 +111,7 @@ export const serviceRoutes = {
         ),
       handle(request, { leader, userOf }) {
         const { services, dryRun = false, pull = {}, application, force, digests } = request.body;
-        const user = userOf(request);
-        if (application === undefined)
-          return leader.call("deploy", services, dryRun, pull, undefined, user, force, digests);
-        // A leader of an earlier release ignores the last arguments of `deploy`, and rejects the other command.
-        const operation = needsProjects(readApplication(application)) ? "deployApplication" : "deploy";
-        return leader.call(operation, services, dryRun, pull, application, user, force, digests);
+        return leader.call("deploy", services, dryRun, pull, application, userOf(request), force, digests);
       },
     }),
     route("GET /argosy/v1/services", {

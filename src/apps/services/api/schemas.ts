@@ -74,7 +74,7 @@ const summary: PropertiesOf<views.ServiceSummary> = {
 
 const replica: PropertiesOf<views.ReplicaView> = {
   unit,
-  slot: optional(integer(1, "From 1. A replacement has the slot of the replica that it replaces.")),
+  slot: integer(1, "From 1. A replacement has the slot of the replica that it replaces."),
   version,
   machineId: nullable(machineId),
   host: nullable(host),
@@ -105,12 +105,12 @@ export const status = view<views.ServiceStatus>("Service", {
   address: nullable(text("241.0.0.10", "The virtual IP")),
   ports: list(text("80:8080/tcp")),
   warnings: list(text("port 80 is in use on h2")),
-  waitingFor: optional(list(text("db"), "The dependencies that the rollout waits for")),
+  waitingFor: list(text("db"), "The dependencies that the rollout waits for"),
   replicaSet: optional(
     object({ name: nullable(text("orders", "Null if the set is a guess")), services: list(text("mongo1")) }),
   ),
   absentMembers: optional(integer(0, "With `Primary=`, the members whose host is down or drained")),
-  pulls: optional(list(text("h2: pulled 12 MB of at most 48 MB"), "The image pulls in progress")),
+  pulls: list(text("h2: pulled 12 MB of at most 48 MB"), "The image pulls in progress"),
   runs: list(
     view<views.JobRun>("JobRun", {
       unit,
@@ -147,9 +147,6 @@ export const changes = list(
     version,
     diff: list(text("+ Replicas=3")),
     warnings: optional(list(text("the image has no tag"))),
-    hasDependents: optional(
-      flag(false, "When a project starts: a service that is still stopped needs this one"),
-    ),
     data: optional(
       list(
         view<views.DataChange>("DataChange", {
@@ -213,9 +210,7 @@ export const eventPage = view<views.EventPage>("EventPage", {
     "Those with a `kind` are kept for 30 days",
   ),
   cursor: integer(960),
-  hasTimeline: optional(
-    flag(true, "Absent if the agent runs 0.4.0 or earlier, and has only the recent events"),
-  ),
+  hasTimeline: optional(flag(true, "Always true")),
 });
 
 export const keepSecrets = optional(

@@ -97,7 +97,7 @@ function addLabelRoutes(deploy: ProjectDeploy, context: DeployContext, cluster: 
   return withLabelRoutes(deploy, deploy.application, cluster, context);
 }
 
-/** A standby reserves disk space on two hosts, so a deployer cannot change it. An earlier client does not read the setting. */
+/** A standby reserves disk space on two hosts, so a deployer cannot change it. A request that does not set `readsStandby` keeps the present one. */
 function keepStandby(deploy: ProjectDeploy, context: DeployContext, { catalog }: Cluster): ReturnType<Step> {
   const stated = settingOf(deploy.specs);
   const isStated = deploy.application.readsStandby === true || stated !== undefined;

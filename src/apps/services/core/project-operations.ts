@@ -20,7 +20,7 @@ export interface RolloutRequest {
   readonly rollout: number;
   readonly source?: Source | undefined;
   readonly adds?: DeployRecord | undefined;
-  /** The newest of `undoesAll`, which is all that release 0.5.0 reads. */
+  /** Old records have this one ID in place of `undoesAll`. */
   readonly undoes?: number | undefined;
   readonly undoesAll?: readonly number[] | undefined;
   /** The number of a deploy's release, or of the one to which a rollback returns. */
@@ -50,8 +50,6 @@ export interface SwitchResult {
 export interface RemovalRequest {
   readonly deletesData: boolean;
   readonly forget: boolean;
-  /** Of the store when the user confirmed. */
-  readonly revision: number;
   /** Those that existed when the user confirmed. */
   readonly volumes: readonly string[];
   readonly secrets: readonly string[];
@@ -69,15 +67,6 @@ export function assertNoneOf(operations: readonly Operation[]): void {
   for (const each of operations)
     throw conflict(
       `${operationTitle(each)} is in progress; wait with agent operation follow ${each.id}, or run agent operation cancel ${each.id}`,
-    );
-}
-
-/** Only a leader of an earlier release, which ignores operations, accepts a deploy during a removal. */
-export function assertNotDeployedSince(revision: number, states: readonly ServiceState[]): void {
-  const deployed = states.find(({ changedBy, removing }) => !removing && Number(changedBy) > revision);
-  if (deployed)
-    throw conflict(
-      `${deployed.name} was deployed after the removal began; run the command again if it is still needed`,
     );
 }
 

@@ -63,8 +63,7 @@ export interface ServiceSummary {
 export interface ReplicaView {
   /** The unit, such as web@4.service. */
   readonly unit: string;
-  /** Earlier releases leave it out. */
-  readonly slot?: number;
+  readonly slot: number;
   readonly version: number;
   readonly machineId: string | null;
   readonly host: string | null;
@@ -113,10 +112,10 @@ export interface ServiceStatus extends ServiceSummary {
   readonly ports: readonly string[];
   /** Hosts that cannot publish a port or balance, one line each. */
   readonly warnings: readonly string[];
-  /** The dependencies that the rollout waits for. Earlier releases leave it out. */
-  readonly waitingFor?: readonly string[];
-  /** The image pulls in progress, one line each. Earlier releases leave it out. */
-  readonly pulls?: readonly string[];
+  /** The dependencies that the rollout waits for. */
+  readonly waitingFor: readonly string[];
+  /** The image pulls in progress, one line each. */
+  readonly pulls: readonly string[];
   /** Newest first. */
   readonly runs: readonly JobRun[];
   readonly nextRunAt: number | null;
@@ -128,7 +127,7 @@ export interface VersionView {
   readonly createdAt: number;
   /** Such as "deploy", "restart" or "rollback to version 2". */
   readonly cause: string;
-  /** Absent if no user caused it, or the cluster has no users, or an earlier release stored it. */
+  /** Absent if no user caused it or the cluster has no users, and in old records. */
   readonly deployedBy?: string | undefined;
   /** The service was last deployed from a Compose file. */
   readonly compose?: boolean | undefined;
@@ -185,8 +184,6 @@ export interface ServiceChange {
   /** Changed settings, one per line, each starting with `-` or `+`. */
   readonly diff: readonly string[];
   readonly warnings?: readonly string[];
-  /** Only when a project starts: whether a service that is still stopped needs this one. */
-  readonly hasDependents?: boolean;
   /** Absent for a service without data. */
   readonly data?: readonly DataChange[];
   /** Dry runs only: where each replica would go, or why it fits nowhere. */
@@ -235,7 +232,7 @@ export interface ServiceEvent {
 export interface EventPage {
   readonly events: readonly ServiceEvent[];
   readonly cursor: number;
-  /** Absent in release 0.4.0, which has only the recent events. */
+  /** Always true in the route's response. */
   readonly hasTimeline?: boolean;
 }
 

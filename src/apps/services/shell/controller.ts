@@ -37,8 +37,6 @@ export interface ControllerModules {
   readonly timeline?: Pick<TimelineStore, "add">;
   /** The raft cluster ID, which a restored snapshot does not keep. */
   readonly storeId?: string | undefined;
-  /** Whether a server runs a release that would ignore operations as the leader. */
-  readonly hasOlderServer?: (cluster: Cluster) => boolean;
 }
 
 export type WriteOptions = Pick<CallOptions, "onFullDisk">;
@@ -91,7 +89,6 @@ export class Controller implements EngineCompanion {
       signal: this.signal,
       registry: context.view.registry,
       storeId: modules.storeId ?? "",
-      hasOlderServer: () => modules.hasOlderServer?.(this.cluster) ?? false,
       change: (decide) => this.change((_cluster, write) => decide(write), freesSpace),
     });
     this.ready = context.informed.then(() => {

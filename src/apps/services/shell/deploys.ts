@@ -96,7 +96,6 @@ export interface OperationPorts extends PathSearchPorts, VolumePorts {
 
 const userLengthMax = 128;
 
-/** An agent of an earlier release forwards no user. */
 export function userName(given: unknown): string | undefined {
   return typeof given === "string" ? given.slice(0, userLengthMax) : undefined;
 }

@@ -4,7 +4,7 @@
  * Across a change of leader, a command is repeated if it was never sent, or if the leader responds that it did nothing. After any other
  * failure it may have run, so only reads and idempotent commands are repeated.
  */
-import { type Grant, hasNewerLimits } from "../../../api/core/access.ts";
+import type { Grant } from "../../../api/core/access.ts";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { type Lazy, lazy } from "../../../base/lazy.ts";
 import type { Clock } from "../../../base/ports.ts";
@@ -46,10 +46,9 @@ export interface ForwardingModules {
   readonly http: PeerHttp;
 }
 
-/** The command that a call runs, also if it is wrapped in `confined` or `restricted`. */
-export function commandOf(call: Partial<ForwardedCall> | null): string {
-  const isWrapped = call?.operation === "confined" || call?.operation === "restricted";
-  const command = isWrapped ? call.args?.[1] : call?.operation;
+/** The command that a call runs, also if it is wrapped in `confined`. */
+export function commandOf(call: ForwardedCall | null): string {
+  const command = call?.operation === "confined" ? call.args[1] : call?.operation;
   return typeof command === "string" ? command : "";
 }
 
@@ -119,12 +118,11 @@ export class LeaderCommands<Operations extends object> {
     return own && !own.controller.isClosed ? own.open() : null;
   }
 
-  /** Runs commands within a deployer's grant. An earlier leader would ignore a further argument, but rejects an unknown command. */
+  /** Runs commands within a deployer's grant. */
   within(grant: Grant | undefined): Pick<LeaderCommands<Operations>, "call"> {
     if (!grant) return this;
-    const wrapper = hasNewerLimits(grant) ? "restricted" : "confined";
     const call = this.call.bind(this) as (...command: unknown[]) => Promise<never>;
-    return { call: (operation, ...args) => call(wrapper, grant, operation, args) };
+    return { call: (operation, ...args) => call("confined", grant, operation, args) };
   }
 
   /** Rejects with ServiceError. */
@@ -218,7 +216,7 @@ export class LeaderCommands<Operations extends object> {
         signal: deposed.signal,
         atMostOnce: !isRepeatable,
         isLongPoll: commandOf(call) === "watch",
-        timeoutMs: callTimeoutMs[commandOf(call).startsWith("deploy") ? "deploy" : "other"],
+        timeoutMs: callTimeoutMs[commandOf(call) === "deploy" ? "deploy" : "other"],
       })) as ForwardedResult;
     } catch (error) {
       const { status = null, isUnsent = false } = error instanceof PeerHttpError ? error.detail : {};
@@ -227,7 +225,7 @@ export class LeaderCommands<Operations extends object> {
         return { elsewhere: true, problem: `${problem}; check agent status` };
       const message =
         status === 404
-          ? `the leader runs a release without ${this.#subject}; upgrade all servers`
+          ? `the leader does not serve ${this.#subject}; run agent status to compare the servers`
           : `${problem}; the command may have run, so check agent events before you try again`;
       return { error: { code: "services.unavailable", message } };
     } finally {

@@ -27,7 +27,6 @@ import {
 } from "../core/commands.ts";
 import { assertSecretUnprotected, assertUnprotected } from "../core/confinement.ts";
 import { explanationOf, historyOf, replicasOn, statusOf, summaryOf } from "../core/describe.ts";
-import { wasJustPruned } from "../core/earlier-releases.ts";
 import { runJobNow } from "../core/job.ts";
 import { forceDrain, isDrainedHost } from "../core/member-stops.ts";
 import type { Cluster } from "../core/observe.ts";
@@ -86,7 +85,6 @@ const deployerCommands = [
   "history",
   "explain",
   "deploy",
-  "deployApplication",
   "restart",
   "scale",
   "rollback",
@@ -139,11 +137,6 @@ export class Operations {
     return Reflect.apply(operations[command], operations, args);
   }
 
-  /** `confined` under a name that a leader of release 0.4.0 rejects, because it would ignore some limits of the grant. */
-  restricted(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
-    return this.confined(grant, operation, args);
-  }
-
   /** Rejects unless a deployer may write the secret. */
   async checkSecret(name: string): Promise<null> {
     const project = projectOfSecret(name);
@@ -186,17 +179,11 @@ export class Operations {
     return { replicas: replicasOn(machine, this.#controller.cluster) };
   }
 
-  /** The arguments are in the order in which every release forwards them. */
   deploy(
     ...[services, dryRun, pull, application, user, force, digests]: ForwardedDeploy
   ): Promise<DeployResponse> {
     const options = { dryRun, force: force === true, ...(pull && { pull }), ...(digests && { digests }) };
     return this.#deploys.deploy({ services, application, user: userName(user), ...options });
-  }
-
-  /** `deploy` under a name that a leader without projects rejects. */
-  deployApplication(...args: ForwardedDeploy): Promise<DeployResponse> {
-    return this.deploy(...args);
   }
 
   /** For AutoUpdate=. It does nothing once another version is deployed. */
@@ -233,7 +220,6 @@ export class Operations {
     return this.#rollback(given, wanted, force, false);
   }
 
-  /** It has its own name, because an earlier leader would ignore a further argument of `rollback`. */
   rollbackWithSecrets(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
     return this.#rollback(given, wanted, force, true);
   }
@@ -305,11 +291,10 @@ export class Operations {
     // A repeated removal must not go on to the service of a project.
     const name =
       !this.#grant && this.#controller.cluster.catalog.remains(given) ? given : this.#resolve(given);
-    const { cluster, operations } = this.#controller;
+    const { cluster } = this.#controller;
     const project = projectOf(name);
     await awaitRecords(this.#controller);
     const decide = ({ catalog }: Cluster, write: Write): Pick<Outcome, "edits"> => {
-      if (wasJustPruned(name, operations.all(), cluster)) return { edits: [] };
       const isLast = statesIn(project, catalog).every((each) => each.name === name || each.removing);
       const { lifetime } = storedProject(project, catalog);
       if (isLast) putProject(write, project, lifetime ? { ...emptyProject, lifetime } : null, catalog);

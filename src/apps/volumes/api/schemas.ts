@@ -27,7 +27,7 @@ export const volume = view<views.VolumeView>("Volume", {
   name: text("data"),
   type: choice("named", "host-path"),
   sharing: optional(choice("per-replica", "shared")),
-  slot: optional(integer(1, "The slot that mounts this directory of a per-replica volume")),
+  slot: integer(1, "The slot that mounts this directory of a per-replica volume"),
   services,
   host,
   machineId,

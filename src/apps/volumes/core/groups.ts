@@ -272,7 +272,7 @@ export function assertReachable(
   if (!isLive(machine, cluster))
     throw hostError(conflict(`${host} is down or not responding; ${advice}`), isLate(machine, cluster));
   if (!followsRecords(machine, cluster))
-    throw conflict(`${host} runs a release without volume commands, or does not run as root; upgrade it`);
+    throw conflict(`${host} cannot manage volumes; run its agent as root, and outside a container`);
 }
 
 /** Why a host that does not have these volumes cannot take them with their replicas. */
@@ -286,7 +286,8 @@ export function obstacleOn(
   const described = table.machines.get(machine)?.report.machine;
   if (!described || !isLive(machine, cluster)) return "down or not responding";
   if (described.draining) return `draining; run agent machine undrain ${described.name}`;
-  if (!followsRecords(machine, cluster)) return "runs a release without volume commands; upgrade it";
+  if (!followsRecords(machine, cluster))
+    return "cannot manage volumes; run its agent as root, and outside a container";
   const isTaken = (other: Volume): boolean =>
     other.machine === machine || (isRunning(other.task) && other.task.to === machine);
   const twin = catalog

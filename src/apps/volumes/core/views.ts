@@ -35,9 +35,9 @@ export interface VolumeView {
   readonly id: string;
   readonly name: string;
   readonly type: "named" | "host-path";
-  /** Earlier releases leave out these two. */
+  /** Absent if the volume's record does not say. */
   readonly sharing?: "shared" | "per-replica";
-  readonly slot?: number;
+  readonly slot: number;
   /** The services that mount it now. */
   readonly services: readonly string[];
   readonly host: string;
@@ -69,7 +69,7 @@ export interface RestorePoint {
 
 /** The response to a request that starts a task. */
 export interface TaskStart {
-  /** Absent for a dry run, and in earlier releases. */
+  /** Absent for a dry run, and for a task that is a step of an operation. */
   readonly operation?: number | undefined;
   /** Null for a dry run. */
   readonly task: number | null;
@@ -91,7 +91,7 @@ export interface MoveRequest {
   readonly dryRun?: boolean | undefined;
 }
 
-/** The problem of a task that a new leader has cancelled. A stored task has no error code, so clients compare this text. */
+/** The problem of a task that a new leader has cancelled. A stored task has no error code, so this text identifies the case. */
 export const leaderChangedProblem = "the leader changed; the data is as it was, so run the command again";
 
 /** The part of an operation's result that describes its current task. */

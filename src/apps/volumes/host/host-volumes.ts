@@ -171,10 +171,7 @@ export class HostVolumes {
     return found;
   }
 
-  async #pull(
-    { image, service = "", version = 0 }: RequestOf<"pull">,
-    signal: AbortSignal,
-  ): Promise<undefined> {
+  async #pull({ image, service, version }: RequestOf<"pull">, signal: AbortSignal): Promise<undefined> {
     const { commands, logger, cluster, images, hasExternalEtcd = false } = this.#modules;
     const source = imageSourceOf(cluster, service, version);
     const { pin } = source;

@@ -95,9 +95,8 @@ const operations = {
   pull: [
     fields({
       image: matching(/^[A-Za-z0-9][\w.:/@-]{0,511}$/),
-      // A leader of an earlier release sends only the name.
-      service: (value: unknown): value is string | undefined => value === undefined || isDirectoryName(value),
-      version: optionalCount,
+      service: isDirectoryName,
+      version: count,
     }),
     nothing,
   ],
@@ -148,11 +147,7 @@ const operations = {
     fields({ ...inPool, generation: count, volumes: listOf(fields(named), poolLimits.directories) }),
     listOf(fields(named), poolLimits.directories),
   ],
-  "pool-clone": [
-    // A leader of release 0.5.0 sends no generation.
-    fields({ from: fields({ ...readable, generation: optionalCount }), to: fields(directory) }),
-    nothing,
-  ],
+  "pool-clone": [fields({ from: fields(readable), to: fields(directory) }), nothing],
   "pool-measure": [fields({ ...pool, ...readable }), fields({ sizeBytes: count, ownBytes: count })],
   /** Deletes the copy for a drill, and makes a new one if it `isWanted`. */
   "pool-drill": [fields({ ...pool, isWanted: flag }), isManifest],

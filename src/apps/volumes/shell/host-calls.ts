@@ -22,7 +22,6 @@ export interface HostCallsModules {
 }
 
 const messageLengthMax = 500;
-const tooOld = "its agent is too old for this operation; upgrade it";
 
 export class HostCalls {
   readonly #modules: HostCallsModules;
@@ -79,8 +78,8 @@ export class HostCalls {
     { url, tls }: AgentHost,
     { path, json, hasInput, signal }: { path: string; json: unknown; hasInput: boolean; signal: AbortSignal },
   ): Promise<{ response: IncomingMessage; upload: FrameWriter | null }> {
-    if (url === undefined) throw unavailable(tooOld);
-    if (!/^https?:\/\//.test(url)) throw unavailable("it advertises no http or https client URL");
+    if (url === undefined || !/^https?:\/\//.test(url))
+      throw unavailable("it advertises no http or https client URL");
     const request = {
       method: "POST",
       path,
@@ -128,6 +127,5 @@ function remoteError(value: unknown): ServiceError {
 }
 
 function rejection({ status, body }: StatusError): ServiceError {
-  if (status === 404) return unavailable(tooOld);
   return body === null ? unavailable(`it responded with status ${status}`) : remoteError(body.error);
 }

@@ -1,5 +1,4 @@
 /** Restores volumes from the directories that earlier tasks have kept. */
-import { ServiceError } from "../../spec/errors.ts";
 import type { KeptCopy, Volume } from "../../spec/volumes.ts";
 import { directoryAt } from "../core/tasks.ts";
 import type { RunningTask, VolumeLeader } from "./leader.ts";
@@ -37,12 +36,6 @@ async function clone(
   if (!copy.subvolume || !volume.task!.subvolume || copy.machine !== to.machine) return false;
   // A host that has just returned may still be stopping the replica that used the copy.
   if (copy.machine !== volume.machine) await hosts.awaitUnused(copy.machine, volume, task.signal);
-  try {
-    await hosts.pool(to.machine, "pool-clone", { from: directoryAt(volume, copy), to }, task.signal);
-    return true;
-  } catch (error) {
-    // A host of release 0.5.0 clones only snapshots.
-    if (error instanceof ServiceError && error.detail.code === "services.invalid") return false;
-    throw error;
-  }
+  await hosts.pool(to.machine, "pool-clone", { from: directoryAt(volume, copy), to }, task.signal);
+  return true;
 }

@@ -255,7 +255,7 @@ export class VolumeLeader {
       const phase = interrupted.some(mustStayStopped) ? "stopping" : "copying";
       assertNoTask(volumes, kind);
       if (kind !== "remove" && kind !== "failover") assertNotPaused(volumes, change.cluster);
-      if (replacesData(kind)) this.#assertUpgraded(to, change.cluster);
+      if (replacesData(kind)) assertReachable(to, hostName(to, change.cluster), change.cluster);
       if (dryRun) change.records.changed.clear();
       own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, { inTurn, phase });
       const start = startOf(request, own.volumes, to, change.cluster);
@@ -332,22 +332,6 @@ export class VolumeLeader {
       .filter((volume) => this.isOrphan(volume) && !awaitsAttempt(volume));
     for (const volumes of Map.groupBy(orphans, ({ task, machine }) => `${task!.id} ${machine}`).values())
       await this.#fail(volumes, leaderChangedProblem);
-  }
-
-  /** Any server may become the leader, and one of an earlier release would ignore the task. */
-  #assertUpgraded(to: string, cluster: Cluster): void {
-    assertReachable(to, hostName(to, cluster), cluster);
-    for (const { report } of cluster.table.machines.values()) {
-      const { name, offer } = report.machine;
-      if (
-        this.modules.serverNames().includes(name) &&
-        offer &&
-        !offer.features.includes("setting:volumes.owner")
-      )
-        throw conflict(
-          `the server ${name} runs a release without volume commands; upgrade all servers first`,
-        );
-    }
   }
 
   async #run(own: OwnTask, procedure: (task: RunningTask) => Promise<void>): Promise<void> {

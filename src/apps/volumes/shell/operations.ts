@@ -18,7 +18,6 @@ import {
   type RemoveRequest,
 } from "../core/commands.ts";
 import { viewOf } from "../core/describe.ts";
-import { withOneTask } from "../core/earlier-clients.ts";
 import { findVolume, isLive } from "../core/groups.ts";
 import { directoryAt, forget } from "../core/tasks.ts";
 import {
@@ -274,11 +273,10 @@ export class VolumeOperations {
 
   #view(volume: Volume): VolumeView {
     const standby = this.standbys.viewOf(volume);
-    const view = {
+    return {
       ...viewOf(volume, this.leader.bytesOf(volume), this.leader.cluster),
       ...(standby && { standby }),
     };
-    return view.task ? withOneTask(view, this.leader.controller.operations.all()) : view;
   }
 
   /** Viewers can ask for it, so concurrent requests share one. */

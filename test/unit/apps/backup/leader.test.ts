@@ -397,11 +397,7 @@ test("backups and restores outlast their leader, and can be cancelled", options,
     calls.map(({ snapshot }) => snapshot),
     Array(2).fill(job.backups[0].snapshot),
   );
-  t.match(
-    (await world.volume("status", "db/a", false)).task,
-    { id: job.tasks[0].task, phase: "done" },
-    "for a released client",
-  );
+  t.match((await world.volume("status", "db/a", false)).task, { phase: "done" });
 
   // This leader never learns that the task has committed.
   world.controller().operations.changes.until = () => new Promise(() => {});

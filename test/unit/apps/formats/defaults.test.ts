@@ -1,6 +1,6 @@
 /** A Compose file gets Compose's defaults, or a note. */
 import { test } from "tap";
-import { withEarlierTiming } from "../../../../src/cli/deploy/earlier-timing.ts";
+import { withStoredTiming } from "../../../../src/cli/deploy/stored-timing.ts";
 import { compose, quadlet, read } from "./files.ts";
 
 test("the timing of a health check", async (t) => {
@@ -27,7 +27,7 @@ test("only a service that changes gets the new defaults", async (t) => {
     const actions = { "b.shop": "update", "c.shop": "scale" };
     return { changes: Object.entries(actions).map(([name, action]) => ({ name, action })) };
   };
-  requests.push(await withEarlierTiming({ services: specs, application }, defaultTiming, send));
+  requests.push(await withStoredTiming({ services: specs, application }, defaultTiming, send));
   t.same(
     requests.map(({ dryRun = false, services }) => [
       dryRun,

@@ -100,13 +100,13 @@ test("hosts are merged by time, and a failing host gives a warning", async (t) =
   const b = await startAgent(t, "b", hosts, [line(2), line(3), line(5), line(6, "ssh.service")]);
   const down = await startAgent(t, "down", hosts, []);
   await down.close();
-  hosts.push(a.host, b.host, down.host, hostAt("old"), hostAt("loopback", a.url));
+  hosts.push(a.host, b.host, down.host, hostAt("unlisted"), hostAt("loopback", a.url));
   const records = summary(await text(await a.streams.ofCluster("web", { lines: "3" })));
   t.strictSame(records.slice(3), ["b 3", "a 4", "b 5"]);
   t.match(records.slice(0, 3).sort(), [
     /from down: .*ECONNREFUSED/,
     /from loopback: .*another host/,
-    /from old: .*too old/,
+    /from unlisted: .*no http or https client URL/,
   ]);
   await t.rejects(a.streams.ofCluster("ssh", {}), /no service or unit/);
 });

@@ -103,11 +103,11 @@ test("a server that fails during the drain holds back the order, and a cancellat
   t.same([world.last().state, world.drained()], ["cancelled", []]);
 });
 
-test("a host of an earlier release is refused", async (t) => {
+test("a host that cannot reboot itself is refused", async (t) => {
   const world = await rebootWorld(t);
-  world.offer("h3", { features: ["systemd"] });
+  world.offer("h2", { features: [] });
   await world.pass(1000);
-  await t.rejects(world.run("reboot", ["h2"], false), /h3 runs an earlier release/);
+  await t.rejects(world.run("reboot", ["h2"], false), /h2 does not run as root under systemd/);
 });
 
 test("the window reboots only hosts that ask for it, and only once", async (t) => {

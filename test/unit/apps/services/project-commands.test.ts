@@ -59,18 +59,16 @@ test("a part of a file shares a volume as the whole would, and never adds a seco
   await t.rejects(world.deploy(moved, { only: ["c"] }), /a\.shop/);
 });
 
-test("a project stops and starts in order, with its counts and its data, across leaders", async (t) => {
+test("a project stops and starts with its counts and its data, across leaders", async (t) => {
   const world = await shopWorld(t);
   await world.deploy(shop(1));
   world.rowsOf("db.shop")[0].push("row");
   await world.change("scale", "web", 3);
-  for (const names of ["edge report web", "db", ""])
-    t.equal(await world.change("stopProject", "shop", true), names);
+  t.equal(await world.change("switchProject", "shop", true), "db edge report web");
   const { runs } = await world.status("report");
   await world.replaceLeader();
   t.strictSame([world.running.size, (await world.status("report")).runs], [0, runs]);
-  for (const names of ["db edge report", "web", ""])
-    t.equal(await world.change("startProject", "shop", true), names);
+  t.equal(await world.change("switchProject", "shop", false), "db edge report web");
   t.strictSame(["web.shop", "edge.shop"].map(world.hostsOf), ["h1 h2 h3", "h1 h2 h3"]);
   t.strictSame([world.rowsOf("db.shop"), (await world.status("migrate")).runs.length], [[["row"]], 1]);
 });
@@ -100,12 +98,12 @@ test("a start leaves alone what a later deploy has scaled to 0", async (t) => {
   const world = await shopWorld(t);
   const file = (replicas) => [spec("web"), spec("worker", "good", { replicas })];
   await world.deploy(file(2));
-  await world.change("stopProject", "shop");
+  await world.change("switchProject", "shop", true);
   await world.deploy(file(2));
   await world.deploy(file(0));
-  await world.change("stopProject", "shop");
+  await world.change("switchProject", "shop", true);
   await world.deploy([spec("web", "good 2"), spec("worker")], { only: ["web"], keepsCount: true });
-  t.equal(await world.change("startProject", "shop"), "web");
+  t.equal(await world.change("switchProject", "shop", false), "web");
 });
 
 test("the volumes of a stopped project stay in use", async (t) => {
@@ -122,7 +120,7 @@ test("the volumes of a stopped project stay in use", async (t) => {
   t.equal(inUse(), 6);
   await world.deploy(file(2));
   t.equal(inUse(), 5);
-  t.notMatch(JSON.stringify(await world.call("stopProject", "shop")), "unused");
+  t.notMatch(JSON.stringify(await world.call("switchProject", "shop", true)), "unused");
   await world.pass(4000);
   t.equal(inUse(), 5);
   const catalog = new Catalog(world.view.registry);
@@ -132,10 +130,10 @@ test("the volumes of a stopped project stay in use", async (t) => {
 test("a start adds no second writer to a volume that was handed over during the stop", async (t) => {
   const world = await shopWorld(t);
   await world.deploy([spec("db", "good", { volumes: data() })]);
-  await world.change("stopProject", "shop");
+  await world.change("switchProject", "shop", true);
   await world.deploy([spec("pg", "good", { volumes: data(), replicas: 0 })]);
   await world.change("scale", "pg.shop", 1);
-  await t.rejects(world.change("startProject", "shop"), /pg\.shop/);
+  await t.rejects(world.change("switchProject", "shop", false), /pg\.shop/);
 });
 
 test("naming the project of a one-off command does not isolate it", async (t) => {
@@ -149,7 +147,7 @@ test("naming the project of a one-off command does not isolate it", async (t) =>
 test("a deploy first starts the stopped database behind a finished job", async (t) => {
   const world = await shopWorld(t);
   await world.deploy(shop(1));
-  await world.change("stopProject", "shop");
+  await world.change("switchProject", "shop", true);
   world.muted.add("h1").add("h2").add("h3");
   t.equal(await world.deploy(shop(1), { only: ["web"] }), "db web");
   t.match(await world.status("web"), { status: "waiting", waitingFor: ["db.shop"] });
@@ -162,7 +160,7 @@ test("a deploy first starts the stopped database behind a finished job", async (
 test("dependencies that form a cycle with an earlier version do not wait for each other", async (t) => {
   const world = await shopWorld(t);
   await world.deploy(shop(1));
-  await world.change("stopProject", "shop");
+  await world.change("switchProject", "shop", true);
   const [database, migrate, web] = shop(1);
   await world.deploy([{ ...database, dependsOn: ["web"] }, { ...migrate, dependsOn: [] }, web], {
     only: ["db"],
@@ -182,18 +180,6 @@ test("a part of a file runs no new job behind a running service", async (t) => {
   t.equal(await world.deploy(next, { only: ["web"] }), "web");
 });
 
-test("a start says which services the rest must wait for", async (t) => {
-  const world = await shopWorld(t);
-  await world.deploy(shop(1));
-  await world.change("stopProject", "shop");
-  const { changes } = await world.call("startProject", "shop", true);
-  t.strictSame(Object.fromEntries(changes.map((each) => [each.name, each.hasDependents])), {
-    "db.shop": true,
-    "edge.shop": false,
-    "report.shop": false,
-  });
-});
-
 for (const event of ["powerOff", "drain"])
   test(`a start does not wait for a member that is absent after ${event}`, async (t) => {
     const world = await shopWorld(t);
@@ -201,10 +187,10 @@ for (const event of ["powerOff", "drain"])
     await world.run();
     await world[event]("h2");
     await world.run(15_000);
-    await world.change("stopProject", "shop");
+    await world.change("switchProject", "shop", true);
     await world.pass(15_000);
     world.stops.length = 0;
-    const { changes } = await world.call("startProject", "shop", true);
+    const { changes } = await world.call("switchProject", "shop", false);
     await world.pass(4000);
     t.equal(verdictOf(changes[0], await world.status("db")).type, "converging", "until it has a primary");
     await world.run();
@@ -215,11 +201,11 @@ for (const event of ["powerOff", "drain"])
 test("a start leaves out a service that was renamed while it was stopped", async (t) => {
   const world = await shopWorld(t);
   await world.deploy([spec("db", "good", { volumes: data() })]);
-  await world.change("stopProject", "shop");
+  await world.change("switchProject", "shop", true);
   await world.deploy([spec("postgres", "bad", { volumes: data() })]);
   await world.change("rollbackProject", "shop");
   t.match(await world.status("db"), { stoppedWithProject: true }, "a cancelled deploy changes nothing");
   await world.deploy([spec("postgres", "good", { volumes: data() })]);
-  await world.change("stopProject", "shop");
-  t.equal(await world.change("startProject", "shop"), "postgres");
+  await world.change("switchProject", "shop", true);
+  t.equal(await world.change("switchProject", "shop", false), "postgres");
 });

@@ -63,7 +63,6 @@ test("a new leader prunes after the rollout, and a failed or cancelled deploy pr
   await world.replaceLeader(2000);
   t.match(await world.finish(response), { state: "succeeded", log: ["web.shop: removed"] });
   t.equal(await world.services(), "www:3x1");
-  t.same(await world.call("remove", "web.shop"), { name: "web.shop" }, "a released client prunes too");
 });
 
 test("a service that a later deploy defines again is not pruned", async (t) => {
@@ -174,7 +173,6 @@ test("a removal deletes data only if it is confirmed, and admits no deploy meanw
 
 for (const [cause, fields] of Object.entries({
   snapshot: { storeId: "other" },
-  upgraded: { hadOlderServer: true },
   day: { startedAt: -2 * operationLimits.resumeWithinMs },
 }))
   test(`a new leader does not act on a stale removal: ${cause}`, async (t) => {
@@ -212,11 +210,7 @@ test("a move starts again under a new leader, and a cancelled one changes nothin
   t.match(await world.finish(start), { state: "succeeded", result: { attempts: { length: 2 } } });
   await world.pass();
   t.same([world.hostsOf("db.shop"), world.rowsOf("db.shop")], [start.host, [["row"]]]);
-  t.match(
-    await world.volume("status", "db.shop/data"),
-    { task: { id: start.task, phase: "done" } },
-    "a released client finds its task",
-  );
+  t.match(await world.volume("status", "db.shop/data"), { task: { phase: "done" } });
 });
 
 test("a drain moves every volume, across leaders", async (t) => {
@@ -390,20 +384,6 @@ test("saved image data is deleted only by a deploy that names it, and never afte
   await world.volume("status", `db.shop/${names[3]}`, true);
   await world.pass(10_000, 500);
   t.same(saved(), names.toSpliced(2, 1));
-});
-
-test("a removal leaves a project that an earlier release has deployed since", async (t) => {
-  const world = await shopWorld(t);
-  await world.deploy([db()]);
-  const removal = await world.run("removeProject", { volumes: true, confirm: "shop" });
-  await world.deploy([db()]);
-  const unfinished = { ...removal, state: "running", finishedAt: null, result: { removed: [] } };
-  const value = JSON.stringify(unfinished);
-  world.controller().close();
-  await world.kv.txn({ success: [put(storeKey(operationKey(removal.id)), value)] });
-  await world.replaceLeader(2000);
-  t.match(await world.finish({ operation: removal.id }), { problem: /db.shop was deployed after/ });
-  t.equal(await world.services(), "db:1x1");
 });
 
 test("a removal waits for the last processes, and a cancelled one names what it has removed", async (t) => {

@@ -172,7 +172,7 @@ test("requests and responses are validated, and a silent host fails", { skip }, 
     [(response) => response.end(frame(4, '{"code":"x","message":"a\\nb"}')), /^host d: a\S+b$/],
     [(response) => response.end(frame(0, "")), /connection was lost/],
     [(response) => response.write(frame(0, "")), /no response for/],
-    [(response) => response.writeHead(404).end(), /too old/],
+    [(response) => response.writeHead(404).end(), /status 404/],
   ];
   let respond = null;
   const server = createServer((_request, response) => respond(response)).listen(0, "127.0.0.1");

@@ -36,8 +36,8 @@ test("only reads and the routine calls of hosts are left out", async (t) => {
     isAuditedRoute(routeAccess("POST", `/argosy/v1${route}`), { method: "POST", caller, body });
   t.notOk(isAudited("/machines/:id/report", "host:w1"));
   t.ok(isAudited("/machines/:id/report", "alice"));
-  t.notOk(isAudited("/engine/services", "host:s2", { operation: "list" }));
-  t.ok(isAudited("/engine/services", "host:s2", { operation: "remove" }));
+  t.notOk(isAudited("/engine/services", "host:s2", { operation: "list", args: [] }));
+  t.ok(isAudited("/engine/services", "host:s2", { operation: "remove", args: ["web"] }));
 });
 
 test("the details name what was changed", async (t) => {

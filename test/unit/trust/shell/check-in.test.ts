@@ -44,7 +44,7 @@ test("an idle server checks in rarely, and soon after a change", async (t) => {
   t.match(link.problem, /no contact with the leader/);
 });
 
-test("a leader of an older release gets a check-in every 1.5 s", async (t) => {
+test("a leader that grants no longer interval gets a check-in every 1.5 s", async (t) => {
   t.ok((await startLink(undefined).checkInsWithin(16_500)) >= 10);
 });
 

@@ -18,7 +18,13 @@ import { tunnelsOf } from "../../../../src/ui/model/tunnels.ts";
 import { currentOf } from "../../../../src/ui/model/usage.ts";
 import { verdictOf } from "../../../../src/ui/model/verdict.ts";
 
-const healthy = { cluster: { leader: "1" }, hosts: [], machines: [], units: [], problems: [], warnings: [] };
+const healthy = {
+  cluster: { leader: "1" },
+  hosts: [],
+  machines: [],
+  units: [],
+  findings: { problems: [], warnings: [] },
+};
 const service = {
   name: "web",
   status: "healthy",
@@ -46,7 +52,8 @@ test("the verdict", async (t) => {
   const problems = [
     { id: "route:a.test", kind: "route-failing", severity: "critical", message: "it fails", causedBy: null },
   ];
-  t.match(verdictOf({ ...healthy, warnings: ["no authentication; see the guide"] }, { ...lists, problems }), {
+  const warnings = [{ problem: "no authentication", advice: "see the guide" }];
+  t.match(verdictOf({ ...healthy, findings: { problems: [], warnings } }, { ...lists, problems }), {
     tone: "bad",
     headline: "2 problems need attention",
     findings: [

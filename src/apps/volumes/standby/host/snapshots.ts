@@ -211,9 +211,7 @@ export class Snapshots {
   /** Stages a kept copy, or a directory of a snapshot, in the same pool. It shares its blocks, so it takes no space. */
   async clone({ from, to }: RequestOf<"pool-clone">, { signal }: Call): Promise<undefined> {
     const { directories } = this.#modules;
-    const source = await directories.resolve(
-      await sourcePath({ ...from, generation: from.generation ?? 0 }, this.#modules),
-    );
+    const source = await directories.resolve(await sourcePath(from, this.#modules));
     const target = await directories.stage(to, to.generation, { isFresh: true });
     await runScript(
       'exec cp --archive --reflink=auto --no-target-directory -- "$@"',

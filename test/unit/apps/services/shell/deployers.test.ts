@@ -162,7 +162,7 @@ test("a deployer reaches neither the host nor another project", async (t) => {
     "runJob",
   ])
     for (const name of ["web", "web.blog"]) await t.rejects(ci(command, name), /not found in shop/, command);
-  for (const command of ["stopProject", "startProject", "rollbackProject", "rebalance", "confined"])
+  for (const command of ["switchProject", "rollbackProject", "rebalance", "confined"])
     await t.rejects(ci(command, "blog"), forbidden, command);
   t.throws(() => enter("web.blog@1"), /not found/);
 
@@ -174,7 +174,7 @@ test("a deployer reaches neither the host nor another project", async (t) => {
   const below = [service("web", { routes: [route("pr-1.b.test", { path: "/x" })] })];
   await t.rejects(deploy(ci, "pr-2", below), forbidden, "also not another project of its grant");
   t.equal(enter("web").unit, "web.pr-1@1.service");
-  await t.resolves(ci("stopProject", "pr-1"));
+  await t.resolves(ci("switchProject", "pr-1", true));
 });
 
 test("what an operator deployed", async (t) => {
@@ -193,7 +193,7 @@ test("what an operator deployed", async (t) => {
     ["scale", "vpn", 0],
     ["remove", "vpn"],
     ["startOneOff", "vpn", {}],
-    ["stopProject", "shop"],
+    ["switchProject", "shop", true],
     ["checkSecret", "key.shop"],
   ])
     await t.rejects(ci(command, ...args), forbidden, command);
@@ -266,7 +266,7 @@ test("a stop that would be denied halfway stops nothing", async (t) => {
   const { world, ci, deploy } = await setUp(t);
   const specs = [service("db", { container: { privileged: true } }), service("web", { dependsOn: ["db"] })];
   await deploy(world.call, "shop", specs);
-  await t.rejects(ci("stopProject", "shop", true), forbidden);
+  await t.rejects(ci("switchProject", "shop", true), forbidden);
   t.match(await world.status("web"), { status: "healthy" });
   const changed = [service("db", { container: { privileged: true, image: "other" } }), specs[1]];
   await t.rejects(deploy(ci, "shop", changed), /differs in .*image.*--service/);

@@ -59,7 +59,7 @@ test("a project's rollback can keep the current value", async (t) => {
     });
     world.secrets.set("key", 7);
     for (const each of ["good 1", "good 2"]) {
-      await world.call("deployApplication", [web(each)], false, {}, { project: "shop" });
+      await world.call("deploy", [web(each)], false, {}, { project: "shop" });
       await world.pass();
     }
     await update(world, 9);
