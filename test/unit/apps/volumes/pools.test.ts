@@ -142,7 +142,7 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
   });
 
   await t.test("a snapshot fills a staged directory, here and on another host", async (t) => {
-    const from = { ...name, snapshot: first };
+    const from = { ...name, generation: 0, snapshot: first };
     await leader.hosts.pool("b", "pool-clone", { from, to: { ...name, generation: 8 } }, signal);
     const other = { owner: "db", name: "data", machine: "a", generation: 9 };
     await leader.hosts.copy({ ...from, machine: "b", generation: 0 }, other, { ...transfer, isFinal: true });
