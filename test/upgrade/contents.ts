@@ -5,8 +5,10 @@ const everyKey = { key: base64("\0"), range_end: base64("\0") };
 const appKeys = { key: base64("app/"), range_end: base64("app0") };
 const engineClaim = base64("/_coreos.com/fleet/lease/engine-leader");
 const leaseId = "4242";
+/** Over 60 years, so that nothing expires in a recorded fixture. */
+const ttlSeconds = 2_000_000_000;
 
-async function tokenOf(agent: BuiltAgent, name: string): Promise<string> {
+export async function tokenOf(agent: BuiltAgent, name: string): Promise<string> {
   return (await agent.v3("auth/authenticate", { name, password: `${name}-secret` })).token;
 }
 
@@ -27,9 +29,9 @@ export async function fill(agent: BuiltAgent): Promise<void> {
   await agent.v3("kv/compaction", { revision: 40, physical: true });
   await put("binary\xff", Buffer.from([0, 255, 10]));
   await put("large", "x".repeat(300_000));
-  await agent.v3("lease/grant", { ID: leaseId, TTL: 3600 });
+  await agent.v3("lease/grant", { ID: leaseId, TTL: ttlSeconds });
   await put("leased", "value", { lease: leaseId });
-  for (const query of ["plain?value=value", "mortal?value=value&ttl=3600", "empty?dir=true"])
+  for (const query of ["plain?value=value", `mortal?value=value&ttl=${ttlSeconds}`, "empty?dir=true"])
     await agent.json("PUT", `/v2/keys/v2/${query}`);
   await run(
     agent,
@@ -90,4 +92,12 @@ export async function contents(agent: BuiltAgent) {
     units: await run(agent, "agent unit cat web --user root:root-secret"),
     network: await run(agent, "agent net config get --user root:root-secret"),
   };
+}
+
+/** All keys, and a hash of their whole history. */
+export async function keyspace(agent: BuiltAgent) {
+  const token = await rootToken(agent);
+  const { header, kvs = [] } = await agent.v3("kv/range", everyKey, token);
+  const { hash, compact_revision } = await agent.v3("maintenance/hashkv", {}, token);
+  return { revision: header.revision, kvs, hash, compacted: compact_revision ?? null };
 }
