@@ -5,7 +5,7 @@
  * Those releases kept every member, and each of their layers picked one in an order of its own. A member that has applied such an
  * entry keeps the result, so replay must reach the same state, even where the entry got past authorization. Each layer is therefore
  * given the transaction as it saw it then. The one difference: an entry that crashed those releases before they stored anything is
- * rejected. test/upgrade/txn-replay.test.ts compares this file with their code.
+ * rejected. test/upgrade/stored-data.test.ts replays logs that they wrote.
  */
 import { toLatin1 } from "../base/bytes.ts";
 import type { Steps } from "../base/steps.ts";
