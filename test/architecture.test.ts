@@ -8,7 +8,6 @@ import { join, posix, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transform } from "esbuild";
 import { test } from "tap";
-import { releasedCommits } from "./upgrade/releases.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -19,6 +18,7 @@ const levels = [
   ["setup", "doctor"],
   ["agent"],
   ["upgrade"],
+  ["migrations"],
   ["apps/alerts"],
   ["apps/usage"],
   ["apps/backup", "apps/ingress"],
@@ -52,10 +52,11 @@ const levels = [
   ["storage"],
   ["host"],
   ["raft", "store", "http"],
+  ["previous-release"],
   ["base"],
 ];
 
-/** Outside its own folder, a core may import only base, the KvClient interface, the service spec and a lower `core` folder. */
+/** Outside its own folder, a core may import only base, previous-release, the KvClient interface, the service spec and a lower `core` folder. */
 const kvInterface = "src/store/kv.ts";
 
 /** Packages that a core may use: pure computation, no I/O. */
@@ -85,7 +86,7 @@ function levelOf(file: string): number {
 }
 
 function isCore(file: string): boolean {
-  return /^src\/(raft|store|http|apps\/spec|.+\/core)\//.test(file);
+  return /^src\/(raft|store|http|migrations|previous-release|apps\/spec|.+\/core)\//.test(file);
 }
 
 /** Every specifier that the text imports, re-exports or names in a type. */
@@ -110,6 +111,7 @@ function wrongImports(file: string, text: string, dependencies: readonly string[
       return [`${file} imports ${target}: no import may lead from ${from} to ${to}`];
     const isPure =
       to === "base" ||
+      to === "previous-release" ||
       target === kvInterface ||
       (isCore(target) && (from === to || to === "apps/spec" || target.includes("/core/")));
     return isCore(file) && !isPure ? [`${file} is in a core and imports ${target}`] : [];
@@ -166,12 +168,16 @@ function mutableState(text: string): string[] {
   return [...text.matchAll(/^(?:export )?(?:let|var) (\w+)/gm)].map((match) => match[1] ?? "");
 }
 
-/** The commits of releases that the text names outside comments. Users know a release by its version, and early ones print no commit. */
-async function releaseCommitsIn(file: string, text: string): Promise<string[]> {
-  const loader = file.endsWith(".tsx") ? "tsx" : "ts";
-  const { code } = await transform(text, { loader, minifyWhitespace: true });
-  const prefixes = Object.values(releasedCommits).map((commit) => commit.slice(0, 7));
-  return prefixes.filter((prefix) => code.includes(prefix));
+/** The versions of the CNI specification look like ours. */
+const foreignVersions = /^src\/network\/core\/cni\//;
+
+/** The releases that the text names, in code or comments, by version or by commit. */
+function releasesIn(file: string, text: string): string[] {
+  if (/^src\/(migrations|previous-release)\//.test(file) || foreignVersions.test(file)) return [];
+  // Other programs have versions such as 0.18.1, so the pattern takes only those that end in 0.
+  const versions = /(?<![\w.])v?0\.[1-9]\d*\.0(?!\.?\d)|\brelease 0\.\d+|Before0\d/gi;
+  const commits = /\b(8cc71c6|85aac27|353da77|dba3df0|d97b4a6|511b6f4)/g;
+  return [...text.matchAll(versions), ...text.matchAll(commits)].map(([found]) => found);
 }
 
 const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
@@ -292,15 +298,24 @@ test("no module keeps state that can change", async (t) => {
   ]);
 });
 
-test("messages name releases by version, not by commit", async (t) => {
-  const found: string[] = [];
-  for (const [file, text] of sources) {
-    for (const commit of await releaseCommitsIn(file, text)) found.push(`${file}: ${commit}`);
+test("only the migrations and the code for the previous release name a release", async (t) => {
+  t.same(
+    [...sources].flatMap(([file, text]) => releasesIn(file, text).map((found) => `${file}: ${found}`)),
+    [],
+  );
+  const violations = [
+    "// Clients before 0.5.0 need this.",
+    'if (version === "0.6.0") return;',
+    "/** Absent in release 0.4. */",
+    "export function isServerBefore06() {}",
+    'const a = "such as 85aac275; upgrade it";',
+  ];
+  for (const text of violations) {
+    t.equal(releasesIn("src/cli/a.ts", text).length, 1, text);
+    t.same(releasesIn("src/migrations/001-a.ts", text), []);
+    t.same(releasesIn("src/previous-release/a.ts", text), []);
   }
-  t.same(found, []);
-  t.same(await releaseCommitsIn("a.ts", 'export const a = "such as 85aac275; upgrade it"; // 8cc71c6'), [
-    "85aac27",
-  ]);
+  t.same(releasesIn("src/cli/a.ts", 'const a = ["10.5.0.0/16", "0.0.0.0", "etcd 3.5.0", 0.5];'), []);
 });
 
 test("ARCHITECTURE.md gives a reason for every dependency", async (t) => {

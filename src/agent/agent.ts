@@ -150,6 +150,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     alarms: () => alarmsOf(server),
     hostProblems: () => problems(),
     isRemoved: () => isRemoved,
+    fatal: given.fatal,
     serve: (...plugins) => routes.push(...plugins),
     onOverlay: (listener) => overlayListeners.push(listener),
     beforeDrain: (end) => longRequests.defer(end),
@@ -170,7 +171,14 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   problems = () => hostProblems(parts, config.areUnitsRequested);
   const status = new StatusGatherer(
     { name: config.name, role: config.role, openAddresses: openAddressesOf(config), config },
-    { ...parts, kv, backups, hostFault, probe: (urls) => probeServer(urls, servers) },
+    {
+      ...parts,
+      kv,
+      backups,
+      hostFault,
+      format: () => units.view.registry.format,
+      probe: (urls) => probeServer(urls, servers),
+    },
   );
 
   // The ports.

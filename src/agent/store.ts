@@ -7,7 +7,6 @@ import { storeProblem } from "../client/store-problem.ts";
 import { UncertifiedRelay } from "../client/uncertified-relay.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { isTls } from "../config/urls.ts";
-import { formatGate } from "../host/format-gate.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { openServer } from "../server/server.ts";
 import type { Server } from "../server/server-types.ts";
@@ -49,7 +48,7 @@ export async function openStore(config: AgentConfig, modules: StoreModules): Pro
         advertiseClientUrls: config.advertiseClientUrls,
         admitsLearners: Boolean(config.adminSocket),
       },
-      { ...modules, meters: metrics.serverMeters(), formatGate: () => formatGate(config.dataDir) },
+      { ...modules, meters: metrics.serverMeters() },
     );
     metrics.observe(server);
     return { kv: server.kv, admin: server.admin, server, uncertified: null };

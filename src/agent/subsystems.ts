@@ -22,6 +22,7 @@ import { openUsage } from "../apps/usage/open.ts";
 import { openVolumes } from "../apps/volumes/open.ts";
 import type { AgentContext } from "../context/context.ts";
 import { openUpgrades } from "../upgrade/open.ts";
+import { openFormat } from "../upgrade/open-format.ts";
 
 /** A row that needs the result of a later one is a type error. */
 class Composition<Opened> {
@@ -51,6 +52,7 @@ export function openSubsystems(context: AgentContext) {
     .add(openIngressUnit)
     .add(openRuntime)
     .add(openServices)
+    .add(openFormat)
     .add(openProjects)
     .add(openReboots)
     .add(serveSecrets)

@@ -13,8 +13,8 @@ export interface LimitsConfig {
 /** Difference between what the port receives and what may be proposed (etcd.md section 1). */
 export const receiveSlackBytes: number = 512 * 1024;
 
-/** The ceiling of the first release, whose frames have at most 64 MiB. Larger requests need every member to be newer (server/features.ts). */
-export const largeRequestBytes: number = 32 * 2 ** 20;
+/** A request above this size gets room of its own among the uncommitted proposals. */
+const largeRequestBytes: number = 32 * 2 ** 20;
 
 /** Bytes of proposals that may wait to be committed: 64 MiB, and one large request besides. */
 export function uncommittedBytesMax({ requestBytesMax }: LimitsConfig): number {

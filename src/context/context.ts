@@ -42,6 +42,8 @@ export interface AgentContext {
   hostProblems(): readonly HostProblem[];
   /** True once this server has learned that it was removed from the cluster. The agent then closes. */
   isRemoved(): boolean;
+  /** Logs the error, and stops the agent. */
+  fatal(error: unknown): void;
   /** Adds routes to the client port. */
   serve(...routes: readonly FastifyPluginAsync[]): void;
   /** Calls `listener` once, when the network has started. `attacher` is null if containers cannot be attached on this host. */

@@ -7,7 +7,6 @@ import type { Clock, Logger, Random } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
 import type { ServerConfig } from "../config/config.ts";
-import type { FormatGate } from "../host/format-gate.ts";
 import type { MemoryGuard } from "../host/memory-guard.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { Raft } from "../raft/raft.ts";
@@ -50,8 +49,6 @@ export interface ServerModules {
   readonly meters: ServerMeters;
   /** Without it, the key index is not limited. */
   readonly memory?: MemoryGuard;
-  /** Without it, no format is held back. */
-  readonly formatGate?: () => FormatGate;
   readonly peerPolicy?: TlsPolicy | undefined;
   /** What the clients' work of one turn of the loop shares; for each kind of its own unless given. */
   readonly turn?: TurnBudget;

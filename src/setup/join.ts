@@ -1,6 +1,7 @@
 /** Joins this host to a secured cluster. A failed join is undone, and can be repeated with the same token. */
 
 import { AgentError } from "../base/errors.ts";
+import { highestFormat } from "../base/format.ts";
 import { silent } from "../base/ports.ts";
 import { agentVersion } from "../base/version.ts";
 import { setNatAddress } from "../network/host/nat-address.ts";
@@ -191,6 +192,7 @@ async function obtainIdentity({
     address,
     machineId,
     version: agentVersion,
+    knownFormat: highestFormat,
     publicKey,
     ...(isReturningWorker && {
       certificate: files.certificate().toString(),

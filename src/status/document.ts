@@ -21,6 +21,8 @@ export interface AgentStatus {
     readonly term: number;
     readonly raftIndex: number;
     readonly revision: number;
+    /** See base/format.ts. Absent while the store has none. */
+    readonly format?: number;
   };
   /** Servers and workers, including those that are down. A worker of a secured cluster lists only itself. */
   readonly hosts: readonly HostView[];

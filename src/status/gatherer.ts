@@ -49,6 +49,7 @@ interface StatusModules extends HostParts {
   readonly kv: KvClient;
   readonly security?: Security | null;
   readonly probe?: Probe;
+  readonly format?: () => number;
   readonly hostFault?: () => string | null;
   readonly backups?: { status(): Promise<{ readonly problems: readonly string[] } | null> };
 }
@@ -198,6 +199,7 @@ export class StatusGatherer implements StatusSource {
         kind: "store-alarm",
       });
     }
+    const format = this.#modules.format?.() ?? 0;
     return {
       cluster: {
         id: hex(status.header?.cluster_id ?? 0n),
@@ -205,6 +207,7 @@ export class StatusGatherer implements StatusSource {
         term: Number(status.raftTerm),
         raftIndex: status.raftIndex,
         revision: status.header?.revision ?? 0,
+        ...(format > 0 && { format }),
       },
       members: list.members.map(
         (member): MemberStatus => ({

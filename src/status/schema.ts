@@ -84,6 +84,7 @@ export const status: Schema<AgentStatus> = object(
       term: integer(2),
       raftIndex: integer(1841),
       revision: integer(960),
+      format: optional(integer(5, "The format of the stored records. It rises after an upgrade.")),
     }),
     hosts: list(host),
     memory: optional(

@@ -1,5 +1,5 @@
 /**
- * Applies a transaction that commit 8cc71c6 or 85aac275 wrote to the log with several members of a oneof, or a message twice. Later
+ * Applies a transaction that an old log holds with several members of a oneof, or a message twice (docs/internals/format-wal.md). Current
  * releases never propose one.
  *
  * Those releases kept every member, and each of their layers picked one in an order of its own. A member that has applied such an

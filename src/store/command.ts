@@ -31,7 +31,7 @@ export interface CommandRequests {
   put: wire.PutRequest;
   "delete-range": wire.DeleteRangeRequest;
   txn: wire.TxnRequest;
-  /** The agent's own, and applied during a NOSPACE alarm too. Proposed only when all members know it (server/features.ts). */
+  /** The agent's own, and applied during a NOSPACE alarm too. */
   "txn-over-quota": wire.TxnRequest;
   compact: wire.CompactionRequest;
   /** ID 0 lets the store derive one from the request id. */
@@ -46,7 +46,7 @@ export interface CommandRequests {
   "member-change": admin.MemberChange;
   alarm: admin.AlarmRequest;
   "auth-enable": admin.AuthEnableRequest;
-  /** Also raises the auth revision. In old logs, and proposed while a member may run an older release (server/features.ts). */
+  /** Also raises the auth revision. Only in old logs. */
   "auth-enable-v1": admin.AuthEnableRequest;
   "auth-disable": admin.AuthDisableRequest;
   /** A password was verified; all members learn the simple token (etcd.md 9.5). */

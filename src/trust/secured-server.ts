@@ -14,6 +14,7 @@ import { followPrefix } from "../client/follow-prefix.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { isEncrypted } from "../network/core/config.ts";
 import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
+import { formatKnownTo } from "../previous-release/hosts.ts";
 import type { Server } from "../server/server-types.ts";
 import { openAnonymous } from "./api/anonymous.ts";
 import { type AuditLog, audited, auditKeys, auditRoutes, auditRpcs, auditTo } from "./api/audit.ts";
@@ -54,7 +55,7 @@ import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
 import { isRunning } from "./shell/is-running.ts";
 import { leaderCalls } from "./shell/leader-calls.ts";
-import { areUpgraded, RecordStore } from "./shell/record-store.ts";
+import { RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
 import { ServiceAccounts } from "./shell/service-accounts.ts";
 import { limitServices } from "./shell/service-kv.ts";
@@ -76,7 +77,6 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
   const audit: AuditLog = (...entry) => {
     for (const log of auditLogs) log(...entry);
   };
-  server.kv.areUpgraded = async () => areUpgraded(await records.list("hosts", "linearizable"));
   const encryptionKey = await openEncryptionKey(files, logger);
   const clusterKey = new ClusterKey(encryptionKey, { kv: server.kv, records, files });
   const authority = new Authority({ address: settings.address }, { server, records, clusterKey, clock });
@@ -182,6 +182,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         tls: dialingTo(host, modules.tls),
         isWitness: host.isWitness,
       })),
+    knownFormats: async () => (await records.list("hosts", "linearizable")).map(formatKnownTo),
     tls: {
       admit: (socket, certificate) => connections.admit("client", socket, certificate),
       anonymous: anonymous.accept,

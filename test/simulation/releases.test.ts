@@ -5,14 +5,13 @@
 import assert from "node:assert/strict";
 import tap, { type Test, test } from "tap";
 import { isInProgress, type ServiceState } from "../../src/apps/services/core/records.ts";
-import { settingFeatures } from "../../src/apps/spec/settings.ts";
 import { seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { servicesWorld, spec } from "../support/services-world.ts";
 
 tap.setTimeout(600_000);
 
-const host = { offer: { features: ["overlay", "systemd", "volumes", ...settingFeatures] } };
+const host = { offer: { features: ["overlay", "systemd", "volumes"] } };
 const rollout = { deadlineMs: 25_000, drainForMs: 0 };
 const routes = [{ host: "shop.example.com", path: "/", port: 8080 }];
 const volumes = [{ source: "data", target: "/data", readOnly: false }];

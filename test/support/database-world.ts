@@ -1,9 +1,8 @@
 /** A clustered database in the world of services-world.ts. Its members elect a primary, and every stop is recorded. */
-import { settingFeatures } from "../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "./services-world.ts";
 
 export const host = {
-  offer: { features: ["overlay", "systemd", "podman", "volumes", ...settingFeatures] },
+  offer: { features: ["overlay", "systemd", "podman", "volumes"] },
   isProbed: true,
 };
 

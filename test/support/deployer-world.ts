@@ -1,12 +1,10 @@
 /** The services world with containers, an operator (`world.call`) and a deployer (`ci`). */
 import { targetOf } from "../../src/apps/exec/core/target.ts";
 import { Catalog } from "../../src/apps/services/core/catalog.ts";
-import { settingFeatures } from "../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "./services-world.ts";
 
 export const features = [
   ...["overlay", "systemd", "podman", "containers", "images", "volumes", "one-off", "operations"],
-  ...settingFeatures,
 ];
 const pin = { digest: `sha256:${"0".repeat(64)}`, source: "registry", size: 1, architectures: [] };
 

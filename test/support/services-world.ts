@@ -12,6 +12,7 @@ import { settingsOf } from "../../src/apps/spec/replica-unit.ts";
 import { defaultRollout, defaultSpec } from "../../src/apps/spec/spec.ts";
 import { nameOfMount } from "../../src/apps/spec/volumes.ts";
 import { openOperations } from "../../src/apps/volumes/shell/operations.ts";
+import { highestFormat } from "../../src/base/format.ts";
 import { Instant } from "../../src/base/ids.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
@@ -21,20 +22,17 @@ import { EngineLoop } from "../../src/units/shell/engine-loop.ts";
 import { leaveMachine } from "../../src/units/shell/leaving.ts";
 import { MachineLoop } from "../../src/units/shell/machine-loop.ts";
 import { RegistryView } from "../../src/units/shell/registry-view.ts";
+import { startMigrations } from "../../src/upgrade/shell/migrator.ts";
 import { FakeDisks } from "./fake-volume-hosts.ts";
 import { MemoryKv } from "./memory-kv.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 const ttlMs = 12_000;
+/** With `reachesRoutes`, every replica accepts connections on these, and every proxy reaches them. */
+const openPorts = [...Array(100).keys(), 3000, 4000, 4180, 8000, 8080, 9000].join(", ");
 const resultOf = {
   good: { health: "stable" },
   crash: { health: "unhealthy", restarts: 3, exitStatus: 1, problem: "exited with status 1" },
-  /** As an older release reports it. */
-  leak: {
-    health: "unhealthy",
-    restarts: 3,
-    problem: "exec health check failed: exited with status 1: PRIVATE",
-  },
   hang: { health: "starting" },
   reject: { health: "starting", checkStatus: 500, problem: "GET / returned 500" },
   notfound: { health: "starting", checkStatus: 404, problem: "GET / returned 404" },
@@ -56,7 +54,12 @@ export function spec(name, command = "good", { unit = [], rollout = {}, ...more 
 export async function servicesWorld(
   t,
   hosts = { h1: {}, h2: {}, h3: {} },
-  { hasHostRecords = false, lookUpImage = async () => ({ type: "hosts", problem: null }) } = {},
+  {
+    hasHostRecords = false,
+    reachesRoutes = true,
+    allowedFormat = async () => highestFormat,
+    lookUpImage = async () => ({ type: "hosts", problem: null }),
+  } = {},
 ) {
   const clock = new VirtualClock();
   const kv = new MemoryKv();
@@ -85,8 +88,9 @@ export async function servicesWorld(
     if (off.has(machine)) throw new ServiceError("services.unavailable", `cannot reach ${machine}`);
     return work();
   });
+  const migrate = (context, signal) => startMigrations(context, { ...modules, allowedFormat, signal });
   const startController = (context) => {
-    controller = new Controller(context, modules);
+    controller = new Controller(context, { ...modules, migrate });
     const ports = {
       clock,
       agentPorts: [2379],
@@ -131,7 +135,16 @@ export async function servicesWorld(
   /** The hosts whose reports do not arrive. */
   const muted = new Set();
   const send = (report) =>
-    muted.has(report.machine.id) ? Promise.reject(new Error("lost")) : engine.report(report);
+    muted.has(report.machine.id) ? Promise.reject(new Error("lost")) : engine.report(withRouteChecks(report));
+  function withRouteChecks(report) {
+    const catalog = controller?.cluster.catalog;
+    const routeChecks = (catalog?.states() ?? [])
+      .filter(({ name, target }) => catalog.version(name, target.version)?.spec.routes)
+      .map(({ name, target }) => ({ service: name, version: target.version, isReached: true }));
+    if (!reachesRoutes || routeChecks.length === 0) return report;
+    const ingress = { revision: 0, requests: [], connections: [], routeChecks, ...report.machine.ingress };
+    return { ...report, machine: { ...report.machine, ingress } };
+  }
   const startEngine = () =>
     new EngineLoop(
       { machineId: "h1", ttlMs },
@@ -166,7 +179,15 @@ export async function servicesWorld(
           listener({
             type: "state",
             unit,
-            state: { load: "loaded", active: "active", sub: "running", address, ...role, ...more },
+            state: {
+              load: "loaded",
+              active: "active",
+              sub: "running",
+              address,
+              ...(reachesRoutes && { openPorts }),
+              ...role,
+              ...more,
+            },
           });
         };
         const setPrimary = (primary) => {
@@ -210,6 +231,7 @@ export async function servicesWorld(
       primaryIp: "",
       metadata,
       draining: false,
+      knownFormat: highestFormat,
       ...(isProbed && { clientUrl: id }),
     };
     if (offer)
@@ -314,7 +336,7 @@ export async function servicesWorld(
         ...(ingress && { ingress }),
       });
     },
-    /** Changes the offer of a running host, as a restart with another release does. */
+    /** Changes the offer of a running host. */
     offer(id, changes) {
       const machine = descriptions.get(id);
       machines.get(id).describe({ ...machine, offer: { ...machine.offer, ...changes } });

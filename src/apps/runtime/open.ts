@@ -4,6 +4,7 @@ import type { FastifyPluginAsync } from "fastify";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
+import { highestFormat } from "../../base/format.ts";
 import { hex } from "../../base/ids.ts";
 import { lazy } from "../../base/lazy.ts";
 import { agentVersion } from "../../base/version.ts";
@@ -175,6 +176,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
     {
       ...options,
       version: agentVersion,
+      knownFormat: highestFormat,
       clientUrl: config.advertiseClientUrls[0]!,
       ...incarnationOf(config.dataDir),
       name: config.name,

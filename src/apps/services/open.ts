@@ -13,6 +13,7 @@ import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
+import type { ControllerModules } from "./shell/controller.ts";
 import type { OperationPorts, VolumePorts } from "./shell/deploys.ts";
 import { EventFeed } from "./shell/event-feed.ts";
 import { LeaderAccess } from "./shell/leader-access.ts";
@@ -36,7 +37,12 @@ export interface DeployExtensions {
   readonly toolImages: ExtensionPoint<NonNullable<OperationPorts["toolImages"]>>;
 }
 
-export function openServices(context: Context): DeployExtensions & { services: LeaderAccess } {
+export interface Services {
+  readonly services: LeaderAccess;
+  readonly migrations: ExtensionPoint<NonNullable<ControllerModules["migrate"]>>;
+}
+
+export function openServices(context: Context): DeployExtensions & Services {
   const { config, kv, leader, server, security, secrets, units, runtime, scope, clock } = context;
   const points: DeployExtensions = {
     volumeSearch: new ExtensionPoint(),
@@ -52,6 +58,7 @@ export function openServices(context: Context): DeployExtensions & { services: L
   ];
   const key = utf8.encode(networkConfigKey(config.network.places[0].prefix));
   const serverNames = (): string[] => server?.store.members.list().map(({ name }) => name) ?? [];
+  const migrations: Services["migrations"] = new ExtensionPoint();
   const services = new LeaderAccess({
     kv,
     leader,
@@ -66,6 +73,8 @@ export function openServices(context: Context): DeployExtensions & { services: L
     storeId: server?.identity.clusterId.toString(16),
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
+    migrate: (...request) => migrations.get()(...request),
+    hasOwnKeys: security !== null,
     lacksClusterKey: security === null,
     hasExternalEtcd: config.store.type === "etcd",
     joinedHosts: async () => (await security?.hostAddresses())?.filter(({ isWitness }) => !isWitness) ?? [],
@@ -103,5 +112,5 @@ export function openServices(context: Context): DeployExtensions & { services: L
       isAdmin: (request) => security?.roleOf(request) === "admin",
     }),
   );
-  return { ...points, services };
+  return { ...points, services, migrations };
 }

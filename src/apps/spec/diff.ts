@@ -35,7 +35,7 @@ function normalized(stored: ServiceSpec): ServiceSpec {
   const { limitsOnly: _limitsOnly, mayComplete: _mayComplete, ...read } = current;
   // These two, and whether a missing directory is created, make no difference to a replica that runs.
   const spec = { ...read, volumes: read.volumes.map(({ create: _create, ...volume }) => volume) };
-  // Earlier releases store and compare an explicit DrainFor=5s, so readSpec has to keep it.
+  // Stored specs have an explicit DrainFor=5s, which means the same as none.
   const { drainForMs, ...rollout } = spec.rollout;
   return drainForMs === defaultDrainForMs ? { ...spec, rollout } : spec;
 }

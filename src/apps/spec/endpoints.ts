@@ -38,7 +38,7 @@ export interface Endpoints {
   readonly port: number;
   /** Every port that hosts publish for the service, also while no replica is healthy. */
   readonly published: readonly Omit<PublishedPort, "port">[];
-  /** Those that are published on one address. Earlier releases would publish them on all, and so must not find them above. */
+  /** Those that are published on one address. */
   readonly bound?: readonly Omit<PublishedPort, "port">[];
   /** While no replica is healthy, the virtual IP leads to these addresses, so that services can find each other as they start. */
   readonly starting?: readonly string[];

@@ -81,7 +81,7 @@ export class Field<T> {
     });
   }
 
-  /** Left out of the spec if it is not set, false or empty, so that older releases can run specs that do not use it. */
+  /** Left out of the spec if it is not set, false or empty, so that it does not change the stored specs that do not use it. */
   optional(): Field<T | undefined> {
     const read = (input: Input, parent: Input): T | undefined => {
       const value = input.value === null ? undefined : this.definition.read(input, parent);

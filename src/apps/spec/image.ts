@@ -46,9 +46,6 @@ export interface ImageName {
   readonly reference: string;
 }
 
-/** Offered by hosts that run a version's pin, and serve the routes of images. */
-export const imagesFeature = "images";
-
 export function architectureFeature(architecture: string): string {
   return `arch=${architecture}`;
 }

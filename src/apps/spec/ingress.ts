@@ -13,9 +13,7 @@ export const ingressUnit = "argosy-ingress.service";
 export const handoverUnit = "argosy-ingress-handover.service";
 export const ingressUnits: readonly string[] = [ingressUnit, handoverUnit];
 export const ingressSettingsKey = "ingress/settings";
-/** A separate record, because a host of release 0.3.0 stops updating its proxy if the settings have an unknown field. */
 export const ingressAddressKey = "ingress/address";
-export const addressFormat = "ingress-address:1";
 export const defaultProxyImage = "docker.io/library/haproxy:3.2";
 export const defaultAcmeDirectory = "https://acme-v02.api.letsencrypt.org/directory";
 

@@ -37,7 +37,7 @@ export interface DataMount extends VolumeName {
   readonly sharing: Sharing;
 }
 
-/** A spec names the sharing only where it differs from what earlier releases conclude from `owner`. */
+/** A spec names the sharing only where it differs from what `owner` implies. */
 export function sharingOf(mount: VolumeSpec): Sharing {
   return mount.sharing ?? (mount.owner && isNamedVolume(mount) ? "shared" : "per-replica");
 }
@@ -76,7 +76,7 @@ export function writtenVolumesOf(spec: ServiceSpec): VolumeName[] {
 export interface Writer {
   readonly spec: ServiceSpec;
   readonly createdAt: number;
-  /** By volume ID, the other services that the deployed files let write there. Absent if an earlier release stored the version. */
+  /** By volume ID, the other services that the deployed files let write there. Absent in old versions. */
   readonly sharesWith?: Readonly<Record<string, readonly string[]>> | undefined;
 }
 

@@ -1,5 +1,5 @@
 /** What both the client and the leader know about the labels of Traefik and caddy-docker-proxy. */
-import { type Route, routeId } from "./route.ts";
+import type { Route } from "./route.ts";
 import type { ServiceSpec } from "./spec.ts";
 
 export const hiddenValue = "(hidden)";
@@ -7,8 +7,8 @@ export const hiddenValue = "(hidden)";
 const blockedUrl = "https://blocked.invalid";
 
 /**
- * A route that keeps wider routes from serving a path. It is an ordinary route, so that earlier releases can serve it: no client has
- * the address, a redirect needs no replica, and plain HTTP needs no certificate. The response is 403, or 404 over HTTPS.
+ * A route that keeps wider routes from serving a path. It is an ordinary route: no client has the address,
+ * a redirect needs no replica, and plain HTTP needs no certificate. The response is 403, or 404 over HTTPS.
  */
 export function blockOf({ host, path, exact, partial }: Route): Route {
   return {
@@ -24,47 +24,6 @@ export function blockOf({ host, path, exact, partial }: Route): Route {
 
 export function isBlock({ redirect }: Route): boolean {
   return redirect === blockedUrl;
-}
-
-/** The route as release 0.4.0 serves the same labels. Returns `route` itself if that release can read it. */
-export function withoutLatestOptions(route: Route): Route {
-  const { compress, ...rest } = route;
-  if (route.forwardAuth ?? route.rateLimit) return blockOf(route);
-  return compress ? rest : route;
-}
-
-/** What `withoutLatestOptions` changes. */
-export function latestOptionNotes(routes: readonly Route[]): string[] {
-  return routes
-    .filter((route) => withoutLatestOptions(route) !== route)
-    .map((route) => {
-      const effect = isBlock(withoutLatestOptions(route)) ? "is blocked" : "is not compressed";
-      return `the route ${routeId(route)} ${effect}; upgrade all hosts, and deploy again`;
-    });
-}
-
-/** The route as release 0.3.0 can read it, after `withoutLatestOptions`. */
-export function withoutNewerOptions({
-  partial: _partial,
-  stripAuth: _stripAuth,
-  streamBody: _streamBody,
-  ...route
-}: Route): Route {
-  return route;
-}
-
-/** What `withoutNewerOptions` changes. */
-export function fallbackNotes(routes: readonly Route[]): string[] {
-  return routes.flatMap((route) => {
-    const effects = [
-      route.partial && `does not protect paths such as ${route.path}.php`,
-      route.stripAuth && "passes the Authorization header on",
-      route.streamBody && "responds with status 411 to large uploads without Content-Length",
-    ].filter(Boolean);
-    return effects.length > 0
-      ? `the route ${routeId(route)} ${effects.join(" and ")}; upgrade all hosts, and deploy again`
-      : [];
-  });
 }
 
 export function isProxyImage(image = ""): boolean {

@@ -2,14 +2,11 @@
  * A replica is an ordinary unit, `SERVICE@SERIAL.service`, with an [X-Replica] section. The engine reads the placement keys
  * (units/core/replica.ts), and the replica's host reads `Settings=`. See docs/internals/format-services.md.
  */
-import { missingSetting, replicaNeedsOf, replicaSection } from "../../units/core/replica.ts";
+import { replicaNeedsOf, replicaSection } from "../../units/core/replica.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
 import { slotTemplate } from "./container.ts";
 import { filesSecret } from "./names.ts";
 import type { SecretUse, ServiceSpec } from "./spec.ts";
-
-/** Offered by releases that can run one-off replicas. */
-export const oneOffFeature = "one-off";
 
 /** What a host needs to run a replica, beside the unit's systemd options. */
 export interface ReplicaSettings
@@ -37,9 +34,9 @@ export interface ReplicaSettings
   readonly slot?: number;
   readonly network: "overlay" | "host";
   readonly healthyForMs: number;
-  /** Absent in the units of earlier releases. */
+  /** Absent in old units. */
   readonly deadlineMs?: number;
-  /** Without a check, the replica is not healthy until these ports accept connections. Earlier releases ignore it. */
+  /** Without a check, the replica is not healthy until these ports accept connections. */
   readonly routePorts?: readonly number[];
   /** See Version.runtime. */
   readonly runtime?: 2;
@@ -68,25 +65,10 @@ export function secretsOf({
 /** Code points per line. A line of a unit file has under 2048 bytes. */
 const chunkLength = 480;
 
-/**
- * A replica with newer settings depends on a unit that never exists, and a host removes that line only if it supports them. The
- * replica therefore cannot start on a host that was downgraded after it got the assignment.
- */
-export const upgradeRequirement: UnitOption = {
-  section: "Unit",
-  name: "Requires",
-  value: "argosy-upgrade-required.service",
-};
-
-/** The options that a host with these features runs. */
-export function runnableOptions(
-  options: readonly UnitOption[],
-  features: readonly string[],
-): readonly UnitOption[] {
-  const needs = replicaNeedsOf(options);
-  if (!needs || missingSetting(needs, features) !== undefined) return options;
+/** The options that a host runs. Old units depend on a unit that never exists, which kept them from starting on an outdated host. */
+export function runnableOptions(options: readonly UnitOption[]): readonly UnitOption[] {
   return options.filter(
-    ({ name, value }) => name !== upgradeRequirement.name || value !== upgradeRequirement.value,
+    ({ name, value }) => name !== "Requires" || value !== "argosy-upgrade-required.service",
   );
 }
 
@@ -136,8 +118,6 @@ function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSettings 
   };
 }
 
-/** As the leader, the host finishes stored operations. */
-export const operationsFeature = "operations";
 /** Offered by hosts that follow an order to reboot, and by those whose packages ask for one. */
 export const rebootFeature = "reboot";
 export const rebootRequiredFeature = "reboot-required";

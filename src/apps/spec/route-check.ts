@@ -4,11 +4,6 @@ import { isBlock } from "./proxy-labels.ts";
 import { type Route, routeId, withoutHold } from "./route.ts";
 import type { ServiceSpec } from "./spec.ts";
 
-/** Offered by hosts that report `openPorts` and `refusedPorts`. */
-export const routeCheckFeature = "route-check";
-/** Offered by hosts that report `routeChecks`. */
-export const proxyCheckFeature = "proxy-check";
-
 /** The fields of a stored version that the rule reads. */
 export interface RoutedVersion {
   readonly version: number;
@@ -17,7 +12,7 @@ export interface RoutedVersion {
   readonly spec: Pick<ServiceSpec, "routes" | "pod">;
 }
 
-/** The `checkedPorts` of a new version. An unchanged route of an earlier release may lead nowhere, and must not block deploys. */
+/** The `checkedPorts` of a new version. An unchanged route that was never checked may lead nowhere, and must not block deploys. */
 export function checkedPortsOf(routes: readonly Route[], stable: RoutedVersion | undefined): number[] {
   const inherited = routes.flatMap(({ port }) => (port && stable?.checkedPorts?.includes(port) ? port : []));
   return [...new Set([...changedPorts(routes, stable), ...inherited])];

@@ -122,7 +122,7 @@ export const route = object(
 
 export type Route = ValueOf<typeof route>;
 
-/** Only the leader reads `holdMs`. A proxy of an earlier release would deny a route that has it. */
+/** Only the leader reads `holdMs`. A proxy denies a route with a field that it does not know. */
 export function withoutHold({ holdMs: _holdMs, ...route }: Route): Route {
   return route;
 }

@@ -1,6 +1,6 @@
 /**
  * The one model of a service. Unit, Quadlet and Compose files are translated to it, and the store holds it as JSON with the keys in the
- * order of this file. A new field must be `optional()`: older releases cannot run a spec that has it (settings.ts).
+ * order of this file. A new field must be `optional()`: stored specs lack it. A deploy may use it only from a new format on (base/format.ts).
  */
 
 import {

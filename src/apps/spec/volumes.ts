@@ -22,8 +22,7 @@ export interface Place {
   /** The machine's name when the data was put there. It outlasts the machine. */
   readonly host: string;
   /**
-   * Tells the directories of one volume apart, and grows with each move, import and restore. 0 is a directory without a marker, which
-   * is all that earlier releases create.
+   * Tells the directories of one volume apart, and grows with each move, import and restore. 0 is a directory without a marker.
    */
   readonly generation: number;
   /** Set if the directory is in its project's pool (standby.ts): the generation of the subvolume that holds it. */
@@ -66,7 +65,7 @@ export type Sharing = NonNullable<VolumeSpec["sharing"]>;
 
 /** One directory of a volume. A host has at most one. */
 export interface Volume extends VolumeName, Place {
-  /** The number in its ID, to which its backups belong. It equals `slot`, unless an earlier release gave that number to another. */
+  /** The number in its ID, to which its backups belong. It equals `slot`, unless another directory already had that number. */
   readonly instance: number;
   /** The slot that mounts it. All slots mount the first directory of a shared volume. */
   readonly slot: number;
@@ -234,7 +233,7 @@ export function waysOut(
 }
 
 export type MountVerdict =
-  /** `volume` is null if there is no record yet, as under a leader of an earlier release. */
+  /** `volume` is null if there is no record yet. */
   | { readonly type: "use"; readonly volume: Volume | null }
   | { readonly type: "wait"; readonly problem: string };
 

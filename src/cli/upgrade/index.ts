@@ -26,7 +26,7 @@ export const upgrade: Action = {
     ...outputOption,
   },
   examples: [
-    ["upgrade agent-0.6.0-linux-x64.gz", "Upgrade the cluster"],
+    ["upgrade agent-VERSION-linux-x64.gz", "Upgrade the cluster"],
     ["upgrade --match-client", "With the npm client, upgrade the cluster to the version of the client"],
     ["upgrade dist/agent dist/agent-arm64", "Upgrade a cluster with hosts of both architectures"],
     ["upgrade --status", "Show each host's state, and why the upgrade stopped"],

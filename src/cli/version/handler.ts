@@ -2,21 +2,25 @@
 
 import { readFileSync } from "node:fs";
 import { getAsset, isSea } from "node:sea";
+import { highestFormat } from "../../base/format.ts";
 import { agentCommit, agentVersion } from "../../base/version.ts";
 import type { Handler } from "../command.ts";
 import { failure } from "../errors.ts";
 import { show } from "../output.ts";
 
 export const handleVersion: Handler = async (given, terminal) => {
-  const build = { version: agentVersion, commit: agentCommit };
+  const build = { version: agentVersion, commit: agentCommit, format: highestFormat };
   if (given.flag("licenses")) {
     const licenses = licensesText();
     return show(given, terminal, { ...build, licenses }, () => licenses);
   }
-  // Scripts take the second word, and `agent machine add` of earlier releases checks the first.
+  // Scripts take the second word.
   const line = `agent ${agentVersion} (commit ${agentCommit ?? "unknown"})\n`;
   if (!given.flag("formats")) return show(given, terminal, build, () => line);
-  const { supportedFormats: formats } = await import("../../upgrade/formats.ts");
+  const { assertUpgradable } = await import("../../upgrade/host/installation.ts");
+  await assertUpgradable();
+  const { formatNames } = await import("../../previous-release/names.ts");
+  const formats = [`cluster:${highestFormat}`, ...formatNames];
   return show(given, terminal, { ...build, formats }, () => `${line}${formats.join("\n")}\n`);
 };
 

@@ -12,7 +12,6 @@ import type { CommandKind, CommandRequests, CommandResponses } from "../../store
 import { KvError } from "../../store/errors.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import { type Permission, PermissionType } from "../../store/wire/admin-messages.ts";
-import type { Features } from "../features.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { Passwords } from "./passwords.ts";
 
@@ -26,7 +25,6 @@ export interface AuthHandlersModules {
     options: CallOptions,
   ) => Promise<CommandResponses[Kind] & object>;
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
-  readonly features: Pick<Features, "lacking">;
 }
 
 /** The rpcs of the Auth service. */
@@ -66,10 +64,7 @@ export function authHandlers(modules: AuthHandlersModules): Pick<AdminHandlers, 
       propose(kind, request, { ...(signal ? { signal } : {}), ...(caller ? { caller } : {}) });
 
   return {
-    AuthEnable: async (request, call) => {
-      const older = await modules.features.lacking("auth-enable-keeps-revision");
-      return asCommand(older.length === 0 ? "auth-enable" : "auth-enable-v1")(request, call);
-    },
+    AuthEnable: asCommand("auth-enable"),
     AuthDisable: asCommand("auth-disable"),
     AuthStatus: async (_request, { signal }) => {
       await barrier(signal);

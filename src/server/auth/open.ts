@@ -8,7 +8,6 @@ import type { AuthOptions, JwtOptions } from "../../config/auth.ts";
 import type { AdminHandlers, AdminRequest, AdminRpc } from "../../store/admin.ts";
 import type { CallOptions } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
-import type { Features } from "../features.ts";
 import type { Member } from "../kv/member.ts";
 import { AgentPass } from "./agent-pass.ts";
 import { Authenticator } from "./authenticator.ts";
@@ -84,7 +83,6 @@ export interface ServerAuthModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly features: Features;
 }
 
 export function openAuth(base: AuthBase, modules: ServerAuthModules): ServerAuth {
@@ -105,7 +103,6 @@ export function openAuth(base: AuthBase, modules: ServerAuthModules): ServerAuth
     passwords,
     propose: (kind, request, options) => kv.proposals.propose(kind, request, options),
     barrier,
-    features: modules.features,
   });
   return {
     tokens,

@@ -18,8 +18,8 @@ export function createAccess(
   components: Components,
 ): Pick<Server, "admin" | "gate" | "v2Callers" | "httpAuthority"> {
   const { options, authBase, scope, clock } = context;
-  const { store, shell, kv, features, membership, diskMonitor } = components;
-  const auth = openAuth(authBase, { ...context, store, kv, features });
+  const { store, shell, kv, membership, diskMonitor } = components;
+  const auth = openAuth(authBase, { ...context, store, kv });
   const admin = createAdmin(context, components, auth);
   const leaderLoss = new LeaderLoss(options, { hasLeader: () => shell.leader !== null, clock });
   scope.defer(() => leaderLoss.close());

@@ -1,9 +1,11 @@
+import { utf8 } from "../../base/bytes.ts";
 import type { ExtensionPoint } from "../../base/extension-point.ts";
 import { hex, type MemberId, type Term } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
+import { featuresCall } from "../../previous-release/names.ts";
 import type { Role } from "../../raft/event.ts";
-import { answerFeatures } from "../features.ts";
 import { answerPeer, peerPortAnswer, readable } from "../forward/peer-answers.ts";
+import { encodeResult } from "../forward/peer-calls.ts";
 import { dropped } from "../replication/dropped.ts";
 import type { ReplicatedMachine } from "../replication/raft-shell.ts";
 import type { PeerNetworkHandlers } from "../server-parts.ts";
@@ -72,7 +74,7 @@ async function startLeasesOnceConfirmed(
 }
 
 export function peerHandlers(
-  { identity, etcdVersion, clock, formatGate }: ServerContext,
+  { identity, etcdVersion, clock }: ServerContext,
   server: ExtensionPoint<Components>,
 ): PeerNetworkHandlers {
   return {
@@ -84,9 +86,10 @@ export function peerHandlers(
       if (message.type === "heartbeat") pending.retryHeld();
     },
     call(_from, method, payload) {
+      if (method === featuresCall.method)
+        return Promise.resolve(encodeResult(utf8.encode(featuresCall.response)));
       const { maintenance, membership, diskMonitor, kv } = server.get();
       return (
-        answerFeatures(method, formatGate) ??
         diskMonitor.answerPeer(method) ??
         maintenance.answerPeer(method, payload) ??
         membership.answerPeer(method, payload) ??

@@ -5,7 +5,6 @@ import type { Raft } from "../../raft/raft.ts";
 import { createRaft } from "../../raft/raft.ts";
 import { KvError } from "../../store/errors.ts";
 import { DiskMonitor } from "../disk/disk-monitor.ts";
-import { hasFeature } from "../features.ts";
 import { AppendStatistics } from "../replication/append-statistics.ts";
 import { LogCompaction, snapshotMetaAt } from "../replication/log-compaction.ts";
 import { PendingProposals } from "../replication/pending.ts";
@@ -152,8 +151,6 @@ function createSnapshotting(
     compaction,
     files: parts.snapshots,
     maker,
-    acceptsStream: (peer) =>
-      hasFeature(peer, "snapshot-stream", { call: transport.call.bind(transport), clock }),
     announce: (message) => transport.send(message),
     send: (to, source) => transport.sendSnapshot(to, source),
     clock,

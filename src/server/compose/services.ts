@@ -1,8 +1,6 @@
 import { ExtensionPoint } from "../../base/extension-point.ts";
-import type { MemberId } from "../../base/ids.ts";
 import type { Store } from "../../store/store.ts";
 import { AlarmType } from "../../store/wire/admin-messages.ts";
-import { admitLargeRequest, Features } from "../features.ts";
 import { IndexLimit, indexBytes } from "../kv/index-limit.ts";
 import { Member } from "../kv/member.ts";
 import { Quota } from "../kv/quota.ts";
@@ -19,7 +17,6 @@ import type { Replication } from "./replication.ts";
 import type { State } from "./state.ts";
 
 export interface Services {
-  readonly features: Features;
   readonly kv: Member;
   readonly v2: V2Member;
   readonly expiry: LeaseExpiry;
@@ -60,10 +57,10 @@ export function leasesChanged({ expiry, checkpoints }: Services): void {
 
 /** The other services propose through `kv`, and `kv` consults them through `later` while it serves a request. */
 function createKv(
-  { options, identity, clock, turn, logger, etcdVersion, timeoutMs, memory, formatGate }: ServerContext,
+  { options, identity, clock, turn, logger, etcdVersion, timeoutMs, memory }: ServerContext,
   { store, pump, shell, transport, pending, timeouts, snapshots, diskMonitor }: State & Replication,
   later: ExtensionPoint<Services>,
-): Pick<Services, "features" | "kv" | "v2"> {
+): Pick<Services, "kv" | "v2"> {
   const { requestBytesMax, txnOperationsMax, quotaBytes } = options.limits;
   const slices = new Slices({ now: () => clock.now(), turn });
   const quota = new Quota(
@@ -83,12 +80,6 @@ function createKv(
       { bytesMax: memory.shares.indexBytes },
       { store, rejected: (bytes) => memory.rejected("index", bytes) },
     );
-  const features = new Features({
-    peers: () => store.members.list().flatMap(({ ID }) => (ID === identity.memberId ? [] : [ID as MemberId])),
-    call: (to, method, payload, signal) => transport.call(to, method, payload, signal),
-    clock,
-    own: { id: identity.memberId, gate: formatGate },
-  });
   const kv = new Member(
     {
       clusterId: identity.clusterId,
@@ -111,8 +102,6 @@ function createKv(
       installing: () => snapshots.installing,
       isJoining: () => later.get().membership.isJoining,
       isLearner: () => later.get().membership.isLearner,
-      allSupport: async (feature) => (await features.lacking(feature)).length === 0,
-      admitLarge: () => admitLargeRequest(features, logger),
       isDiskFull: () => diskMonitor.isFull,
       quota,
       indexLimit,
@@ -120,7 +109,7 @@ function createKv(
     },
   );
   diskMonitor.onFull = () => kv.failWaiting();
-  return { features, kv, v2: new V2Member({ kv, store, shell, slices, pump, quota, indexLimit }) };
+  return { kv, v2: new V2Member({ kv, store, shell, slices, pump, quota, indexLimit }) };
 }
 
 function createLeaseTimers(

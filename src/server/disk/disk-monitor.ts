@@ -4,7 +4,6 @@ import { hex, Instant, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { within } from "../../base/within.ts";
 import { configurationOf, type Raft } from "../../raft/raft.ts";
-import { KvError } from "../../store/errors.ts";
 import { decodeAnswer, encodeResult } from "../forward/peer-calls.ts";
 import type { CallPeer } from "../maintenance/peer-hash.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
@@ -31,8 +30,6 @@ interface DiskReport {
 }
 
 const method = "disk";
-/** An older release raises the alarm for its own disk. */
-const olderRelease: DiskReport = { isSound: true, isFast: true, applied: 0 };
 
 /** In election timeouts. */
 const timings = {
@@ -181,8 +178,8 @@ export class DiskMonitor {
       const answer = await within(clock, timeoutMs, (signal) => call(peer, method, emptyBytes, signal));
       const body = Buffer.from(decodeAnswer(answer));
       return { isSound: body[0] === 1, isFast: body[1] === 1, applied: Number(body.readBigUInt64LE(2)) };
-    } catch (error) {
-      return error instanceof KvError && error.code === "kv.unimplemented" ? olderRelease : null;
+    } catch {
+      return null;
     }
   }
 

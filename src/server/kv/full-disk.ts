@@ -12,8 +12,7 @@ type Request = Init<wire.TxnRequest>;
 
 export interface FullDiskModules {
   readonly txn: (request: Request, options: CallOptions) => Promise<wire.TxnResponse>;
-  /** Null if a member could not apply it. */
-  readonly txnDespiteAlarm: (request: Request, options: CallOptions) => Promise<wire.TxnResponse | null>;
+  readonly txnDespiteAlarm: (request: Request, options: CallOptions) => Promise<wire.TxnResponse>;
   readonly fitsQuota: (bytes: number) => boolean;
 }
 
@@ -41,10 +40,7 @@ export class FullDiskWrites {
       const bytes = cost();
       if (this.#spentBytes >= automaticBytesMax || !fitsQuota(bytes)) throw error;
       this.#spentBytes += bytes;
-      const response = await txnDespiteAlarm(request, options);
-      if (response) return response;
-      this.#spentBytes = Math.max(0, this.#spentBytes - bytes);
-      throw error;
+      return txnDespiteAlarm(request, options);
     }
   }
 }

@@ -19,7 +19,6 @@ import type { Init } from "../../store/wire/protobuf.ts";
 import { diskFull } from "../../store/wire/status.ts";
 import { permitted } from "../auth/permitted.ts";
 import { watchPermit } from "../auth/watch-permit.ts";
-import type { Feature } from "../features.ts";
 import { LeaderAnswers } from "../forward/leader-answers.ts";
 import { LeaderCalls } from "../forward/leader-calls.ts";
 import type { LeaderMethod } from "../forward/peer-calls.ts";
@@ -73,10 +72,7 @@ export interface MemberModules {
   readonly isJoining: () => boolean;
   /** Whether this member answers clients only what a learner does (membership.ts). */
   readonly isLearner: () => boolean;
-  readonly admitLarge: ProposalsModules["admitLarge"];
   readonly isDiskFull: ProposalsModules["isDiskFull"];
-  /** Whether all other members have confirmed the feature. */
-  readonly allSupport: (feature: Feature) => Promise<boolean>;
   readonly quota: Quota;
   readonly indexLimit?: IndexLimit | undefined;
   readonly clock: Clock;
@@ -98,8 +94,6 @@ export class Member implements Required<KvClient> {
   readonly #reads: ClientReads;
   readonly #writes: Writes;
   readonly #fullDisk: FullDiskWrites;
-  /** Whether all members are known to apply `txnOverQuota`, even those that are down. A secured cluster has records of that. */
-  areUpgraded: () => Promise<boolean> = async () => false;
   /**
    * For the metrics: ranges asked for, txns that only read and the operations in them, events handed to watchers.
    */
@@ -132,7 +126,7 @@ export class Member implements Required<KvClient> {
     });
     this.#fullDisk = new FullDiskWrites({
       txn: (request, call) => this.#writes.txn(request, call),
-      txnDespiteAlarm: async (request, call) => this.txnOverQuota(request, await this.areUpgraded(), call),
+      txnDespiteAlarm: (request, call) => this.txnOverQuota(request, call),
       fitsQuota: (bytes) => modules.quota.fits(bytes),
     });
   }
@@ -182,16 +176,8 @@ export class Member implements Required<KvClient> {
     this.#writes.startTxn(request, options, reply);
   }
 
-  /**
-   * For the agent's own small writes that must succeed in a full store. Null if a member is older or has not confirmed support, unless
-   * the caller knows that all are upgraded.
-   */
-  async txnOverQuota(
-    init: Init<wire.TxnRequest>,
-    areUpgraded: boolean,
-    options?: CallOptions,
-  ): Promise<wire.TxnResponse | null> {
-    if (!areUpgraded && !(await this.#modules.allSupport("txn-over-quota"))) return null;
+  /** For the agent's own small writes that must succeed in a full store. */
+  txnOverQuota(init: Init<wire.TxnRequest>, options?: CallOptions): Promise<wire.TxnResponse> {
     return this.proposals.propose(
       "txn-over-quota",
       wire.TxnRequest.decode(wire.TxnRequest.encode(init)),

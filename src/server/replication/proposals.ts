@@ -7,7 +7,6 @@ import type { CancelSignal } from "../../base/cancel.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { promised, type Reply, startAfter } from "../../base/reply.ts";
-import { largeRequestBytes } from "../../config/limits.ts";
 import {
   type Command,
   type CommandKind,
@@ -31,8 +30,6 @@ export interface ProposalsModules {
   readonly pending: PendingProposals;
   /** Until everything acknowledged before is applied here. */
   readonly barrier: (signal?: CancelSignal) => Promise<void>;
-  /** Rejects unless the other members can store a request above `largeRequestBytes`. */
-  readonly admitLarge: () => Promise<void>;
   /** This server can apply nothing more until it has disk space. */
   readonly isDiskFull: () => boolean;
   readonly clock: Clock;
@@ -109,19 +106,9 @@ export class Proposals {
     return promised((reply) => this.#submit(kind, body, options, reply));
   }
 
-  #submit<Response>(
-    kind: CommandKind,
-    body: Uint8Array,
-    options: CallOptions,
-    reply: Reply<Response>,
-    isAdmitted = body.length <= largeRequestBytes,
-  ): void {
+  #submit<Response>(kind: CommandKind, body: Uint8Array, options: CallOptions, reply: Reply<Response>): void {
     if (this.#closed) throw new NotProposedError("kv.stopped");
     if (body.length > this.#requestBytesMax) throw new KvError("kv.request-too-large");
-    if (!isAdmitted) {
-      this.#submitLarge(kind, body, options, reply);
-      return;
-    }
     const { shell, pending, clock } = this.#modules;
     if (!this.#modules.isDiskFull()) this.#hasProposed = true;
     else if (options.caller || !ownKinds.includes(kind))
@@ -130,15 +117,6 @@ export class Proposals {
     const requestId = pending.nextId();
     const data = new NewCommand(kind, requestId, clock.wallMs(), options.caller, body);
     pending.submit(requestId, data, reply, options.signal);
-  }
-
-  #submitLarge<Response>(
-    kind: CommandKind,
-    body: Uint8Array,
-    options: CallOptions,
-    reply: Reply<Response>,
-  ): void {
-    startAfter(this.#modules.admitLarge(), reply, () => this.#submit(kind, body, options, reply, true));
   }
 
   /**

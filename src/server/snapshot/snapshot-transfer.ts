@@ -1,6 +1,6 @@
 /**
  * Snapshots between members (Raft paper 7). The leader streams its rows from a pinned view. It sends a snapshot file instead if it has
- * a recent one, if the follower runs an older release, or if a stream to that follower broke: only a file can be resumed. Either way the
+ * a recent one, or if a stream to that follower broke: only a file can be resumed. Either way the
  * follower builds a new database as the rows arrive, and installs it once the whole stream is verified. After a stream, it creates its
  * own snapshot file in the background: writing both at once would take twice as long on a slow disk.
  */
@@ -43,8 +43,6 @@ export interface SnapshotModules {
   readonly compaction: LogCompaction;
   readonly files: SnapshotFiles;
   readonly maker: SnapshotMaker;
-  /** Whether the peer has confirmed that it accepts a stream in place of a file. If this throws, Raft tries again later. */
-  readonly acceptsStream: (peer: MemberId) => Promise<boolean>;
   /** Tells the peer what is coming. */
   readonly announce: (message: InstallSnapshot) => void;
   readonly send: (to: MemberId, source: SnapshotSource) => Promise<void>;
@@ -78,8 +76,7 @@ export class SnapshotTransfer {
     let ok = false;
     let isFull = false;
     try {
-      const streams =
-        !this.#needFile.has(to) && this.#recentFile() === null && (await this.#modules.acceptsStream(to));
+      const streams = !this.#needFile.has(to) && this.#recentFile() === null;
       index = await (streams ? this.#sendStream(to, term) : this.#sendFile(to, term));
       this.#needFile.delete(to);
       ok = true;

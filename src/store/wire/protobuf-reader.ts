@@ -7,7 +7,7 @@ import { ofHalves } from "../../base/halves.ts";
  * What to do when a message field that is not repeated occurs twice, or a oneof has several members. Encoders do not produce this.
  * - `merge`: as protobuf specifies. The occurrences of a message are merged, and only the last member of a oneof remains.
  * - `reject`: throw `wire.ambiguous`.
- * - `legacy`: as commits 8cc71c6 and 85aac275 did, for their log entries. The last occurrence of each field remains.
+ * - `legacy`: for old log entries (store/ambiguous-txn.ts). The last occurrence of each field remains.
  */
 export type Duplicates = "merge" | "reject" | "legacy";
 

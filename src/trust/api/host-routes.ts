@@ -9,7 +9,7 @@ import { type RouteGroup, routesWith } from "../../api/route.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { TrustError } from "../core/errors.ts";
 import { hostNameOf } from "../core/identity.ts";
-import { fieldOf } from "../core/join.ts";
+import { fieldOf, releaseOf } from "../core/join.ts";
 import type { CheckIn, Hello, HostView, Joined } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { checkedName, hostsMax, portsOf } from "../core/records.ts";
@@ -122,7 +122,7 @@ export const hostRoutes = {
       options: ({ clock }) => limitedTo(checkInsPerMinute, clock),
       handle: (request, { roster }) =>
         roster.checkIn(ownName(request), {
-          version: fieldOf(request.body, "version"),
+          ...releaseOf(request.body),
           issuer: fieldOf(request.body, "issuer"),
           encryptionKey:
             (request.body as CheckIn).encryptionKey === undefined

@@ -4,6 +4,7 @@ import { grantFields } from "../../api/openapi/grant.ts";
 import {
   choice,
   flag,
+  integer,
   list,
   machineId,
   nullable,
@@ -157,6 +158,7 @@ export const joinRequest = view<JoinRequest>("JoinRequest", {
   address: text("192.0.2.2"),
   machineId,
   version: text("1.2.3"),
+  knownFormat: optional(integer(5, "The highest cluster format that the host knows")),
   publicKey,
   certificate: optional(certificate),
   signature: optional(text("MEUCIQ...", "By the key of `certificate`; lets a worker replace its own record")),

@@ -1,5 +1,7 @@
 /** Decides whether a host may join, and which records that changes. */
+import { lowestFormat } from "../../base/format.ts";
 import { parseIpv4 } from "../../network/core/ipv4.ts";
+import { formatKnownTo } from "../../previous-release/hosts.ts";
 import { TrustError } from "./errors.ts";
 import { checkedName, type HostRecord, hostsMax, type TokenRecord, type TrustState } from "./records.ts";
 
@@ -13,6 +15,7 @@ export interface JoinRequest {
   readonly address: string;
   readonly machineId: string;
   readonly version: string;
+  readonly knownFormat?: number | undefined;
   readonly publicKey: string;
   /** Sent by a worker that joins again: its last certificate, which may have expired, and a signature by that certificate's key. */
   readonly certificate?: string;
@@ -49,6 +52,22 @@ export function fieldOf(body: unknown, field: keyof typeof patterns): string {
   throw new TrustError("trust.invalid", `the request field "${field}" is missing or malformed`);
 }
 
+/** The release of the host that has sent the request. Throws TrustError. */
+export function releaseOf(body: unknown): Pick<JoinRequest, "version" | "knownFormat"> {
+  const version = fieldOf(body, "version");
+  const { knownFormat } = body as JoinRequest;
+  return { version, knownFormat: Number.isSafeInteger(knownFormat) ? knownFormat : undefined };
+}
+
+/** Throws TrustError if the joining host could not read the cluster's records. */
+export function assertKnowsFormat(request: JoinRequest, format: number): void {
+  if (formatKnownTo(request) >= Math.max(format, lowestFormat)) return;
+  throw new TrustError(
+    "trust.conflict",
+    `${request.name} runs ${request.version}, which is too old for this cluster; install the release that agent status shows for the servers`,
+  );
+}
+
 /** Throws TrustError. */
 export function readJoinRequest(body: unknown): JoinRequest {
   const request = {
@@ -57,7 +76,7 @@ export function readJoinRequest(body: unknown): JoinRequest {
     attempt: fieldOf(body, "attempt"),
     address: fieldOf(body, "address"),
     machineId: fieldOf(body, "machineId"),
-    version: fieldOf(body, "version"),
+    ...releaseOf(body),
     publicKey: fieldOf(body, "publicKey"),
     name: checkedName((body as { name?: unknown }).name),
     ...((body as JoinRequest).certificate !== undefined && {

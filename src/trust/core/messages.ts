@@ -35,6 +35,7 @@ export interface Joined extends Issued {
 
 export interface CheckIn {
   readonly version: string;
+  readonly knownFormat?: number | undefined;
   /** Pin of the CA that signed the host's certificate. */
   readonly issuer: string;
   /** Only from a server. */

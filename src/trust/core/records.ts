@@ -59,6 +59,8 @@ export interface HostRecord extends RoleFields {
   readonly address: string;
   readonly machineId: string;
   readonly version: string;
+  /** The highest format that its release knows (base/format.ts). */
+  readonly knownFormat?: number | undefined;
   /** Pin of the CA that signed the host's current certificate. */
   readonly issuer: string;
   /** The X25519 public key of a server. Absent until the server has reported it. */

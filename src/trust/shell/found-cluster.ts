@@ -1,5 +1,7 @@
 /** Turns the store of a one-member cluster, empty or restored, into a secured cluster whose only server is this host. */
+
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import { highestFormat } from "../../base/format.ts";
 import type { Clock } from "../../base/ports.ts";
 import { agentVersion } from "../../base/version.ts";
 import { skydnsPrefix } from "../../network/core/skydns-prefix.ts";
@@ -88,6 +90,7 @@ export async function foundCluster(
     address,
     machineId,
     version: agentVersion,
+    knownFormat: highestFormat,
     issuer,
   };
   await records.change(() => [["hosts", name, host]]);

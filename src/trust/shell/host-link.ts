@@ -1,7 +1,9 @@
 /** This host's side of the check-in: keeps its certificate, trusted CAs and list of servers up to date. */
+
 import { X509Certificate } from "node:crypto";
 import { withJitter } from "../../base/backoff.ts";
 import { AgentError, messageOf } from "../../base/errors.ts";
+import { highestFormat } from "../../base/format.ts";
 import { Instant } from "../../base/ids.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
@@ -201,7 +203,11 @@ export class HostLink {
       this.#renewReplicas?.([certificate.serialNumber, ...authorities, ...this.servers].join()) ?? true;
     // The leader retires the previous CA once no host reports it.
     const previous = renewReplicas(known) ? undefined : known[1];
-    const response = await checkIn({ version: agentVersion, issuer: previous ? pinOf(previous) : issuer });
+    const response = await checkIn({
+      version: agentVersion,
+      knownFormat: highestFormat,
+      issuer: previous ? pinOf(previous) : issuer,
+    });
     if (this.#closed) return false;
     this.#contactAt = clock.now();
     this.#joined = response.joined;

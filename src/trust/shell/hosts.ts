@@ -1,9 +1,11 @@
 /** Adding and removing hosts: their records, users, certificates and raft members. */
+
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { keylessValue, parseLeaseValue } from "../../network/core/lease.ts";
+import { readFormat } from "../../records/format.ts";
 import type { Consistency } from "../../records/update.ts";
 import type { Server } from "../../server/server-types.ts";
 import { type KvClient, KvError, type Member } from "../../store/kv.ts";
@@ -11,7 +13,7 @@ import { registryKeys } from "../../units/core/registry.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { TrustError } from "../core/errors.ts";
 import { userOf } from "../core/identity.ts";
-import { acceptedToken, hostsToReplace, type JoinRequest } from "../core/join.ts";
+import { acceptedToken, assertKnowsFormat, hostsToReplace, type JoinRequest } from "../core/join.ts";
 import type { Enrolled, Issued, Joined } from "../core/messages.ts";
 import { type AuthorityRecord, type HostRecord, peerUrlOf, type TrustState } from "../core/records.ts";
 import { roleOfHost } from "../core/roles.ts";
@@ -58,7 +60,7 @@ export class Hosts {
   /** Changes nothing unless the token is valid. */
   async join(request: JoinRequest, { isUp, audited }: JoinPorts): Promise<Joined> {
     const { records, authority, clock } = this.#modules;
-    const { name, address, machineId, version } = request;
+    const { name, address, machineId, version, knownFormat } = request;
     const hashes = { secret: sha256(request.secret), attempt: sha256(request.attempt) };
     const token = acceptedToken(
       await records.get("tokens", request.token, "linearizable"),
@@ -66,6 +68,7 @@ export class Hosts {
       clock.wallMs(),
     );
     const state = await records.state("linearizable");
+    assertKnowsFormat(request, await readFormat(this.#modules.server.kv));
     const { role, isWitness } = token;
     const joining = { token: token.id, since: clock.wallMs(), attemptHash: hashes.attempt };
     const issuer = pinOf(state.authority.certificate);
@@ -77,6 +80,7 @@ export class Hosts {
       address,
       machineId,
       version,
+      knownFormat,
       issuer,
       joining,
     };

@@ -33,11 +33,6 @@ const versionKey = `${trustPrefix}version`;
 
 type Kv = Pick<Member, "range" | "put" | "deleteRange" | "txn" | "txnOverQuota">;
 
-/** A server that is down cannot confirm that it supports `txnOverQuota`, but only a release that does reports an encryption key. */
-export function areUpgraded(hosts: TrustState["hosts"]): boolean {
-  return hosts.every(({ role, encryptionKey }) => role !== "server" || encryptionKey !== undefined);
-}
-
 export class RecordStore {
   readonly #kv: Kv;
   readonly #clock: Clock;
@@ -87,7 +82,7 @@ export class RecordStore {
     let planned: { readonly changes: readonly Change[]; readonly state: TrustState };
     const writer: RecordWriter = {
       ...writerTo(this.#kv, this.#clock),
-      commit: (write) => this.#commit(write, planned.changes, planned.state),
+      commit: (write) => this.#commit(write, planned.changes),
       notWritten: () =>
         new TrustError(
           "trust.unavailable",
@@ -109,7 +104,7 @@ export class RecordStore {
     await this.#kv.put({ key: keyOf("ca", "current"), value: utf8.encode(JSON.stringify(authority)) });
   }
 
-  async #commit(write: RecordWrite, changes: readonly Change[], { hosts }: TrustState): Promise<boolean> {
+  async #commit(write: RecordWrite, changes: readonly Change[]): Promise<boolean> {
     const { compare, success: operations } = write.transaction;
     const request = { compare, success: [...operations, put(versionKey, "")] };
     try {
@@ -121,16 +116,7 @@ export class RecordStore {
       );
       if (!(isRevoking && error instanceof KvError && error.code === "kv.no-space")) throw error;
     }
-    const response = await this.#kv.txnOverQuota(request, areUpgraded(hosts));
-    if (response) return response.succeeded;
-    if (changes.some(([, , record]) => record !== null))
-      throw new TrustError(
-        "trust.unavailable",
-        "the store is full, and another server runs an older release or has never checked in; upgrade or start it, or free space as agent status describes",
-      );
-    // Every release accepts deletions in a full store. Deleting the version key changes its revision too.
-    const success = [...operations, remove(versionKey)];
-    return (await this.#kv.txn({ compare, success })).succeeded;
+    return (await this.#kv.txnOverQuota(request)).succeeded;
   }
 
   async #get<Value>(key: Uint8Array, consistency: Consistency): Promise<Value | undefined> {

@@ -62,7 +62,7 @@ export class Roster {
     return this.#modules.server.shell.role === "leader";
   }
 
-  async checkIn(name: string, { version, issuer, encryptionKey }: CheckIn): Promise<CheckedIn> {
+  async checkIn(name: string, { version, knownFormat, issuer, encryptionKey }: CheckIn): Promise<CheckedIn> {
     const { records, hosts, authority, clock } = this.#modules;
     if (!this.isLeader) throw new TrustError("trust.unavailable", "this server is not the leader");
     // Taken before the reads, so that a change in between outdates it.
@@ -71,9 +71,17 @@ export class Roster {
     if (host.role === "worker") this.#workers.set(host.machineId, host.id);
     this.contacts.checkIn(host.id, clock.now());
     const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
-    const reported = { version, issuer, encryptionKey: host.role === "server" ? encryptionKey : undefined };
+    const reported = {
+      version,
+      knownFormat,
+      issuer,
+      encryptionKey: host.role === "server" ? encryptionKey : undefined,
+    };
     const hasChanged =
-      host.version !== version || host.issuer !== issuer || host.encryptionKey !== reported.encryptionKey;
+      host.version !== version ||
+      host.knownFormat !== knownFormat ||
+      host.issuer !== issuer ||
+      host.encryptionKey !== reported.encryptionKey;
     if ((host.joining && joined) || (hasChanged && this.#updates.admit(host.id, clock.now()))) {
       // A full store must not keep the host from learning about the servers and the CA.
       await this.#update(host, reported, joined).catch(this.#failed("update the record of a host"));

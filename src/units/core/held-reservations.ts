@@ -5,7 +5,7 @@ import type { ReplicaNeeds } from "./replica.ts";
 
 /** It counts on its machine until a replica of that slot has been placed. */
 export interface HeldReservation extends Pick<ReplicaNeeds, "cpuMillis" | "memoryBytes" | "lowPriority"> {
-  /** Null for a standby, where it counts until `version` runs there. Earlier releases ignore such an entry. */
+  /** Null for a standby, where it counts until `version` runs there. */
   readonly slot: number | null;
   readonly machine: string;
   readonly version?: number;

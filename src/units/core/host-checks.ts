@@ -2,9 +2,6 @@
 import { isObject } from "../../base/json.ts";
 import type { Problem } from "../../base/problem.ts";
 
-/** Offered by the releases that run the checks, and that enforce a cut-off. */
-export const checksFeature = "host-checks";
-
 export const diskFaults = ["hung", "full", "read-only", "failing"] as const;
 /** `down`: nothing passes. `blocked`: only packets outside the overlay do. `mtu`: only small ones do. */
 export const linkFaults = ["down", "blocked", "mtu", "loss"] as const;
@@ -46,7 +43,7 @@ export interface HostProblem extends Problem {
 }
 
 export interface HostChecks {
-  /** Absent if there are none, and in releases before 0.6.0. */
+  /** Absent if there are none. */
   readonly problems?: readonly HostProblem[] | undefined;
   readonly disk?: DiskReport | undefined;
   /** Peers are named by their public IP. */

@@ -34,7 +34,7 @@ export interface StoredFault {
   readonly isEvicted: boolean;
   /** The projects whose replicas on this host keep their traffic. */
   readonly keeps: readonly string[];
-  /** A project would be served worse if the ingress address left. Release 0.5.0 keeps it for any project in `keeps`. */
+  /** A project would be served worse if the ingress address left. */
   readonly keepsAddress?: boolean | undefined;
   readonly cutOff: readonly CutOff[];
   /** The services that did not work without their member, which is not cut off again. */
@@ -76,9 +76,9 @@ export function hostStatesIn(records: ReadonlyMap<string, StoredRecord> | undefi
   return parsed.get(stored)!;
 }
 
-/** The states that hosts act on. Under a leader of an earlier release there are none, because it would never end a cut-off. */
+/** The states that hosts act on. Without an engine there are none, because nothing would end a cut-off. */
 export function currentHostStates({ engine, records }: Registry): HostStates {
-  return engine?.keepsHostStates ? hostStatesIn(records) : noStates;
+  return engine ? hostStatesIn(records) : noStates;
 }
 
 function isHost(host: StoredHost): boolean {

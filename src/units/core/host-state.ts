@@ -1,7 +1,6 @@
 /** What the leader may conclude about a host. The machine table holds the evidence. See docs/internals/host-state.md. */
 
 import type { Instant } from "../../base/ids.ts";
-import { checksFeature } from "./host-checks.ts";
 import { hostTimings } from "./host-timings.ts";
 import type { Condition, MachineTable } from "./machine-table.ts";
 import { stretchFor } from "./pace.ts";
@@ -72,17 +71,10 @@ export function mayTakeReplicas(id: string, hosts: Hosts, workload?: Workload): 
   return isReporting(id, hosts) && !isEvicted(id, hosts) && !isEvicted(id, hosts, workload);
 }
 
-/** False for a host of an earlier release, which neither runs the checks nor acts on the stored states. */
-export function runsChecks(id: string, { table }: Pick<Hosts, "table">): boolean {
-  return table.descriptionOf(id)?.offer?.features.includes(checksFeature) ?? false;
-}
-
 /** Whether an evicted leader may hand over to this host. */
 export function mayLead(id: string, { table, now }: Hosts): boolean {
   const fault = table.storedHost(id)?.fault ?? table.descriptionOf(id)?.checks?.disk;
-  return (
-    table.conditionOf(id, now) === "live" && (!fault || Boolean(fault.services)) && runsChecks(id, { table })
-  );
+  return table.conditionOf(id, now) === "live" && (!fault || Boolean(fault.services));
 }
 
 /** Whether any sound host is a better holder. A holder keeps the address for the projects that only it can serve. */

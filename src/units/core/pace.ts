@@ -2,13 +2,6 @@
  * The timings between hosts and their leader that depend on the size of the cluster. They stretch so that the leader receives about
  * the same number of requests per second from 100 hosts as from 34, and so that hosts wait longer for a leader that has more to do.
  */
-import type { ReportAnswer } from "./report.ts";
-
-/** The size of the cluster after a response. An older leader confirms without stating one, and expects the timings of a small cluster. */
-export function machinesAfter(answer: ReportAnswer, before: number): number {
-  if (typeof answer.machines === "number") return answer.machines;
-  return answer.confirmed ? 0 : before;
-}
 
 /** The factor for periods and timeouts: 1 up to 34 machines, rising to 3 at 86. */
 export function stretchFor(machines: number): number {

@@ -12,7 +12,7 @@ import type { Unit } from "./registry.ts";
 import type { HostOffer } from "./replica.ts";
 import { drainingKey } from "./report.ts";
 import { machineFits, unmet } from "./requirements.ts";
-import { count, Reservations, type Reserved, settingObstacle } from "./reservations.ts";
+import { count, Reservations, type Reserved } from "./reservations.ts";
 
 /** A unit in the engine's eyes. */
 export interface PlacedUnit {
@@ -265,12 +265,12 @@ export class Placement {
     return other ? `conflicts with ${other.name}` : `replaced by ${replacer?.name}`;
   }
 
-  /** A replica keeps the room that it was given, even if its host offers less later. It leaves a host that was downgraded. */
+  /** A replica keeps the room that it was given, even if its host offers less later. */
   #lacksRoom(unit: PlacedUnit, machine: PlacedMachine): string | undefined {
     const { replica } = unit.unit!.requirements;
     if (!replica) return undefined;
     if (unit.at !== machine) return this.reservations.obstacle(replica, machine);
-    return settingObstacle(replica, machine.offer) ?? this.reservations.displacement(replica, machine);
+    return this.reservations.displacement(replica, machine);
   }
 
   hasConflict(unit: PlacedUnit, machine: PlacedMachine): boolean {

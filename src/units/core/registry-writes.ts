@@ -2,7 +2,9 @@
  * Writes to the registry as transactions of the store (fleet.md 8). Each names what it expects to find; if the compare
  * fails, nothing changed and the caller reads again.
  */
+
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
+import { claimFields } from "../../previous-release/records.ts";
 import type { Compare, Init, RequestOp, TxnRequest } from "../../store/kv.ts";
 import type { Decision } from "./engine.ts";
 import { registryKeys } from "./registry.ts";
@@ -66,7 +68,7 @@ export function claimEngine(machine: string, former?: number): Init<TxnRequest> 
   return {
     compare,
     success: [
-      put(registryKeys.engineLeader(), JSON.stringify({ MachineID: machine, Version: 1, HostStates: true })),
+      put(registryKeys.engineLeader(), JSON.stringify({ MachineID: machine, Version: 1, ...claimFields })),
     ],
   };
 }

@@ -2,7 +2,8 @@
  * The registry: units, desired states and targets as they stand in the store, in fleet's key layout (fleet.md 8), reduced
  * from key-value events to objects. Durable facts only; unit states and heartbeats are not here.
  *
- * Four keys are ours, or used in our way. `pass/<machine>`: only agents read it. `defaults/lost`: see LostMode. `release/<unit>` = machine id:
+ * Five keys are ours, or used in our way. `format`: see base/format.ts.
+ * `pass/<machine>`: only agents read it. `defaults/lost`: see LostMode. `release/<unit>` = machine id:
  * the unit was taken from that machine, which may not have noticed yet; written in the same transaction that removes the target.
  * `lease/engine-leader`: rewritten by each new engine; its mod revision is compared by every transaction of that engine, so that a former one is refused.
  */
@@ -39,7 +40,14 @@ export const registryKeys = {
   pass: (machine: string): string => `${registryPrefix}pass/${machine}`,
   /** The cluster's LostMode for units that name none. */
   defaultLost: (): string => `${registryPrefix}defaults/lost`,
+  /** The cluster's format, in decimal. */
+  format: (): string => `${registryPrefix}format`,
 };
+
+/** The number in the key `format`. Migrations are repeatable, so a damaged value can count as an absent one. */
+export function formatIn(value: string | null): number {
+  return /^\d{1,9}$/.test(value ?? "") ? Number(value) : 0;
+}
 
 /** A key-value pair or, with `value` null, its deletion. */
 export interface RegistryChange {
@@ -137,6 +145,8 @@ export class Registry {
   #undrains = new Map<string, number>();
   #records = new Map<string, StoredRecord>();
   #defaultLost: LostMode = lostModeDefault;
+  #format = 0;
+  #formatRevision = 0;
   #resetRevision = 0;
   #engine: Registry["engine"] = null;
 
@@ -183,13 +193,19 @@ export class Registry {
     return this.#records;
   }
 
-  /** Who claimed the engine last, and when. An engine of an earlier release does not keep the hosts' states. */
-  get engine(): {
-    readonly machine: string;
-    readonly revision: number;
-    readonly keepsHostStates: boolean;
-  } | null {
+  /** Who claimed the engine last, and when. */
+  get engine(): { readonly machine: string; readonly revision: number } | null {
     return this.#engine;
+  }
+
+  /** The cluster's format (base/format.ts). */
+  get format(): number {
+    return this.#format;
+  }
+
+  /** The revision that wrote `format`, or 0. */
+  get formatRevision(): number {
+    return this.#formatRevision;
   }
 
   /** The cluster's mode for units that name none. */
@@ -264,6 +280,8 @@ export class Registry {
     this.#undrains = fresh.#undrains;
     this.#defaultLost = fresh.#defaultLost;
     this.#engine = fresh.#engine;
+    this.#format = fresh.#format;
+    this.#formatRevision = fresh.#formatRevision;
     this.#resetRevision = revision;
     this.#changeRevision = fresh.#changeRevision;
     this.#revision = revision;
@@ -326,6 +344,9 @@ export class Registry {
     } else if (change.key === registryKeys.defaultLost()) {
       this.#defaultLost = lostModeOf(change.value ?? "") ?? lostModeDefault;
       touched.everywhere = true;
+    } else if (change.key === registryKeys.format()) {
+      this.#format = formatIn(change.value);
+      this.#formatRevision = change.value === null ? 0 : change.revision;
     } else if (change.key === registryKeys.engineLeader()) this.#takeEngine(change);
   }
 
@@ -369,9 +390,7 @@ export class Registry {
 
   #takeEngine(change: RegistryChange): void {
     const machine = change.value === null ? undefined : field(change.value, "MachineID");
-    const keepsHostStates = field(change.value ?? "", "HostStates") === true;
-    this.#engine =
-      typeof machine === "string" ? { machine, revision: change.revision, keepsHostStates } : null;
+    this.#engine = typeof machine === "string" ? { machine, revision: change.revision } : null;
   }
 
   #rebuild(name: string, touched: Touched): void {

@@ -6,7 +6,7 @@ export const replicaSection = "X-Replica";
 export interface ReplicaNeeds {
   readonly service: string;
   readonly version: number;
-  /** From 1. Absent in the units of earlier releases, and in those that only fetch an image. */
+  /** From 1. Absent in the units that only fetch an image, and in old ones, whose slots are in the service's state. */
   readonly slot?: number;
   readonly cpuMillis: number;
   readonly memoryBytes: number;
@@ -35,11 +35,11 @@ export interface ReplicaNeeds {
   readonly spareFor?: string;
 }
 
-/** What a host offers to replicas. Hosts of older releases report none, and get no replicas. */
+/** What a host offers to replicas. */
 export interface HostOffer {
   readonly cpuMillis: number;
   readonly memoryBytes: number;
-  /** `podman`, `overlay`, `systemd`, and a `settingFeature` for each newer setting that the host supports. */
+  /** Such as `podman`, `overlay` and `systemd`. */
   readonly features: readonly string[];
   /** The features that the host knows it lacks. */
   readonly missing?: readonly MissingFeature[];
@@ -56,19 +56,8 @@ export function offers({ features }: HostOffer, feature: string): boolean {
   return features.includes(feature.replace("!=", "=")) !== feature.includes("!=");
 }
 
-const settingPrefix = "setting:";
-
-/** The feature that stands for a setting of a service, such as `setting:container.user`. */
-export function settingFeature(setting: string): string {
-  return settingPrefix + setting;
-}
-
-/** The first setting that the replica needs and that `features` lacks. */
-export function missingSetting(needs: ReplicaNeeds, features: readonly string[]): string | undefined {
-  return needs.features
-    .find((feature) => feature.startsWith(settingPrefix) && !features.includes(feature))
-    ?.slice(settingPrefix.length);
-}
+/** Old units also name features of the release, which every host has. Their text cannot change without a restart. */
+const releaseFeature = /^(setting:.*|images|one-off)$/;
 
 /** Null for a plain unit. */
 export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | null {
@@ -88,7 +77,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     ...(all("Priority")[0] === "low" && { lowPriority: true }),
     spread: all("Spread")[0] ?? null,
     ...(count("PerHost") > 0 && { perHost: count("PerHost") }),
-    features: all("Needs"),
+    features: all("Needs").filter((feature) => !releaseFeature.test(feature)),
     exclusive: all("Exclusive"),
     uses: all("Uses"),
     avoid: all("Avoid"),

@@ -6,12 +6,13 @@
  */
 
 import ipaddr from "ipaddr.js";
+import { lowestFormat } from "../../base/format.ts";
 import { printable } from "../../base/printable.ts";
+import { formatKnownTo } from "../../previous-release/hosts.ts";
 import { validChecks } from "./host-checks.ts";
 import type { KnownMachine } from "./machine-table.ts";
 import type { Registry } from "./registry.ts";
 import type { HostOffer } from "./replica.ts";
-import { settingFeature } from "./replica.ts";
 import {
   type AddressReport,
   addressHealths,
@@ -140,7 +141,8 @@ function unitFilter(
 }
 
 function validMachine(given: MachineDescription, { registry, host }: ReportContext): MachineDescription {
-  const { id, draining, version, memberId, clientUrl, offer, balancer, ingress, fullDisks } = given;
+  const { id, draining, version, knownFormat, memberId, clientUrl, offer, balancer, ingress, fullDisks } =
+    given;
   const reported = {
     name: line(given.name, reportLimits.name),
     primaryIp: line(given.primaryIp, reportLimits.name),
@@ -162,7 +164,8 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     ...{ id, ...reported, ...recorded, draining },
     metadata: validMetadata(given.metadata),
     ...(version !== undefined && { version: word(version) }),
-    ...(offer && { offer: validOffer(offer, host, identity) }),
+    ...(Number.isSafeInteger(knownFormat) && { knownFormat: knownFormat! }),
+    ...(offer && { offer: validOffer(withFormatCheck(offer, given, registry), host, identity) }),
     ...(balancer && { balancer: validBalancer(balancer, registry) }),
     ...(ingress && { ingress: validIngress(ingress, registry) }),
     ...(given.ingressAddress && { ingressAddress: validIngressAddress(given.ingressAddress) }),
@@ -189,6 +192,13 @@ function validMetadata(metadata: MachineDescription["metadata"]): MachineDescrip
   return Object.fromEntries(kept);
 }
 
+/** A host that was away during an upgrade keeps its replicas. It gets no new ones, because it would ignore settings that it does not know. */
+function withFormatCheck(offer: HostOffer, machine: MachineDescription, { format }: Registry): HostOffer {
+  if (formatKnownTo(machine) >= Math.max(format, lowestFormat)) return offer;
+  const reason = `runs ${machine.version}, which is too old for this cluster; upgrade it`;
+  return { ...offer, missing: [{ feature: "format", reason }, ...(offer.missing ?? [])] };
+}
+
 /** `identity` is for placement constraints, and replaces what the host claims. */
 function validOffer(
   { cpuMillis, memoryBytes, features, missing }: HostOffer,
@@ -202,7 +212,7 @@ function validOffer(
       .filter((feature) => !/^(host|role|machine)=/.test(feature))
       .filter((feature) => feature !== "overlay" || host?.subnets.length !== 0)
       .slice(0, reportLimits.features)
-      .concat(features.includes(settingFeature("constraints")) ? identity : [])
+      .concat(identity)
       .map(word),
     ...(missing && {
       missing: missing

@@ -16,11 +16,13 @@ export interface MachineDescription {
   readonly metadata: Readonly<Record<string, string>>;
   /** It is leaving: it gets nothing new, and the engine takes its units away. */
   readonly draining: boolean;
-  /** The agent's version. Older releases send neither this nor `memberId`. */
+  /** The agent's version. */
   readonly version?: string;
+  /** The highest format that it knows (base/format.ts). */
+  readonly knownFormat?: number;
   /** Hexadecimal ID of the agent's Raft member; empty on a worker. */
   readonly memberId?: string;
-  /** Where other agents reach this one. Older releases send none. */
+  /** Where other agents reach this one. */
   readonly clientUrl?: string;
   readonly offer?: HostOffer;
   /** Absent on a host that routes no traffic to services. */
@@ -29,9 +31,9 @@ export interface MachineDescription {
   readonly ingress?: IngressReport;
   /** Absent unless the cluster has an ingress address or an address command. */
   readonly ingressAddress?: AddressReport | undefined;
-  /** The file systems that are at least `reportedDiskPercent` full. Absent until the agent has looked, and in older releases. */
+  /** The file systems that are at least `reportedDiskPercent` full. Absent until the agent has looked. */
   readonly fullDisks?: readonly { readonly path: string; readonly percent: number }[];
-  /** Absent until the cluster has a service, and in older releases. */
+  /** Absent until the cluster has a service. */
   readonly checks?: HostChecks;
 }
 
@@ -61,7 +63,7 @@ export interface IngressReport {
   readonly problem?: string;
   /** The IDs of the routes that respond with 503, because the proxy cannot load them. */
   readonly rejectedRoutes?: readonly string[];
-  /** Absent without recent requests, and in older releases. */
+  /** Absent without recent requests. */
   readonly traffic?: TrafficReport;
   /** From a host that should run a proxy, for each rollout with new or changed routes. */
   readonly routeChecks?: readonly RouteCheck[];
@@ -147,7 +149,7 @@ export interface MachineReport {
   readonly periodMs?: number;
   /** The machine was confirmed a moment ago, so the leader can save the round of Raft messages that a confirmation costs. */
   readonly skipConfirmation?: boolean;
-  /** In a delta: `machine.offer`, which is most of a report, is left out because it is unchanged. Only for an engine that states `machines`. */
+  /** In a delta: `machine.offer`, which is most of a report, is left out because it is unchanged. */
   readonly sameOffer?: true;
   /** The tag of a worker's last check-in. While it is current, reports take the place of check-ins. */
   readonly checkIn?: string;
@@ -197,7 +199,7 @@ export const ttlMsMax = 86_400_000;
 
 /**
  * Agents of different builds report to each other while a cluster is upgraded, one host after the other. So fields are only added, and have
- * a meaning when they are absent; and what an older engine would misunderstand is sent only to one that says it knows it.
+ * a meaning when they are absent; and what an older engine would misunderstand needs a new format (base/format.ts).
  */
 export type ReportAnswer = (
   | { readonly confirmed: true }

@@ -2,7 +2,7 @@
 
 import type { HeldReservation } from "./held-reservations.ts";
 import type { Condition } from "./machine-table.ts";
-import { type HostOffer, missingSetting, offers, type ReplicaNeeds } from "./replica.ts";
+import { type HostOffer, offers, type ReplicaNeeds } from "./replica.ts";
 
 type Amounts = Record<"cpuMillis" | "memoryBytes", number>;
 
@@ -21,42 +21,35 @@ interface Host {
   readonly reserved: Reserved;
 }
 
+/** Every replica needs disk space, and a host that knows the cluster's format. */
+const alwaysNeeded: readonly string[] = ["disk", "format"];
+
 const missingFeature: Readonly<Record<string, string>> = {
   podman: "podman is not installed",
   overlay: "has no overlay network",
-  images: "runs a release without pushed images; upgrade it",
   systemd: "does not run systemd, which a program with a volume needs",
 };
 
-/** Set if the host is known to run a release that would ignore one of the replica's settings. */
-export function settingObstacle(
-  needs: ReplicaNeeds,
-  offer: HostOffer | null | undefined,
-): string | undefined {
-  const setting = offer ? missingSetting(needs, offer.features) : undefined;
-  return setting && `runs a release without the setting ${setting}; upgrade it`;
-}
-
-/** Set if the host has reported that it lacks something that the replica needs. Every replica needs disk space. */
+/** Set if the host has reported that it lacks something that the replica needs. */
 export function featureObstacle(
   needs: ReplicaNeeds,
   offer: HostOffer | null | undefined,
 ): string | undefined {
   return offer?.missing?.find(
-    ({ feature }) => feature === "disk" || needs.features.includes(feature) || needs.uses.includes(feature),
+    ({ feature }) =>
+      alwaysNeeded.includes(feature) || needs.features.includes(feature) || needs.uses.includes(feature),
   )?.reason;
 }
 
 /** Why a host could not run the replica even if it ran nothing else. */
 export function offerObstacle(needs: ReplicaNeeds, offer: HostOffer | null | undefined): string | undefined {
-  if (!offer) return "runs a release without services; upgrade it";
+  if (!offer) return "has not reported what it offers to replicas";
   const reported = featureObstacle(needs, offer);
   if (reported !== undefined) return reported;
   const missing = needs.features.find((feature) => !offers(offer, feature));
   if (missing !== undefined)
     return (
       missingFeature[missing] ??
-      settingObstacle(needs, offer) ??
       `does not ${/^(host|role|machine)|!=/.test(missing) ? "match" : "offer"} ${missing}`
     );
   return shortage(needs, offer.cpuMillis, offer.memoryBytes);

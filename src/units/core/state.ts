@@ -35,7 +35,7 @@ export const serviceResults = ["oom-kill", "timeout", "watchdog", "resources", "
 
 export type ServiceResult = (typeof serviceResults)[number];
 
-/** The state of a unit on its host. Older releases report only the first three fields, which are systemd's. */
+/** The state of a unit on its host. The first three fields are systemd's. */
 export interface SystemdState {
   readonly load: string;
   readonly active: string;

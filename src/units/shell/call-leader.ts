@@ -14,7 +14,7 @@ export interface LeaderCall<Result> {
   readonly clock?: Clock;
 }
 
-/** Long enough for several elections. Clients of earlier releases wait 10 s for the response. */
+/** Long enough for several elections. */
 const leaderWaitMs = 8000;
 const backoff = { first: 50, max: 400 } as const;
 

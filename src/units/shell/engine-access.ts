@@ -8,7 +8,7 @@ import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { UnitsError } from "../core/errors.ts";
 import type { UnitExplanation } from "../core/explain.ts";
-import { machinesAfter, stretchFor } from "../core/pace.ts";
+import { stretchFor } from "../core/pace.ts";
 import { type MachineReport, type ReportAnswer, reportRetryMs } from "../core/report.ts";
 import type { MachineQuery, MachineView, StatePiece, UnitFacts, UnitStateView } from "../core/service.ts";
 import type { EngineAnswers } from "./engine-answers.ts";
@@ -62,12 +62,11 @@ export class EngineAccess {
     return this.#lastRevision;
   }
 
-  /** An engine of an older release ignores `withLost`. */
   machines({ withLost = false } = {}): Promise<readonly MachineView[]> {
     return this.#list(withLost ? "?lost" : "", { withLost });
   }
 
-  /** A small part of `machines`, which every host may ask for. An engine of an older release sends everything. */
+  /** A small part of `machines`, which every host may ask for. */
   machineAddresses(): Promise<readonly Pick<MachineView, "name" | "primaryIp">[]> {
     return this.#list("?addresses", {});
   }
@@ -168,7 +167,7 @@ export class EngineAccess {
       const [url, abort] = [await this.#url(), new AbortController()];
       this.#reporting = { url, abort };
       answer = (await this.#ask(url, "POST", path, { ...report, checkIn }, abort.signal)) as ReportAnswer;
-      this.#machines = machinesAfter(answer, this.#machines);
+      this.#machines = answer.machines ?? this.#machines;
       if (leader.stretch) leader.stretch = this.#stretch;
       return answer;
     } finally {

@@ -12,7 +12,7 @@ import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { desiredUnits } from "../core/desired.ts";
 import type { DriverEvent, UnitDriver } from "../core/driver.ts";
 import { Machine, type MachineEffect, type MachineEvent } from "../core/machine.ts";
-import { batchMsFor, machinesAfter, stretchFor } from "../core/pace.ts";
+import { batchMsFor, stretchFor } from "../core/pace.ts";
 import type { RegistryDelta } from "../core/registry.ts";
 import {
   drainingKey,
@@ -334,7 +334,7 @@ export class MachineLoop {
     if (this.#closed) return;
     this.#answered(answer, sentAt, problem);
     const refusal = answer?.confirmed === false ? answer.reason : null;
-    this.#takenOffer = answer?.deltas && answer.machines ? offer : undefined;
+    this.#takenOffer = answer?.deltas ? offer : undefined;
     this.#failures = answer ? 0 : this.#failures + 1;
     if (this.#hasNewLeader || refusal === "resync") this.#report();
     else if (!answer) this.#reportAt(Instant(sentAt + this.#retryMs(report)));
@@ -367,7 +367,7 @@ export class MachineLoop {
   #answered(answer: ReportAnswer | null, sentAt: Instant, problem: string): void {
     const { ttlMs } = this.#options;
     const confirmed = answer?.confirmed === true;
-    if (answer) this.#machines = machinesAfter(answer, this.#machines);
+    this.#machines = answer?.machines ?? this.#machines;
     if (answer?.deltas) this.#delta.taken();
     else if (answer) this.#delta.forget();
     if (answer?.confirmed === false && answer.reason === "skipped") return;

@@ -37,6 +37,7 @@ import { listUnits, viewOfUnit } from "./unit-view.ts";
 /** The options that go into the machine's description if they are set. */
 const optionalFields = [
   "version",
+  "knownFormat",
   "memberId",
   "clientUrl",
   "offer",

@@ -11,6 +11,7 @@ import {
   view,
   where,
 } from "../../api/openapi/schema.ts";
+import { agentVersion } from "../../base/version.ts";
 import { hostsMax } from "../../trust/core/records.ts";
 import { executableBytesMax } from "../core/executable.ts";
 import type { Upgrade } from "../core/records.ts";
@@ -55,7 +56,7 @@ export const upgrade = view<Upgrade>("Upgrade", {
   startedBy: text("alice"),
   startedAt: time,
   executables: list(executable),
-  version: nullable(text("0.3.0", "Null until a host has run the executable")),
+  version: nullable(text(agentVersion, "Null until a host has run the executable")),
   timeoutMs: integer(timeoutDefaultMs),
   attempt: integer(1),
   switches: integer(2, "The number of restarts so far"),

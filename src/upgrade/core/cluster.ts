@@ -3,14 +3,14 @@ import type { HostView } from "../../trust/core/messages.ts";
 import type { Executable } from "./executable.ts";
 import type { HostReport } from "./records.ts";
 
-export interface HostFacts extends Pick<HostView, "name" | "role" | "isWitness" | "state" | "lastContactMs"> {
+export interface HostFacts
+  extends Pick<HostView, "name" | "role" | "isWitness" | "version" | "state" | "lastContactMs"> {
   readonly isVoter: boolean;
   /** Since the host last reported its units; null if the leader has no such report. */
   readonly lastReportMs: number | null;
 }
 
-/** `unsupported`: the host's release has no `agent upgrade`. */
-export type Response = HostReport | "unreachable" | "unsupported";
+export type Response = HostReport | "unreachable";
 
 export interface Cluster {
   readonly hosts: readonly HostFacts[];
@@ -55,8 +55,6 @@ export function hostProblem(
   executables: readonly Executable[],
 ): string | null {
   if (response === "unreachable") return null;
-  if (response === "unsupported")
-    return `${name} runs release 0.2.0 or earlier, which lacks agent upgrade; first replace its executable by hand and run systemctl restart argosy there`;
   if (runsOneOf(response, executables)) return null;
   if (response.obstacle) return `${name} ${response.obstacle}, or pass --skip ${name}`;
   if (executables.some(({ architecture }) => architecture === response.architecture)) return null;

@@ -1,4 +1,5 @@
 /** How an admin's commands change the record. They throw UpgradeError. */
+import { isTooOld, tooOldProblem } from "../../previous-release/hosts.ts";
 import { type Cluster, healthProblem, hostProblem, reportOf, runsOneOf } from "./cluster.ts";
 import { UpgradeError } from "./errors.ts";
 import type { Executable } from "./executable.ts";
@@ -32,6 +33,7 @@ export function start(
   assertKnown(skip, cluster.hosts);
   const joined = cluster.hosts.filter(({ state }) => state !== "joining");
   const problems = [
+    ...joined.filter(isTooOld).map((host) => tooOldProblem(host.name, host)),
     healthProblem(cluster, (name) => !skip.includes(name)),
     ...joined.map(({ name }) =>
       skip.includes(name)

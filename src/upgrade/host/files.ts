@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { DiskReserveError, guardSpace } from "../../host/disk-reserve.ts";
-import { heldFormatsPath } from "../../host/format-gate.ts";
 import { syncPath } from "../../host/sync-directory.ts";
+import { heldFormatsFile } from "../../previous-release/records.ts";
 import { UpgradeError } from "../core/errors.ts";
 import { watchdogUnit } from "../core/watchdog.ts";
 import { run } from "./programs.ts";
@@ -12,10 +12,7 @@ import { run } from "./programs.ts";
 export const watchdogUnitPath: string = `/etc/systemd/system/${watchdogUnit}`;
 
 export type UpgradeFiles = Readonly<
-  Record<
-    "data" | "id" | "heldFormats" | "trial" | "uploads" | "snapshot" | "executables" | "staged" | "original",
-    string
-  >
+  Record<"data" | "id" | "trial" | "uploads" | "snapshot" | "executables" | "staged" | "original", string>
 >;
 
 export function upgradeFiles(dataDir: string, executable: string = process.execPath): UpgradeFiles {
@@ -25,7 +22,6 @@ export function upgradeFiles(dataDir: string, executable: string = process.execP
   return {
     data,
     id: join(data, "id"),
-    heldFormats: heldFormatsPath(dataDir),
     trial: join(data, "trial"),
     uploads: join(data, "uploads"),
     snapshot: join(data, "snapshot.db"),
@@ -33,6 +29,12 @@ export function upgradeFiles(dataDir: string, executable: string = process.execP
     staged: join(executables, "staged"),
     original: join(executables, "original"),
   };
+}
+
+/** Null unless `executable` is a staged one. */
+export function originalBeside(executable: string): string | null {
+  const { staged, original } = upgradeFiles("", dirname(executable));
+  return executable === staged ? original : null;
 }
 
 /** Removes all but the uploads and the snapshot. The ID goes last, so that an agent repeats this if it is interrupted. */
@@ -43,7 +45,7 @@ export async function removeUpgradeFiles(files: UpgradeFiles): Promise<void> {
     await rm(watchdogUnitPath);
     await syncPath(join(dirname(watchdogUnitPath), "multi-user.target.wants"));
   }
-  for (const path of [files.trial, files.executables, files.heldFormats, files.id])
+  for (const path of [files.trial, files.executables, join(files.data, heldFormatsFile), files.id])
     await rm(path, { recursive: true, force: true });
   for (const path of [files.executables, files.data]) await syncPath(path);
 }

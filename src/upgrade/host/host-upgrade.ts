@@ -7,7 +7,6 @@ import { dirname } from "node:path";
 import { AgentError, messageOf } from "../../base/errors.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
-import { formatGate } from "../../host/format-gate.ts";
 import { replaceFile } from "../../host/replace-file.ts";
 import { UpgradeError } from "../core/errors.ts";
 import type { Architecture, Executable } from "../core/executable.ts";
@@ -21,7 +20,6 @@ import {
   stagingId,
   trialId,
 } from "../core/records.ts";
-import { supportedFormats } from "../formats.ts";
 import { ownExecutable, saveExecutable } from "./executable-file.ts";
 import { removeUpgradeFiles, saveGuarded, type UpgradeFiles, upgradeFiles } from "./files.ts";
 import { isSameFile, ownerProblem, replacedProblem, tryExecutable } from "./installation.ts";
@@ -131,8 +129,6 @@ export class HostUpgrade {
       throw new UpgradeError("upgrade.unavailable", "its watchdog has not finished");
     if (this.#upgradeId() !== mandate.id) await removeUpgradeFiles(files);
     await replaceFile(files.id, mandate.id, privately);
-    const formats = supportedFormats.filter(formatGate(this.#dataDir));
-    await replaceFile(files.heldFormats, formats.join("\n"), privately);
     await mkdir(files.executables, { recursive: true, mode: 0o700 });
     if (!existsSync(files.original)) await link(process.execPath, files.original);
     if (!(await this.#isStaged(executable))) {
@@ -142,7 +138,7 @@ export class HostUpgrade {
         await link(files.original, files.staged);
       else await this.#download(executable);
     }
-    return tryExecutable(files.staged, formats);
+    return tryExecutable(files);
   }
 
   async #download({ sha256, bytes }: Executable): Promise<void> {
@@ -178,7 +174,6 @@ export class HostUpgrade {
     if (isOnTrial && (await readTrial(this.#files))?.id === trialId(mandate)) await acceptTrial(this.#files);
   }
 
-  /** Opens the gate for new formats. */
   async #finish(): Promise<void> {
     if (isUndecided(await readTrial(this.#files))) return;
     this.#staging = null;

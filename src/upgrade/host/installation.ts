@@ -1,9 +1,12 @@
 /** Whether this agent may replace its own executable, and whether another can take its place. */
+
 import { statSync } from "node:fs";
 import { isSea } from "node:sea";
 import { messageOf } from "../../base/errors.ts";
+import { formatKnownTo, isTooOld, tooOldProblem } from "../../previous-release/hosts.ts";
 import { UpgradeError } from "../core/errors.ts";
 import { ownExecutable } from "./executable-file.ts";
+import { originalBeside, type UpgradeFiles } from "./files.ts";
 import { run } from "./programs.ts";
 
 export function isSameFile(one: string, other: string): boolean {
@@ -47,26 +50,40 @@ export function replacedProblem(): string | null {
     : `has had ${process.execPath} replaced since its agent started; first run systemctl restart argosy there`;
 }
 
-/** Runs the executable, and returns its version. Throws UpgradeError unless it runs here and supports `formats`. */
-export async function tryExecutable(path: string, formats: readonly string[]): Promise<string> {
+/** Runs the staged executable, and returns its version. Throws UpgradeError unless it runs here, and knows all that the original does. */
+export async function tryExecutable({
+  staged,
+  original,
+}: Pick<UpgradeFiles, "staged" | "original">): Promise<string> {
+  const next = await releaseOf(staged);
+  const needed = formatKnownTo(await releaseOf(original));
+  if (formatKnownTo(next) >= needed) return next.version;
+  throw new UpgradeError(
+    "upgrade.conflict",
+    `version ${next.version} is an unsafe downgrade, because it cannot read format ${needed}; to go back to such a release, restore a backup`,
+  );
+}
+
+/** Throws UpgradeError unless the file is an agent that runs on this host. */
+export async function releaseOf(path: string): Promise<{ version: string; knownFormat: number | undefined }> {
   const conflict = (message: string): UpgradeError => new UpgradeError("upgrade.conflict", message);
-  const ask = async (...flags: string[]): Promise<Record<string, unknown>> =>
-    Object(JSON.parse(await run(path, "version", "--output=json", ...flags)));
-  const { version } = await ask().catch((error: unknown) => {
-    throw conflict(`the file is not an agent that runs on this host (${messageOf(error)})`);
-  });
+  const { version, format } = await run(path, "version", "--output=json")
+    .then((output): Record<string, unknown> => Object(JSON.parse(output)))
+    .catch((error: unknown) => {
+      throw conflict(`the file is not an agent that runs on this host (${messageOf(error)})`);
+    });
   if (typeof version !== "string" || !/^[\w.+-]{1,64}$/.test(version))
     throw conflict("the file is not an agent: it prints no version");
-  const restore = "to go back to such a release, restore a backup";
-  const { formats: supported } = await ask("--formats").catch((error: unknown) => {
-    const lacksFlag = exitCodeOf(error) === 2;
-    throw conflict(
-      lacksFlag ? `version ${version} is older than agent upgrade; ${restore}` : messageOf(error),
-    );
-  });
-  const missing = formats.filter((format) => !(Array.isArray(supported) && supported.includes(format)));
-  if (missing.length === 0) return version;
-  const names =
-    missing.slice(0, 5).join(", ") + (missing.length > 5 ? ` and ${missing.length - 5} more` : "");
-  throw conflict(`version ${version} is an unsafe downgrade, because it cannot read ${names}; ${restore}`);
+  return { version, knownFormat: typeof format === "number" ? format : undefined };
+}
+
+/**
+ * An old agent runs a staged executable with `--formats` before any host restarts, which is the only chance to refuse its upgrade.
+ * Throws UpgradeError if this is a staged executable, and the host would go back to a release that is too old.
+ */
+export async function assertUpgradable(): Promise<void> {
+  const original = originalBeside(process.execPath);
+  if (original === null) return;
+  const release = await releaseOf(original);
+  if (isTooOld(release)) throw new UpgradeError("upgrade.conflict", tooOldProblem("this host", release));
 }

@@ -3,7 +3,7 @@ import { AgentError } from "../../base/errors.ts";
 import { MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
-import { callAgent, StatusError } from "../../host/agent-client.ts";
+import { callAgent } from "../../host/agent-client.ts";
 import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
 import { hostDownMs } from "../../trust/core/messages.ts";
@@ -100,7 +100,6 @@ async function call({ url, tls }: HostAddress, withinMs: number, action?: Action
     const text = await callAgent(url, { method, path, tls, timeoutMs: withinMs, bytesMax: reportBytesMax });
     return parseReport(JSON.parse(text)) ?? "unreachable";
   } catch (error) {
-    if (error instanceof StatusError && error.status === 404) return "unsupported";
     if (error instanceof AgentError || error instanceof SyntaxError) return "unreachable";
     throw error;
   }

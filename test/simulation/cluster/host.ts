@@ -10,9 +10,9 @@ import { projectTask } from "../../../src/apps/projects/shell/commands.ts";
 import { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
-import { settingFeatures } from "../../../src/apps/spec/settings.ts";
 import { leadVolumes } from "../../../src/apps/volumes/shell/access.ts";
 import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
+import { highestFormat } from "../../../src/base/format.ts";
 import { Instant, MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
@@ -37,6 +37,7 @@ import type { EngineContext } from "../../../src/units/shell/engine-companion.ts
 import { MemberLeaderLocator } from "../../../src/units/shell/leader-locator.ts";
 import type { PeerHttp } from "../../../src/units/shell/ports.ts";
 import type { UnitsModule } from "../../../src/units/shell/units.ts";
+import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { askEngine } from "../../support/ask-engine.ts";
 import { FakeUnitHost } from "../../support/fake-unit-host.ts";
 import { type SeededRandom, seededRandom } from "../../support/random.ts";
@@ -421,6 +422,14 @@ export class Host {
       life.services = new LeaderAccess({
         ...shared,
         kv: deployer.observed(server.kv, () => engine, process),
+        migrate: (context, signal) =>
+          startMigrations(context, {
+            kv: server.kv,
+            allowedFormat: async () => highestFormat,
+            signal,
+            clock: process,
+            logger,
+          }),
         agentPorts: [],
         serverNames: () => [],
         secretVersions: async () => new Map(),
@@ -442,6 +451,7 @@ export class Host {
         incarnation: deployer ? this.name : `${this.name} ${this.random.uint32()}`,
         name: this.name,
         primaryIp: "",
+        knownFormat: highestFormat,
         ...(plan.partial && { memberId: server.identity.memberId.toString(16) }),
         ...(deployer && { balancer: { revision: 0, busyPorts: [] } }),
         metadata: {},
@@ -449,15 +459,7 @@ export class Host {
           offer: {
             cpuMillis: 1000,
             memoryBytes: 2 ** 30,
-            features: [
-              "overlay",
-              "systemd",
-              "podman",
-              "volumes",
-              "one-off",
-              "host-checks",
-              ...settingFeatures,
-            ],
+            features: ["overlay", "systemd", "podman", "volumes"],
           },
         }),
         // Shorter than many partitions and stand-stills: machines are given up, and fences fire.

@@ -10,7 +10,7 @@ import { Catalog } from "../../../src/apps/services/core/catalog.ts";
 import type { ImageLookup } from "../../../src/apps/services/core/image-choice.ts";
 import type { ServiceState, Version } from "../../../src/apps/services/core/records.ts";
 import { replicaText } from "../../../src/apps/services/core/template.ts";
-import { type HostBuild, type ImagePin, imagesFeature } from "../../../src/apps/spec/image.ts";
+import type { HostBuild, ImagePin } from "../../../src/apps/spec/image.ts";
 import type { ContainerSpec } from "../../../src/apps/spec/spec.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import { silent } from "../../../src/base/ports.ts";
@@ -62,7 +62,7 @@ export class ImageChecker {
 
   /** Runs the leader's periodic work in this process. */
   follow({ process, services }: Life): void {
-    const peers = this.#modules.hosts.map(({ name }) => ({ id: name, features: [imagesFeature] }));
+    const peers = this.#modules.hosts.map(({ name }) => ({ id: name, features: [] }));
     const host = { clock: process, logger: silent, hosts: async () => peers };
     const updates = new Updates(
       { ...host, peers: { call: async () => [localDigest] } },

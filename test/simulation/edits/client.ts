@@ -29,8 +29,7 @@ const program: Program = {
 };
 
 /** `root` is a directory for the Compose files. */
-export async function simulatedDriver(root: string): Promise<Driver> {
-  const world = new World();
+export async function simulatedDriver(root: string, world = new World()): Promise<Driver> {
   const { clock, hosts, disks } = world;
   world.electLeader();
   await null;

@@ -1,9 +1,10 @@
 /** A host that runs the units assigned to it behind the real volume gate. Its processes write the model's tokens. */
+
 import { gateVerdict } from "../../../src/apps/replicas/core/volume-gate.ts";
 import { recordKeys } from "../../../src/apps/services/core/records.ts";
-import { imagesFeature } from "../../../src/apps/spec/image.ts";
 import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/replica-unit.ts";
 import { nameOfMount } from "../../../src/apps/spec/volumes.ts";
+import { highestFormat } from "../../../src/base/format.ts";
 import type { Registry, Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { UnitOption } from "../../../src/units/core/unit-file.ts";
@@ -290,10 +291,19 @@ export class Host {
     const offer = {
       cpuMillis: 2000,
       memoryBytes: 2 ** 30,
-      features: this.#world.images ? [...features, imagesFeature] : features,
+      features,
     };
     void this.#world.engine.report({
-      machine: { id, name, primaryIp: "", metadata: {}, draining, clientUrl: id, offer },
+      machine: {
+        id,
+        name,
+        primaryIp: "",
+        metadata: {},
+        draining,
+        clientUrl: id,
+        offer,
+        knownFormat: highestFormat,
+      },
       incarnation: `${id} ${this.reboots}`,
       formerly: `${id} ${this.reboots - 1}`,
       challenged: false,

@@ -1,23 +1,7 @@
-/** The parts of the harness that depend on the release under test. */
+/** What the simulated hosts offer, and what they read from the registry. */
 import { goalOf, recordKeys } from "../../../src/apps/services/core/records.ts";
-import { settingFeatures } from "../../../src/apps/spec/settings.ts";
 
-/** Each report is validated, so hosts leave out the many container settings that the files never use. */
-export const features = [
-  "podman",
-  "overlay",
-  "systemd",
-  "volumes",
-  "btrfs",
-  "ports",
-  "reboot",
-  ...settingFeatures.filter(
-    (name) =>
-      !/:(container\.(?!dockerResolver)|routes\.(?!host|path|port|allow|holdMs)|health|publish|secrets|files)/.test(
-        name,
-      ),
-  ),
-];
+export const features = ["podman", "overlay", "systemd", "volumes", "btrfs", "ports", "reboot"];
 
 export function clusterView(machine, registry) {
   const isSoleWriter = (service) => {
@@ -27,12 +11,7 @@ export function clusterView(machine, registry) {
   return { machine, registry, isSoleWriter };
 }
 
-/** A release without slots numbers the replicas of a version by age. */
-export function slotOf(unit, registry): number {
-  const { slot, service, version } = unit.requirements.replica;
-  const isSibling = ({ requirements: { replica } }) =>
-    replica.service === service && replica.version === version && !replica.pullOnly;
-  return (
-    slot ?? [...registry.units.values()].filter(isSibling).findIndex(({ name }) => name === unit.name) + 1
-  );
+export function slotOf({ name, requirements: { replica } }, registry): number {
+  const state = JSON.parse(registry.records.get(recordKeys.state(replica.service))?.value ?? "null");
+  return state?.slots?.[name] ?? replica.slot ?? 1;
 }

@@ -9,9 +9,11 @@ import { Operations } from "../../../src/apps/services/shell/operations.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
 import type { ReplicaSettings } from "../../../src/apps/spec/replica-unit.ts";
 import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
+import { highestFormat } from "../../../src/base/format.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
 import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
+import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { FakePools } from "../../support/fake-pools.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
@@ -189,8 +191,10 @@ export class World {
     const { clock, store } = this;
     const modules = { kv: store, view: store, clock, logger: silent };
     const http = { isUnreachable: (id, ms) => sleep(clock, ms).then(() => !this.host(id).isReachable) };
+    const allowedFormat = async () => highestFormat;
+    const migrate = (context, signal) => startMigrations(context, { ...modules, allowedFormat, signal });
     const startController = (context) => {
-      this.controller = new Controller(context, modules);
+      this.controller = new Controller(context, { ...modules, migrate });
       this.#openOperations(this.controller);
       return this.controller;
     };

@@ -20,7 +20,9 @@ async function observedState(url) {
 }
 
 test("only a host that responds gets time to find a new leader", async (t) => {
-  const responding = await scripted(t, {});
+  const responding = await scripted(t, {
+    "/host-upgrade": [[200, { architecture: "x64", uptimeMs: 1, working: [] }]],
+  });
   t.equal(await observedState(responding.endpoint), "up");
   const broken = await scripted(t, { "/host-upgrade": [(request) => request.socket.destroy()] });
   t.equal(await observedState(broken.endpoint), "down");

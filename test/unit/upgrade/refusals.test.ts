@@ -67,17 +67,22 @@ test("a received file is kept only if it is whole and has the checksum", async (
 });
 
 test("the trial run", async (t) => {
-  const path = join(t.testdir(), "agent");
-  const attempt = (script: string) => {
-    writeFileSync(path, `#!/bin/sh\n${script}`, { mode: 0o755 });
-    return tryExecutable(path, ["wal:1", "wal:2"]);
+  const directory = t.testdir();
+  const files = { staged: join(directory, "staged"), original: join(directory, "original") };
+  const prints = (release: object): string => `echo '${JSON.stringify(release)}'`;
+  const attempt = (script: string, original = { version: "0.7.0", format: 5 }) => {
+    writeFileSync(files.staged, `#!/bin/sh\n${script}`, { mode: 0o755 });
+    writeFileSync(files.original, `#!/bin/sh\n${prints(original)}`, { mode: 0o755 });
+    return tryExecutable(files);
   };
-  t.equal(await attempt(`echo '{"version":"3.0","formats":["wal:1","wal:2","wal:3"]}'`), "3.0");
-  await t.rejects(
-    attempt(`echo '{"version":"1.0","formats":["wal:1"]}'`),
-    /1.0 is an unsafe downgrade.* wal:2;/,
+  t.equal(await attempt(prints({ version: "3.0", format: 9 })), "3.0");
+  for (const version of ["0.6.0", "0.1.0"])
+    await t.rejects(attempt(prints({ version })), /is an unsafe downgrade, because it cannot read format 5;/);
+  t.equal(
+    await attempt(prints({ version: "0.6.0" }), { version: "0.6.0" }),
+    "0.6.0",
+    "a stopped upgrade may go back",
   );
-  await t.rejects(attempt(`[ -z "$3" ] || exit 2; echo '{"version":"0.1.0"}'`), /older than agent upgrade/);
   await t.rejects(attempt("echo GLIBC_9 not found >&2; exit 1"), /not an agent that runs.*GLIBC_9 not found/);
   await t.rejects(attempt("echo hello"), /not an agent/);
 });
@@ -131,7 +136,7 @@ test("clusters", async (t) => {
   for (const [cluster, message, canSkip] of [
     [clusterWith({ state: "down" }, "unreachable"), /h is down; start it, or pass --skip h/, true],
     [clusterWith({}, "unreachable"), /h does not respond/, true],
-    [clusterWith({}, "unsupported"), /h runs release 0.2.0 or earlier, which lacks agent upgrade/, true],
+    [clusterWith({ version: "0.5.0" }), /h runs 0.5.0, .* upgrade all hosts to 0.6.0 first/, false],
     [clusterWith({}, packaged), /h was installed from a Debian package/, true],
     [clusterWith({}, { ...report, architecture: "arm64" }), /h is an arm64 host, and no file/, true],
     [clusterWith({ role: "server", state: "down" }), /h is down; start or remove it/, false],

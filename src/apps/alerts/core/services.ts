@@ -1,12 +1,10 @@
 /** The problems of one service or job. A string in place of a finding is the ID of an undecided problem. */
 
-import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { type Cluster, problemOf, type Replica, replicasOf } from "../../services/core/observe.ts";
 import { primaryFault } from "../../services/core/primary.ts";
 import { goalOf, isInProgress, relevantRuns, type ServiceState } from "../../services/core/records.ts";
-import { redactedState } from "../../services/core/redact.ts";
 import { replicaSetOf } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
 import { nameOfMount, type Task } from "../../spec/volumes.ts";
@@ -29,8 +27,7 @@ const holdMs = { usual: 30_000, slow: 300_000, overrun: 3_600_000 } as const;
 /** The previous version runs after a rollback, so the failure does not stay a problem until the next deploy. */
 const rolledBackMs = 86_400_000;
 
-export function serviceFindings(stored: ServiceState, context: Context): (Finding | string)[] {
-  const state = redactedState(stored);
+export function serviceFindings(state: ServiceState, context: Context): (Finding | string)[] {
   const version = context.cluster.catalog.goalVersion(state);
   const own = version?.spec.mode === "job" ? jobFinding(state, context) : healthFinding(state, context);
   return [own, primaryFinding(state, context), rolloutFinding(state, context.cluster)].filter(
@@ -166,7 +163,7 @@ function healthFinding(
       : (["service-degraded", `is degraded (${counts})`] as const);
   return {
     ...{ ...about(name), id, kind, severity: healthy === 0 ? "critical" : "warning" },
-    message: `${name} ${text}${cause ? `: ${withoutProgramOutput(cause)}` : ""}`,
+    message: `${name} ${text}${cause ? `: ${cause}` : ""}`,
     ...(crashing && { command: `agent logs ${name}` }),
     causedBy: crashing ? null : (failing.map((replica) => lostHostOf(replica, lost)).find(Boolean) ?? null),
     since,

@@ -16,7 +16,7 @@ import {
   type StoredFault,
   type StoredHost,
 } from "../../../units/core/host-record.ts";
-import { answersProbes, hasRecentReport, isGone, runsChecks } from "../../../units/core/host-state.ts";
+import { answersProbes, hasRecentReport, isGone } from "../../../units/core/host-state.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { diagnose, type Fault, type HostEvidence } from "./diagnosis.ts";
@@ -150,7 +150,7 @@ function nextFault(id: string, stored: StoredHost | undefined, step: Step): Stor
   }
   // Silence is no evidence of a repair.
   if (!known || !hasRecentReport(id, cluster)) return known;
-  if (runsChecks(id, cluster) && !cluster.table.descriptionOf(id)!.checks) return known;
+  if (!cluster.table.descriptionOf(id)!.checks) return known;
   const isSound = hasLasted(`sound ${id}`, hostTimings.verdict);
   const isStable = hasLasted(
     `sound ${id}`,

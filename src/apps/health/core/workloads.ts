@@ -1,6 +1,6 @@
 /** What the eviction of a host means for the services on it. */
 import type { CutOff } from "../../../units/core/host-record.ts";
-import { mayKeepPrimary, runsChecks } from "../../../units/core/host-state.ts";
+import { mayKeepPrimary } from "../../../units/core/host-state.ts";
 import { type Cluster, type Replica, replicasOf } from "../../services/core/observe.ts";
 import { mayGetSpare, originalOf } from "../../services/core/spares.ts";
 import { trialUnit } from "../../services/core/template.ts";
@@ -97,13 +97,6 @@ export interface Database extends CutOff {
   readonly hasPrimary: boolean;
 }
 
-/** Through a server or a member's host of an earlier release, a primary could keep its role while it is cut off from the rest. */
-function canEnforce(members: readonly Replica[], cluster: Cluster): boolean {
-  return [...cluster.table.machines]
-    .filter(([id, { report }]) => report.machine.memberId || members.some(({ machine }) => machine === id))
-    .every(([id]) => runsChecks(id, cluster));
-}
-
 /** Whether several of these hosts have members of one database, and the other hosts have no majority of them. */
 export function holdDatabase(ids: readonly string[], cluster: Cluster): boolean {
   return ids.some((id) =>
@@ -126,7 +119,7 @@ export function databasesOn(
     const own = all.filter(
       ({ machine, version }) => machine === id && catalog.version(service, version)?.network !== "host",
     );
-    if (own.length === 0 || !canEnforce(all, cluster)) return [];
+    if (own.length === 0) return [];
     const others = all.filter(
       ({ machine }) => machine && !isEvicted(machine, service) && mayKeepPrimary(machine, cluster),
     );

@@ -75,7 +75,7 @@ const routeList = view<RouteList>("RouteList", {
       host: text("h1"),
       state: choice(...proxyStates),
       program: nullable(text("haproxy 2.6.12")),
-      version: optional(text("2.6.12", "Of the running HAProxy. Hosts before 0.5.0 do not report it.")),
+      version: optional(text("2.6.12", "Of the running HAProxy")),
       refreshedAt: optional(integer(0, "Of the last refresh of its image that the host has tried, or 0")),
       evicted: optional(flag(true, "Its host is faulty and evicted")),
       problem,

@@ -7,7 +7,6 @@ import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { goalOf } from "../../services/core/records.ts";
 import { trafficReports } from "../../services/core/requests.ts";
-import { routesFeature } from "../../services/core/routes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import {
@@ -138,9 +137,8 @@ export class IngressOperations {
       .map(({ report }) => report.machine)
       .filter((machine) => runsProxy(settings, catalog.registry.metadataOf(machine)))
       .sort((a, b) => a.name.localeCompare(b.name));
-    const statusOf = async ({ id, offer }: (typeof machines)[number]): Promise<ProxyHost["status"]> => {
+    const statusOf = async ({ id }: (typeof machines)[number]): Promise<ProxyHost["status"]> => {
       if (!isReporting(id, { table, now })) return "the host is down or not responding";
-      if (!offer?.features.includes(routesFeature)) return "its agent cannot serve routes; upgrade it";
       return this.#modules.statusOf(id).then(readHostStatus, (error: unknown) => {
         if (!(error instanceof AgentError)) throw error;
         return `its agent did not respond (${error.message})`;

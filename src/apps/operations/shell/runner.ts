@@ -38,6 +38,8 @@ export interface RunningOperation<Request = unknown, Result = unknown> {
   readonly record: Operation<Request, Result>;
   /** Aborts when the operation is cancelled, or this agent stops leading. */
   readonly signal: AbortSignal;
+  /** Why its request may no longer be what the user wants. Only a deploy or a rollback runs then, because its rollouts go on anyway. */
+  readonly stale: string | null;
   /** Tells the clients what it does now. */
   show(step: string, bytes?: number | null): void;
   /** Adds changes of the result and lines of the log to `write`, at most once per write. Throws if the operation has ended. */
@@ -196,13 +198,13 @@ export class OperationRunner {
   async #run(operation: Operation, run: Run): Promise<void> {
     const { clock, logger, signal, storeId } = this.#modules;
     const { id, kind } = operation;
-    const stale = id < this.#firstOwnId && staleReason(operation, storeId, clock.wallMs());
-    let outcome: { error: unknown } | null = stale
-      ? { error: conflict(`${stale}; run the command again if it is still needed`) }
-      : null;
+    const reason = id < this.#firstOwnId && staleReason(operation, storeId, clock.wallMs());
+    const stale = reason ? `${reason}; run the command again if it is still needed` : null;
+    const isRollout = kind === "deploy" || kind === "rollback";
+    let outcome: { error: unknown } | null = stale && !isRollout ? { error: conflict(stale) } : null;
     while (!signal.aborted && isActive(this.find(id) ?? { state: "cancelled" })) {
       try {
-        outcome ??= await this.#attempt(this.#handleOf(operation, run));
+        outcome ??= await this.#attempt(this.#handleOf(operation, run, stale));
         if (!signal.aborted) await this.#finish(id, outcome.error, run);
         return;
       } catch (error) {
@@ -243,7 +245,7 @@ export class OperationRunner {
     });
   }
 
-  #handleOf(first: Operation, run: Run): RunningOperation {
+  #handleOf(first: Operation, run: Run, stale: string | null): RunningOperation {
     const { signal } = run.abort;
     const current = (): Operation => this.find(first.id) ?? first;
     const save: RunningOperation["save"] = (write, changes, ...lines) => {
@@ -256,6 +258,7 @@ export class OperationRunner {
         return current();
       },
       signal,
+      stale,
       show: (step, bytes = null) => {
         if (run.progress?.step === step && run.progress.bytes === bytes) return;
         run.progress = { step, bytes };

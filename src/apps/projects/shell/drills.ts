@@ -151,11 +151,7 @@ export class Drills {
       const lifetime = { ms: lifetimeMs, endsAt: cluster.wallMs + lifetimeMs, storeId: ports.storeId ?? "" };
       putProject(write, place.project, { ...emptyProject, lifetime }, catalog);
       operation.save(write, {}, ...notes);
-      return planRollout(
-        drafts,
-        { cause: "drill", agentPorts: ports.agentPorts, serverNames: ports.serverNames() },
-        cluster,
-      );
+      return planRollout(drafts, { cause: "drill", agentPorts: ports.agentPorts }, cluster);
     });
     const targets = copies.map(({ spec: { name } }) => ({ name, version: 1, replicas: 1 }));
     const host = hostName(machine, controller.cluster);

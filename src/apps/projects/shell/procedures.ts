@@ -27,6 +27,7 @@ import {
   type SwitchRequest,
   type SwitchResult,
   stillRolling,
+  withoutPruning,
 } from "../../services/core/project-operations.ts";
 import {
   prunedForm,
@@ -37,7 +38,6 @@ import {
 } from "../../services/core/project-record.ts";
 import { isInProgress, recordKeys } from "../../services/core/records.ts";
 import { releasedServices } from "../../services/core/releases.ts";
-import { savesImageData } from "../../services/core/slots/migration.ts";
 import { healthText, isSettled } from "../../services/core/verdict.ts";
 import type { ServiceStatus } from "../../services/core/views.ts";
 import type { Edit, Write } from "../../services/core/writes.ts";
@@ -88,10 +88,11 @@ export class ProjectProcedures {
   async #finishRollouts(operation: Rollouts): Promise<void> {
     const { project } = operation.record;
     const catalog = this.#catalog;
+    const spared = operation.stale === null ? [] : await this.#giveUpPruning(operation);
     if (!operation.record.result.isRecorded) {
       await this.#awaitRollouts(operation);
       const isNamed = project !== null && project !== defaultProject;
-      if (!isNamed && operation.record.result.pruning.length === 0) return;
+      if (!isNamed && operation.record.result.pruning.length + spared.length === 0) return;
       await this.#removing(
         isNamed ? prunedIn(storedProject(project, catalog), catalog) : [],
         operation,
@@ -102,12 +103,29 @@ export class ProjectProcedures {
         },
       );
     }
+    if (spared.length > 0) throw conflict(`did not remove ${spared.join(", ")}, because ${operation.stale}`);
     while (operation.record.result.pruning.length > 0) await this.#pruneSome(operation);
     const { removed } = operation.record.result;
     if (removed.length === 0) return;
     operation.show(`removing ${removed.join(", ")}`);
     await operation.untilDone(() => !removed.some((name) => catalog.state(name)?.removing));
     await operation.update({}, ...removed.map((name) => `${name}: removed`));
+  }
+
+  /** Returns the services that the operation would have removed. */
+  async #giveUpPruning(operation: Rollouts): Promise<readonly string[]> {
+    const { pruning } = operation.record.result;
+    await this.#controller.change((_cluster, write) => {
+      const { record } = operation;
+      if (record.result.pruning.length === 0) return;
+      const request = withoutPruning(record.request, record.result.pruning);
+      this.#controller.operations.put(write, {
+        ...record,
+        request,
+        result: { ...record.result, pruning: [] },
+      });
+    }, freesSpace);
+    return pruning;
   }
 
   /** It reads the operation's present record, because a later deploy may have changed the request. */
@@ -316,7 +334,7 @@ export class ProjectProcedures {
     );
     const { signal } = operation;
     // The host may be restarting, or about to count as lost.
-    for (let attempt = 1; !isLost() && savesImageData(machine, this.#controller.cluster); attempt++) {
+    for (let attempt = 1; !isLost(); attempt++) {
       try {
         return await this.#ports.saveImageData(machine, this.#catalog.registry.revision, signal);
       } catch (error) {

@@ -24,7 +24,6 @@ import {
   assertUnprotected,
 } from "../../services/core/confinement.ts";
 import { summaryOf } from "../../services/core/describe.ts";
-import { projectRecord } from "../../services/core/earlier-releases.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import {
   assertDeletable,
@@ -34,6 +33,7 @@ import {
   type EarlierProject,
   earlierProject,
   imageHostsOf,
+  projectRecord,
   removalChanges,
   servicesOf,
   statesIn,
@@ -210,14 +210,13 @@ export class Projects {
       const claims = claimTableOf(cluster.catalog);
       for (const { version } of grant ? drafts : []) assertClaimsFree(version.spec, grant!, claims);
       for (const name of grant ? orphans : []) assertUnprotected(name, cluster.catalog);
-      const { agentPorts, serverNames } = this.#ports;
+      const { agentPorts } = this.#ports;
       const facts = {
         cause: "rollback",
         isRollback: true,
         grant,
         orphans,
         agentPorts,
-        serverNames: serverNames(),
         skipsDownMembers: force,
       };
       const outcome = planRollout(drafts.map(withSecrets), facts, cluster);

@@ -91,7 +91,7 @@ export function isAwaited(
   return isSuccessor && (runsImageOf(data, recorded.version, cluster) || lacksReplica(data, cluster, hasOwn));
 }
 
-/** For a slot without a record, as under a leader of an earlier release: its version runs, or would after a rollback, and lacks a replica. */
+/** For a slot without a record: its version runs, or would after a rollback, and lacks a replica. */
 function lacksReplica(
   { origin, version }: ImageData,
   cluster: ClusterView,

@@ -113,7 +113,7 @@ export class Disks {
     return join(this.#directory, sha256(point).slice(0, 16));
   }
 
-  /** Release 0.3.0 writes this file for a directory that is itself a mount point. */
+  /** An old agent may have left this file for a directory that is itself a mount point. */
   #flagOf(path: string): string {
     return join(this.#root, ".mounts", sha256(path));
   }

@@ -5,20 +5,11 @@ import { availableParallelism, totalmem } from "node:os";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
 import { Commands } from "../../../host/command/commands.ts";
-import { formatGate } from "../../../host/format-gate.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
-import { checksFeature } from "../../../units/core/host-checks.ts";
-import { type HostOffer, type MissingFeature, settingFeature } from "../../../units/core/replica.ts";
-import { architectureFeature, imagesFeature } from "../../spec/image.ts";
-import { addressFormat } from "../../spec/ingress.ts";
-import {
-  oneOffFeature,
-  operationsFeature,
-  rebootFeature,
-  rebootRequiredFeature,
-} from "../../spec/replica-unit.ts";
-import { proxyCheckFeature, routeCheckFeature } from "../../spec/route-check.ts";
-import { settingFeatures } from "../../spec/settings.ts";
+import { offeredFeatures } from "../../../previous-release/names.ts";
+import type { HostOffer, MissingFeature } from "../../../units/core/replica.ts";
+import { architectureFeature } from "../../spec/image.ts";
+import { rebootFeature, rebootRequiredFeature } from "../../spec/replica-unit.ts";
 import { poolFeature } from "../../spec/standby.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
 import { missingFeatures } from "../core/requirements.ts";
@@ -28,7 +19,6 @@ import type { ReplicaHostModules, ReplicaHostOptions } from "./replica-host.ts";
 /** As OCI names it. */
 export const hostArchitecture: string = process.arch === "x64" ? "amd64" : process.arch;
 
-const standbyFeature = settingFeature("standby.sizeBytes");
 const refreshMs = 5000;
 /** While the cluster has no service, and the host waits for nothing. */
 const idleRefreshMs = 60_000;
@@ -61,7 +51,7 @@ export function watchOffer(
     const offer = { ...offerOf(options, attacher), ...(missing.length > 0 && { missing }) };
     if (JSON.stringify(offer) !== last) changed(offer);
     last = JSON.stringify(offer);
-    const expected = [...settingFeatures, ...(attacher ? ["overlay", "podman"] : [])];
+    const expected = attacher ? ["overlay", "podman"] : [];
     isIdle = !hasServices() && expected.every((feature) => offer.features.includes(feature));
     const waitMs = isIdle ? idleRefreshMs : refreshMs;
     timer?.cancel();
@@ -84,7 +74,7 @@ export function watchOffer(
   };
 }
 
-function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttacher | null): HostOffer {
+function offerOf({ driver }: ReplicaHostOptions, attacher: OverlayAttacher | null): HostOffer {
   const commands = new Commands();
   const has = (program: string): boolean => commands.find(program) !== null;
   const canPrepare = process.geteuid?.() === 0 && (driver === "embedded" || sharesMountsWithSystemd());
@@ -94,7 +84,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
     systemd: canPrepare && driver === "systemd",
     [rebootFeature]: canPrepare && driver === "systemd",
     [rebootRequiredFeature]: existsSync("/var/run/reboot-required"),
-    [poolFeature]: canPrepare && has("btrfs") && has("mkfs.btrfs") && formatGate(dataDir)(standbyFeature),
+    [poolFeature]: canPrepare && has("btrfs") && has("mkfs.btrfs"),
   };
   return {
     cpuMillis: availableParallelism() * 1000,
@@ -102,13 +92,7 @@ function offerOf({ driver, dataDir }: ReplicaHostOptions, attacher: OverlayAttac
     features: [
       ...Object.entries(features).flatMap(([name, isOffered]) => (isOffered ? [name] : [])),
       ...(canPrepare ? [volumesFeature] : []),
-      ...[...settingFeatures, addressFormat].filter(formatGate(dataDir)),
-      imagesFeature,
-      oneOffFeature,
-      operationsFeature,
-      checksFeature,
-      routeCheckFeature,
-      proxyCheckFeature,
+      ...offeredFeatures,
       architectureFeature(hostArchitecture),
     ],
   };

@@ -17,7 +17,7 @@ export interface ReplicaRecord extends LaunchFacts {
   readonly checkHost?: string;
   /** The same for Primary=. */
   readonly primaryHost?: string;
-  /** Absent if release 0.4.0 or earlier created the replica. */
+  /** Absent for old replicas. */
   readonly verifiesRedirects?: true;
   /** Jobs only: the order that this unit was started for. A job record of another order belongs to a former unit of this name. */
   readonly jobOrder?: number;

@@ -10,7 +10,6 @@ import { type DriverStep, UnitsError } from "../../../units/core/errors.ts";
 import { replicaSection } from "../../../units/core/replica.ts";
 import { parseUnitFile } from "../../../units/core/unit-file.ts";
 import { runnableOptions, serviceOfName, settingsOf } from "../../spec/replica-unit.ts";
-import { settingFeatures } from "../../spec/settings.ts";
 import { podIdOf, runFilesOf } from "../core/unit.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
 import type { DiskGuard } from "./disk-guard.ts";
@@ -152,7 +151,7 @@ export class ReplicaDriver implements UnitDriver {
   /** Null for a plain unit. The code for replicas is loaded with the first one. */
   async #create(name: string, text: string): Promise<Replica | null> {
     if (serviceOfName(name) === null || !text.includes(`[${replicaSection}]`)) return null;
-    const options = runnableOptions(parseUnitFile(text), settingFeatures);
+    const options = runnableOptions(parseUnitFile(text));
     const settings = settingsOf(options);
     if (!settings) return null;
     const { Replica } = await import("./replica.ts");

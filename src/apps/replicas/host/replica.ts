@@ -3,7 +3,6 @@
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
-import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
 import { isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
 import type { RunState } from "../core/causes.ts";
@@ -11,6 +10,7 @@ import type { ImageData } from "../core/image-data.ts";
 import { interrupted } from "../core/job-result.ts";
 import { ReplicaMonitor } from "../core/monitor.ts";
 import { PrimaryCheck } from "../core/primary-check.ts";
+import { withoutProgramOutput } from "../core/program-output.ts";
 import { configuresNetwork, type ImageVolume, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 import { recordsOf } from "../core/volume-gate.ts";
 import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./checks.ts";

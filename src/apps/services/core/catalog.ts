@@ -30,15 +30,12 @@ import {
   type Version,
   withReplicas,
 } from "./records.ts";
-import { withSlots } from "./slots/migration.ts";
 
 const statePrefix = recordKeys.state("");
 
 export class Catalog {
   readonly registry: Registry;
   readonly #parsed = new WeakMap<StoredRecord, unknown>();
-  /** Until the registry changes. */
-  readonly #volumes = new Map<string, OwnerRecord | undefined>();
   readonly #names = new Set<string>();
   readonly #owners = new Set<string>();
   readonly #projects = new MultiMap<string>();
@@ -57,7 +54,6 @@ export class Catalog {
   /** Call it after each change of the registry. Returns the services that the change concerns. */
   update({ units, records }: Pick<RegistryDelta, "units" | "records">): Set<string> {
     const touched = new Set<string>();
-    if (records.size > 0) this.#volumes.clear();
     for (const key of records) {
       if (key.startsWith(volumeKeyPrefix)) {
         const owner = key.slice(volumeKeyPrefix.length);
@@ -176,15 +172,6 @@ export class Catalog {
   }
 
   volumes(owner: string): OwnerRecord | undefined {
-    if (!this.#volumes.has(owner)) {
-      const stored = this.storedVolumes(owner);
-      if (stored) this.#volumes.set(owner, withSlots(stored, this));
-    }
-    return this.#volumes.get(owner);
-  }
-
-  /** It has no slots if an earlier release wrote it. */
-  storedVolumes(owner: string): OwnerRecord | undefined {
     return this.#read<OwnerRecord>(recordKeys.volumes(owner), isOwnerRecord);
   }
 

@@ -7,7 +7,7 @@ import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { claimTableOf } from "./claim-table.ts";
 import { assertRoutesFree } from "./claims.ts";
-import { assertIdle, assertNotDraining, assertReplaceable, assertSettingsSupported } from "./guards.ts";
+import { assertIdle, assertNotDraining, assertReplaceable, assertVolumeHostsFit } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import type { Cluster } from "./observe.ts";
 import {
@@ -139,7 +139,6 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
 /** A rollout to the old version itself, so that replicas which still run it are kept. The number of replicas stays. */
 export function decideRollback(
   version: Version,
-  serverNames: readonly string[],
   cluster: Cluster,
   force = false,
   oldSecrets: readonly string[] = [],
@@ -155,7 +154,7 @@ export function decideRollback(
   const replicas = isCounted ? stable.replicas : version.spec.replicas;
   const spec = { ...version.spec, replicas };
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
-  assertSettingsSupported(version, placement.hostsOf(spec), serverNames, cluster);
+  assertVolumeHostsFit(version, placement.hostsOf(spec), cluster);
   recordImports(spec, { placement, specs: [spec] });
   if (placement.records.changed.size > 0)
     throw conflict(`version ${version.version} of ${name} must copy a host path; deploy its file instead`);

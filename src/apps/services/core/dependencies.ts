@@ -1,5 +1,4 @@
 /** What a rollout in the phase `waiting` waits for. */
-import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { dataMountsOf } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import { loginServiceOf } from "../../spec/route.ts";
@@ -95,7 +94,7 @@ export function outageOf(service: string, cluster: Cluster): Outage | null {
   const replicas = replicasOf(service, cluster);
   if (replicas.some(({ health }) => health === "healthy" || health === "stable")) return null;
   const replica = replicas.find((each) => problemOf(each, cluster) !== null);
-  const cause = replica ? ` (${replica.name}: ${withoutProgramOutput(problemOf(replica, cluster)!)})` : "";
+  const cause = replica ? ` (${replica.name}: ${problemOf(replica, cluster)})` : "";
   return {
     service,
     unit: replica?.name ?? null,

@@ -152,7 +152,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
       "publish",
       `${name} cannot map port ${mapped.hostPort} to ${mapped.port}: this cluster has no overlay network; use the same port on both sides`,
     );
-  // An earlier release never used the image's check, and did not store that the file disables it.
+  // A version without `runtime` never used the image's check, and does not say that the file disables it.
   const { imageHealth } = spec;
   const stored = running && {
     ...running.spec,

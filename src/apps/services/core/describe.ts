@@ -2,11 +2,9 @@
 
 import { shortDurationText } from "../../../base/duration.ts";
 import { sizeText } from "../../../base/size-text.ts";
-import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { type Endpoints, portsIn } from "../../spec/endpoints.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
-import { unknownSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { awaitedOutages, awaitedServices } from "./dependencies.ts";
@@ -27,7 +25,6 @@ import {
 } from "./observe.ts";
 import { primariesOf, primaryFault } from "./primary.ts";
 import { goalOf, isInProgress, relevantRuns, type ServiceState, type Version } from "./records.ts";
-import { redactedState } from "./redact.ts";
 import { replicaSetOf, siblingsOf } from "./replica-set.ts";
 import { imageVolumeWarnings } from "./slots/image-data.ts";
 import { originalOf } from "./spares.ts";
@@ -48,7 +45,7 @@ export function summaryOf(
   cluster: Cluster,
   replicas: readonly Replica[] = replicasOf(state.name, cluster),
 ): ServiceSummary {
-  const { name, rollout, target, runs } = redactedState(state);
+  const { name, rollout, target, runs } = state;
   const goal = goalOf(state);
   const version = cluster.catalog.version(name, goal?.version);
   const spec = (version ?? cluster.catalog.version(name, target.version))?.spec;
@@ -142,10 +139,6 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
         `${address ? `${address}:` : ""}${hostPort}:${port}/${protocol}${localOnly ? " local" : ""}`,
     ),
     warnings: [
-      ...(spec ? unknownSettingsOf(spec) : []).map(
-        (setting) =>
-          `the leader runs a release without the setting ${setting}, and does not manage this service; upgrade all servers`,
-      ),
       ...(endpoints ? warningsOf(endpoints, cluster) : []),
       ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
@@ -159,7 +152,7 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
     ],
     waitingFor: awaitedServices(state, cluster),
     pulls: pullsOf(state.name, cluster),
-    runs: redactedState(state).runs,
+    runs: state.runs,
     nextRunAt: schedule ? nextTick(schedule, Math.max(state.lastTick, cluster.wallMs)) : null,
   };
 }
@@ -289,7 +282,7 @@ function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): Replic
     address: report?.address ?? null,
     restarts: report?.restarts ?? 0,
     exitStatus: report?.exitStatus ?? null,
-    problem: problem && withoutProgramOutput(problem),
+    problem,
     tiedBy: tieOf(replica, state, cluster),
     ...memberView(replica, state, cluster),
   };

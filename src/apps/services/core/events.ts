@@ -1,12 +1,9 @@
 /** The recent events of all services: a ring of keys in the registry, ordered by the revision that first wrote each. */
 
 import { parseRecord } from "../../../records/core/record.ts";
-import type { Init, TxnRequest } from "../../../store/kv.ts";
 import type { Registry, StoredRecord } from "../../../units/core/registry.ts";
-import { put, unchanged } from "../../../units/core/registry-writes.ts";
 import { clipped, type TimelineEntry } from "../../timeline/core/entries.ts";
-import { type EventRecord, eventSlots, recordKeys, storeKey } from "./records.ts";
-import { hasOutput, redactedEvent } from "./redact.ts";
+import { type EventRecord, eventSlots, recordKeys } from "./records.ts";
 import type { EventPage, ServiceEvent } from "./views.ts";
 
 function ringOf({ records }: Registry): (StoredRecord | undefined)[] {
@@ -14,13 +11,15 @@ function ringOf({ records }: Registry): (StoredRecord | undefined)[] {
 }
 
 /** A record that was rewritten starts with its original revision. */
-function orderOf({ value, revision }: StoredRecord): number {
+export function orderOf({ value, revision }: StoredRecord): number {
   return Number(/^\[\{"revision":(\d+)/.exec(value)?.[1] ?? revision);
 }
 
-function eventsOf(record: StoredRecord): EventRecord {
+export function eventsOf(record: StoredRecord): EventRecord {
   const events = ([parseRecord(record)].find(Array.isArray) as EventRecord | undefined) ?? [];
-  return events.filter((event) => typeof event?.message === "string");
+  return events
+    .filter((event) => typeof event?.message === "string")
+    .map(({ time, service, message }) => ({ time, service, message }));
 }
 
 /** The slot after the newest record. */
@@ -34,20 +33,9 @@ export function eventsAfter(registry: Registry, cursor: number, service: string 
   records.sort((a, b) => orderOf(a) - orderOf(b));
   const events = records.flatMap(eventsOf);
   return {
-    events: events.filter((event) => service === undefined || event.service === service).map(redactedEvent),
+    events: events.filter((event) => service === undefined || event.service === service),
     cursor: records.map(orderOf).at(-1) ?? cursor,
   };
-}
-
-/** A transaction for each record in which an older leader has stored program output. */
-export function eventRedactions(registry: Registry): Init<TxnRequest>[] {
-  return ringOf(registry).flatMap((record, slot) => {
-    const events = record ? eventsOf(record) : [];
-    if (!record || !events.some(({ message }) => hasOutput(message))) return [];
-    const key = storeKey(recordKeys.events(slot));
-    const redacted = events.map((event) => ({ revision: orderOf(record), ...redactedEvent(event) }));
-    return { compare: [unchanged(key, record.revision)], success: [put(key, JSON.stringify(redacted))] };
-  });
 }
 
 /** Both lists keep their order, whatever a clock has done. An event that is in both appears once, and none of `sent` again. */
@@ -72,7 +60,7 @@ export function withTimeline(
   return [...merged, ...kept.slice(next)];
 }
 
-/** The message has all that a reader needs, because earlier clients show nothing else. */
+/** The message has all that a reader needs. */
 function eventOfEntry({ time, kind, message, service = "", project, user }: TimelineEntry): ServiceEvent {
   const text = kind === "problem" || kind === "resolved" ? `${kind}: ${message}` : message;
   return { time, service, message: user === undefined ? text : `${text} by ${user}`, kind, project, user };

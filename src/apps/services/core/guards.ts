@@ -1,8 +1,6 @@
-import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
+import { featureObstacle } from "../../../units/core/reservations.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { imagesFeature } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
-import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";
 import { isInProgress, type ServiceState, type Version } from "./records.ts";
@@ -58,7 +56,7 @@ export function assertReplaceable(version: Version, cluster: Cluster): void {
   const trial = { units: [trialUnit(version, 0)], without: replicas.map((replica) => replica.name) };
   for (const { machine, condition } of replicas.filter((replica) => replica.version !== version.version)) {
     const offer = cluster.table.machines.get(machine ?? "")?.report.machine.offer;
-    const missing = featureObstacle(needs, offer) ?? settingObstacle(needs, offer);
+    const missing = featureObstacle(needs, offer);
     if (!missing || condition === "gone") continue;
     if (wanted === "all" && fits(version.spec, machine!, cluster) === false) continue;
     if (wanted !== "all" && cluster.engine.tryPlacing(trial)[0]!.machine !== null) return;
@@ -76,41 +74,18 @@ export function assertSomeHost(version: Version, cluster: Cluster): void {
   );
 }
 
-/** A leader of an older release would run no controller, and would place replicas on hosts that cannot run them. */
-export function assertServersUpgraded(serverNames: readonly string[], cluster: Cluster): void {
-  const old = [...cluster.table.machines.values()].find(
-    ({ report: { machine } }) =>
-      serverNames.includes(machine.name) && !machine.offer && machine.clientUrl === undefined,
-  );
-  if (!old) return;
-  const host = hostName(old.report.machine.id, cluster);
-  throw conflict(`the server ${host} runs a release without services; upgrade all servers first`);
-}
-
-/** Any server may become the leader, and a replica cannot leave the host that has its volume. */
-export function assertSettingsSupported(
+/** A replica cannot leave the host that has its volume. */
+export function assertVolumeHostsFit(
   version: Version,
   volumeHosts: readonly string[],
-  serverNames: readonly string[],
   cluster: Cluster,
 ): void {
-  const { spec } = version;
-  const needs = needsOf(version);
-  const needsImages = needs.features.includes(imagesFeature);
-  if (!needsImages && newerSettingsOf(spec).length + volumeHosts.length === 0) return;
-  for (const { report } of cluster.table.machines.values()) {
-    const { id, name, offer } = report.machine;
-    if (!serverNames.includes(name) && !volumeHosts.includes(id)) continue;
-    const lacksImages = needsImages && offer?.features.includes(imagesFeature) === false;
-    const obstacle = lacksImages
-      ? "runs a release without pushed images; upgrade it"
-      : settingObstacle(needs, offer);
-    const missing = volumeHosts.includes(id) && featureObstacle(needs, offer);
+  for (const id of volumeHosts) {
+    const missing = featureObstacle(needsOf(version), cluster.table.descriptionOf(id)?.offer);
     if (missing)
       throw conflict(
-        `cannot deploy ${spec.name} on ${hostName(id, cluster)}, which has its volume: ${missing}`,
+        `cannot deploy ${version.spec.name} on ${hostName(id, cluster)}, which has its volume: ${missing}`,
       );
-    if (obstacle) throw conflict(`cannot deploy ${spec.name}: ${hostName(id, cluster)} ${obstacle}`);
   }
 }
 

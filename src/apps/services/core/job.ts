@@ -11,7 +11,6 @@ import { parseCalendar } from "../../../supervisor/core/directives/calendar.ts";
 import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts";
 import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
 import { conflict } from "../../spec/errors.ts";
-import { unknownSettingsOf } from "../../spec/settings.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { avoidHost, isCrashing } from "./moves.ts";
 import { hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
@@ -93,7 +92,6 @@ export function runJobNow(plan: Plan): string {
   if (oneOffWriter(plan.oneOffs) || heldHosts(plan, version.spec).length > 0) refuse("its volume is in use");
   if (version.spec.replicas === 0)
     refuse("it is stopped, or its volume was handed to another service; deploy its file");
-  if (unknownSettingsOf(version.spec).length > 0) refuse("the leader runs an older release; upgrade it");
   startRun(plan, version, { tick: plan.cluster.wallMs, attempt: 1 });
   return plan.state.runs[0]!.unit;
 }

@@ -1,32 +1,20 @@
 /** Decides whether the routes that a deploy has read from proxy labels are used. */
 
-import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
 import { externalEtcdProblem } from "../../spec/external-etcd.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { fullName, localName } from "../../spec/names.ts";
 import {
   blockOf,
-  fallbackNotes,
   hostsOverlap,
   isBlock,
   isProxyImage,
-  latestOptionNotes,
   withoutLabelPasswords,
-  withoutLatestOptions,
-  withoutNewerOptions,
 } from "../../spec/proxy-labels.ts";
 import { type Route, routeId, routeProblem } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Cluster } from "./observe.ts";
-import {
-  ingressPortOf,
-  loginProblem,
-  otherVersions,
-  ownersOf,
-  type Placed,
-  routesFeature,
-} from "./routes.ts";
+import { ingressPortOf, loginProblem, otherVersions, ownersOf, type Placed } from "./routes.ts";
 
 interface Routed {
   readonly specs: readonly ServiceSpec[];
@@ -88,17 +76,7 @@ function addRoutes(
     noRoutes ||
     (publisher && `${publisher.spec.name} publishes port 80 or 443; remove it to let Argosy route`);
   const proxy = all.find(isProxy);
-  const hostWithout = (feature: string): string | undefined =>
-    [...cluster.table.machines.values()].find(
-      ({ report }) => !report.machine.offer?.features.includes(feature),
-    )?.report.machine.name;
-  const old = hostWithout(routesFeature);
-  // Release 0.3.0 denies a route with an option that it does not know, and starts its proxy for a block.
-  const isMixed = hostWithout(settingFeature("routes.partial")) !== undefined;
-  const lacksLatest = hostWithout(settingFeature("routes.compress")) !== undefined;
-  const firstObstacle = proxy
-    ? `${proxy.spec.name} is a proxy; remove it to let Argosy route`
-    : old && `${old} cannot serve routes; upgrade it`;
+  const firstObstacle = proxy && `${proxy.spec.name} is a proxy; remove it to let Argosy route`;
   const owners = ownersOf(all);
   // A service must not lose its routes at the next deploy.
   const isRouted = (name: string): boolean =>
@@ -107,7 +85,6 @@ function addRoutes(
     .filter((each) => !isProxy(each))
     .flatMap(({ spec }) => spec.routes ?? (isRouted(spec.name) ? (labelled.get(spec.name) ?? []) : []))
     .filter((route) => !isBlock(route));
-  const hasOnlyBlocks = served.length === 0 && [...labelled.values()].flat().every(isBlock);
   const unused: { name: string; reason: string }[] = [];
   const notes: string[] = [];
   const routed = specs.map((spec) => {
@@ -124,18 +101,13 @@ function addRoutes(
     if (reason && wanted.length > 0) unused.push({ name, reason });
     if (obstacle) return spec;
     const routes = [...(spec.routes ?? [])];
-    if (lacksLatest && !reason) notes.push(...latestOptionNotes(given));
-    const usable = lacksLatest ? given.map(withoutLatestOptions) : given;
-    for (const route of reason ? given.map(blockOf) : usable) {
+    for (const route of reason ? given.map(blockOf) : given) {
       const id = routeId(route);
-      // Beside another proxy or an old host, a block alone must not start the ingress.
+      // Beside another proxy, a block alone must not start the ingress.
       if (firstObstacle && isBlock(route) && !served.some((other) => hostsOverlap(route, other))) continue;
-      if (isMixed && hasOnlyBlocks)
-        notes.push(`${id} is not blocked, because no proxy runs; deploy ${name} again when you add a route`);
-      else if (!owners.has(id)) {
+      if (!owners.has(id)) {
         owners.set(id, name);
-        routes.push(isMixed ? withoutNewerOptions(route) : route);
-        if (isMixed) notes.push(...fallbackNotes([route]));
+        routes.push(route);
         if (reason) notes.push(`${id} is blocked, so that no wider route serves it in place of ${name}`);
       } else if (id !== taken)
         notes.push(

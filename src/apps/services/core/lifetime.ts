@@ -4,7 +4,6 @@ import type { Application } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { forbidden } from "../../spec/grant.ts";
 import { defaultProject } from "../../spec/names.ts";
-import { restrictedFeature } from "../../spec/settings.ts";
 import { assertUnprotected } from "./confinement.ts";
 import type { Cluster } from "./observe.ts";
 import { type Lifetime, storedProject } from "./project-record.ts";
@@ -12,7 +11,6 @@ import { projectsIn } from "./remains.ts";
 
 interface Caller extends Pick<Lifetime, "user" | "grant"> {
   readonly storeId?: string | undefined;
-  readonly serverNames: () => readonly string[];
 }
 
 const lifetimeMsMin = 60_000;
@@ -35,8 +33,8 @@ export function isReliable(
 export function lifetimeAfterDeploy(
   project: string,
   { lifetimeMs: ms, explicit, confirm }: Application,
-  { user, grant, storeId = "", serverNames }: Caller,
-  { catalog, table, wallMs }: Cluster,
+  { user, grant, storeId = "" }: Caller,
+  { catalog, wallMs }: Cluster,
 ): Lifetime | undefined {
   const exists = projectsIn(catalog).has(project);
   const present = exists ? storedProject(project, catalog).lifetime : undefined;
@@ -50,10 +48,6 @@ export function lifetimeAfterDeploy(
       "services.invalid",
       "a lifetime deletes the project's data, so name the project with -p",
     );
-  // As the leader, an earlier release would deploy without starting the lifetime again.
-  for (const { machine } of [...table.machines.values()].map(({ report }) => report))
-    if (serverNames().includes(machine.name) && machine.offer?.features.includes(restrictedFeature) === false)
-      throw conflict(`the server ${machine.name} runs a release without lifetimes; upgrade all servers`);
   for (const name of grant ? catalog.inProject(project) : []) assertUnprotected(name, catalog);
   if (exists && !present && confirm !== project)
     throw conflict(

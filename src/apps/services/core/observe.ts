@@ -21,7 +21,6 @@ import { projectOf } from "../../spec/names.ts";
 import { isRunning, isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { goalOf, unitVersionOf, type Version } from "./records.ts";
-import { slotsOfUnits } from "./slots/migration.ts";
 import { constraintsOf, needsOf, trialUnit } from "./template.ts";
 import type { ReplicaView } from "./views.ts";
 
@@ -65,7 +64,7 @@ const completedReport = {
 
 /** Oldest first. */
 export function replicasOf(service: string, cluster: Cluster): Replica[] {
-  const records = { ...recordsOf(service, cluster.catalog), slots: slotsOfUnits(service, cluster.catalog) };
+  const records = recordsOf(service, cluster.catalog);
   const replicas = cluster.catalog.replicasOf(service).map((unit) => observe(unit, cluster, records));
   return replicas.sort((a, b) => a.serial - b.serial);
 }
@@ -119,7 +118,7 @@ export function isHealthy({ health }: Replica): boolean {
 interface Records {
   readonly withdrawn: readonly string[];
   readonly completed: readonly string[];
-  readonly slots?: Readonly<Record<string, number>>;
+  readonly slots: Readonly<Record<string, number>> | undefined;
   /** Of the versions that share a unit, the one that should run comes first. */
   readonly versions: readonly Version[];
 }
@@ -128,7 +127,12 @@ function recordsOf(service: string, catalog: Catalog): Records {
   const state = catalog.state(service);
   const numbers = new Set(state && [goalOf(state)?.version, state.stable?.version, state.target.version]);
   const versions = [...numbers].flatMap((number) => catalog.version(service, number) ?? []);
-  return { withdrawn: state?.withdrawn ?? [], completed: state?.completed ?? [], versions };
+  return {
+    withdrawn: state?.withdrawn ?? [],
+    completed: state?.completed ?? [],
+    versions,
+    slots: state?.slots,
+  };
 }
 
 /** The name for every message. A volume still has the name of a host that has no record, or that was removed under an earlier leader. */

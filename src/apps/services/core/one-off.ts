@@ -5,8 +5,6 @@
 import type { UnitOption } from "../../../units/core/unit-file.ts";
 import { conflict } from "../../spec/errors.ts";
 import { sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
-import { oneOffFeature } from "../../spec/replica-unit.ts";
-import { unknownSettingsOf } from "../../spec/settings.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
 import { isBusy } from "./job.ts";
@@ -28,7 +26,7 @@ const oneOffsMax = 20;
 const placementMs = 30_000;
 
 /** Returns the unit's name. Throws ServiceError. */
-export function startOneOff(plan: Plan, request: OneOffRequest, serverNames: readonly string[]): string {
+export function startOneOff(plan: Plan, request: OneOffRequest): string {
   const { state, cluster } = plan;
   const { name, target } = state;
   const attempted = plan.version(target.version);
@@ -40,13 +38,6 @@ export function startOneOff(plan: Plan, request: OneOffRequest, serverNames: rea
     throw conflict(`${name} is a program; give the command to run after --`);
   if (plan.oneOffs.length >= oneOffsMax)
     throw conflict(`${name} already has ${oneOffsMax} one-off replicas; wait until one has ended`);
-  // An earlier release would take the unit for a replica, and send it traffic.
-  const isOld = [...cluster.table.machines.values()].some(
-    ({ report: { machine } }) =>
-      serverNames.includes(machine.name) && machine.offer?.features.includes(oneOffFeature) === false,
-  );
-  if (isOld || unknownSettingsOf(found.spec).length > 0)
-    throw conflict("a server runs a release without agent service run; upgrade all servers");
 
   const version = { ...found, spec: oneOffSpec(found.spec, request.withoutVolumes) };
   const data = dataOf(version.spec);

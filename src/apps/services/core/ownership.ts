@@ -1,7 +1,5 @@
 /** Chooses the project of a deploy, and keeps it from replacing the services of another application. */
 
-import type { KnownMachine } from "../../../units/core/machine-table.ts";
-import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
 import { conflict } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
@@ -11,7 +9,7 @@ import type { Catalog } from "./catalog.ts";
 import type { Cluster } from "./observe.ts";
 import { storedProject } from "./project-record.ts";
 import { hasSource, type Provenance } from "./records.ts";
-import { unrecordedHosts } from "./slots/migration.ts";
+import { unrecordedHosts } from "./slots/unrecorded.ts";
 
 const earlierSourcesMax = 4;
 
@@ -19,7 +17,7 @@ const earlierSourcesMax = 4;
 interface Overlap {
   readonly spec: ServiceSpec;
   readonly running: ServiceSpec | undefined;
-  /** Absent if an earlier release or a plain API call deployed it. */
+  /** Absent in old records, and after a plain API call. */
   readonly provenance: Provenance | undefined;
   /** The services of its application, as far as they are known. */
   readonly siblings: readonly string[];
@@ -101,11 +99,11 @@ function otherProjectsOf({ source, services }: Application, own: string, catalog
   });
 }
 
-/** Earlier releases ignored `name:`, so such a file may already have its services and volumes in the default project. */
+/** `name:` was once ignored, so such a file may already have its services and volumes in the default project. */
 function staysInDefault(
   specs: readonly ServiceSpec[],
   application: Application,
-  { catalog, table }: Cluster,
+  { catalog }: Cluster,
 ): boolean {
   const { project = defaultProject, source, services } = application;
   if (overlapsOf(specs, project, catalog).length > 0) return false;
@@ -121,9 +119,7 @@ function staysInDefault(
       (isAlike && keepsData(spec) && services.every((name) => provenance.services.includes(name)))
     );
   };
-  const lacksProjects = ({ report }: KnownMachine): boolean =>
-    report.machine.offer?.features.includes(settingFeature("project")) === false;
-  return overlaps.some(mayBeOwn) || (!exists && [...table.machines.values()].some(lacksProjects));
+  return overlaps.some(mayBeOwn);
 }
 
 function overlapsOf(specs: readonly ServiceSpec[], project: string, catalog: Catalog): Overlap[] {

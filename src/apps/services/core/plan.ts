@@ -1,7 +1,6 @@
 /** The next changes to one service, collected by the rules in rollout.ts, converge.ts and job.ts. One transaction writes them. */
 
 import type { HeldReservation } from "../../../units/core/held-reservations.ts";
-import { settingFeature } from "../../../units/core/replica.ts";
 import { type Endpoints, listedIn } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
 import { replicaName } from "../../spec/replica-unit.ts";
@@ -226,13 +225,10 @@ export class Plan {
     return endpoints !== undefined && replica.health === "unhealthy" && !this.hasBeenUnlisted(replica);
   }
 
-  /** A hold has let the open requests finish, except on a route without one, and at a proxy of an earlier release. */
+  /** A hold has let the open requests finish, except on a route without one. */
   #holdReplacesDrain({ version }: Replica): boolean {
     const { rollout, routes = [] } = this.version(version)?.spec ?? {};
-    const allHold = [...this.cluster.table.machines.values()].every(({ report }) =>
-      report.machine.offer?.features.includes(settingFeature("routes.holdMs")),
-    );
-    return allHold && rollout?.drainForMs === undefined && routes.every(({ holdMs }) => holdMs !== 0);
+    return rollout?.drainForMs === undefined && routes.every(({ holdMs }) => holdMs !== 0);
   }
 
   #leave(replica: Replica, verb: string, reason: string): void {

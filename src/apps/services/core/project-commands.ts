@@ -13,7 +13,7 @@ import { assertIdle, assertNotRestoring } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, planCounts, scaleDraft } from "./project-plan.ts";
-import { countOf, type ProjectRecord, prunedService } from "./project-record.ts";
+import { countOf, emptyProject, type ProjectRecord, prunedService, storedProject } from "./project-record.ts";
 import { protectionWarnings } from "./protection.ts";
 import type { ServiceState, Version } from "./records.ts";
 
@@ -49,6 +49,16 @@ export function runsOnce(state: ServiceState, cluster: Cluster): boolean {
 
 export function isStopped({ stable, stoppedFrom }: ServiceState): boolean {
   return Boolean(stoppedFrom) && stable?.replicas === 0;
+}
+
+/** The stored record. `stopped` also follows the services, because commands start and remove them one by one too. */
+export function projectRecord(project: string, { catalog }: Cluster): ProjectRecord {
+  const states = statesIn(project, catalog);
+  if (states.length === 0) return emptyProject;
+  const stored = storedProject(project, catalog);
+  const runs = (state: ServiceState): boolean =>
+    Boolean(state.stable?.replicas) && catalog.goalVersion(state)?.spec.mode === "service";
+  return { ...stored, stopped: states.some(isStopped) && (stored.stopped || !states.some(runs)) };
 }
 
 /** The services that a stop, or a start, has yet to change. */

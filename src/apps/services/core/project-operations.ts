@@ -6,7 +6,6 @@ import { conflict } from "../../spec/errors.ts";
 import type { Catalog } from "./catalog.ts";
 import { type DeployRecord, deploysMax, type ProjectRecord, type Source } from "./project-record.ts";
 import { hasFailed, isInProgress, type ServiceState, type Target } from "./records.ts";
-import { redactedState } from "./redact.ts";
 
 export const projectKinds = ["deploy", "rollback", "stop", "start", "remove"] as const;
 
@@ -93,7 +92,7 @@ export function failuresOf(targets: readonly NamedTarget[], catalog: Catalog): s
       if (later?.stable?.version === version && !later.removing) return [];
       return { name, reason: `version ${version} was superseded by another command`, unit: null };
     }
-    const { phase, failure } = redactedState(state).rollout;
+    const { phase, failure } = state.rollout;
     return hasFailed(phase) || phase === "paused" ? { name, reason: phase, unit: null, ...failure } : [];
   });
   failures.sort((a, b) => Number(b.unit !== null) - Number(a.unit !== null));

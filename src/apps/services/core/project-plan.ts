@@ -19,15 +19,13 @@ import {
   assertNotDraining,
   assertNotRestoring,
   assertReplaceable,
-  assertServersUpgraded,
-  assertSettingsSupported,
   assertSomeHost,
+  assertVolumeHostsFit,
 } from "./guards.ts";
 import { noMoves } from "./moves.ts";
 import type { Cluster } from "./observe.ts";
 import { isRecorded, storedProject } from "./project-record.ts";
 import {
-  formatOf,
   isInProgress,
   type Provenance,
   type Rollout,
@@ -59,7 +57,6 @@ export interface PlanFacts extends Omit<Command, "placement" | "specs" | "stoppe
 
   /** The TCP ports of the agents. */
   readonly agentPorts: readonly number[];
-  readonly serverNames: readonly string[];
 
   readonly provenance?: Provenance;
 }
@@ -99,7 +96,6 @@ const checks: readonly ((proposal: Proposal, cluster: Cluster) => void)[] = [
   ({ specs, pruned }, { catalog }) => assertStandbyPossible(specs, pruned, catalog),
   assertNamesFree,
   ({ changed, grant }, cluster) => grant && assertWithinBudget(changed.map(goalOfDraft), grant, cluster),
-  ({ changed, serverNames }, cluster) => changed.length > 0 && assertServersUpgraded(serverNames, cluster),
   assertCanRollOut,
 ];
 
@@ -122,7 +118,7 @@ function assertCanRollOut({ changed, placement, ...facts }: Proposal, cluster: C
     const goal = goalOfDraft(draft);
     if (before && facts.cause === "deploy") assertIdleOrFailing(before, cluster);
     else if (before) assertIdle(before, cluster);
-    assertSettingsSupported(version, placement.hostsOf(goal.spec), facts.serverNames, cluster);
+    assertVolumeHostsFit(version, placement.hostsOf(goal.spec), cluster);
     if (replacesUnits(draft, cluster)) {
       assertNotDraining(goal, cluster);
       assertReplaceable(goal, cluster);
@@ -431,12 +427,8 @@ export function withNewVersion(
   cluster: Cluster,
 ): Edit {
   const versions = keptVersions(before, version, cluster);
-  const format = formatOf([
-    version,
-    ...versions.flatMap((each) => cluster.catalog.version(state.name, each) ?? []),
-  ]);
   return {
-    state: { ...state, format, versions, failed: state.failed.filter((each) => versions.includes(each)) },
+    state: { ...state, versions, failed: state.failed.filter((each) => versions.includes(each)) },
     version: { ...version, replaces: before.stable?.version },
   };
 }
@@ -477,7 +469,7 @@ export function keptVersions(state: ServiceState, added: Version, { catalog }: C
 
 function firstState(name: string, target: Target, rollout: Rollout): ServiceState {
   return {
-    format: 1,
+    format: 2,
     name,
     stable: null,
     previous: null,
@@ -486,7 +478,6 @@ function firstState(name: string, target: Target, rollout: Rollout): ServiceStat
     versions: [],
     failed: [],
     nextSerial: 1,
-    homes: [],
     evicted: [],
     withdrawn: [],
     moves: 0,

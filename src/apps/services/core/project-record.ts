@@ -20,7 +20,7 @@ const prunedPrefix = "pruned/";
 
 /** The files of a deploy. */
 export interface Source {
-  /** On the client. Clients before 0.5.0 send only the last part of the directory. */
+  /** On the client. Old records have only the last part of the directory. */
   readonly path: string;
   readonly profiles: readonly string[];
   /** All that the files define, also in inactive profiles. */

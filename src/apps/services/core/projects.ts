@@ -1,7 +1,6 @@
 /** Turns the services of a file into those of a project: their names, networks and ports. */
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import { settingFeature } from "../../../units/core/replica.ts";
 import type { Application } from "../../spec/application.ts";
 import { withDependencies } from "../../spec/application.ts";
 import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
@@ -75,12 +74,9 @@ export function planProject(
   const specs = withPorts(named, context);
   for (const { report } of specs.some(({ networks }) => networks) ? cluster.table.machines.values() : []) {
     const { name, offer } = report.machine;
-    const filters =
-      offer?.features.includes(settingFeature("networks.name")) &&
-      !offer.missing?.some(({ feature }) => feature === "networks");
-    if (offer && !filters)
+    if (offer?.missing?.some(({ feature }) => feature === "networks"))
       context.notes.add(
-        `${name} does not filter its containers' packets or DNS queries, which weakens the isolation; upgrade it, and install nftables`,
+        `${name} does not filter its containers' packets or DNS queries, which weakens the isolation; install nftables`,
       );
   }
   for (const spec of specs.filter((each) => catalog.isInternal(each)))

@@ -2,8 +2,8 @@
  * Before a stop-first rollout stops a container, the hosts of the old replicas fetch the new image. A missing image then fails the
  * rollout with nothing stopped, and a slow pull is no downtime. Each host gets a short-lived unit that only pulls.
  */
-import { featureObstacle, settingObstacle } from "../../../units/core/reservations.ts";
-import { architectureIn, buildsKey, imagesFeature } from "../../spec/image.ts";
+import { featureObstacle } from "../../../units/core/reservations.ts";
+import { architectureIn, buildsKey } from "../../spec/image.ts";
 import { hostName, isHealthy, problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
@@ -25,8 +25,10 @@ export function pullImages(plan: Plan, version: Version): PullState {
   const needs = needsOf(version);
   const hosts = hostsWithout(version, plan).filter((id) => {
     const offer = plan.cluster.table.machines.get(id)?.report.machine.offer;
-    const fitsImage = needs.features.every((each) => !isImageFeature(each) || offer?.features.includes(each));
-    return fitsImage && !settingObstacle(needs, offer) && !featureObstacle(needs, offer);
+    const fitsImage = needs.features.every(
+      (each) => !architectureIn([each]) || offer?.features.includes(each),
+    );
+    return fitsImage && !featureObstacle(needs, offer);
   });
   if (hosts.length === 0) return { type: "done" };
   const pulls = plan.pulls.filter((pull) => pull.version === version.version && hosts.includes(pull.pin!));
@@ -48,10 +50,6 @@ export function pullImages(plan: Plan, version: Version): PullState {
   if (pulls.length === hosts.length && pulls.every(({ health }) => health === "succeeded"))
     plan.set({ pulledFor: rollout.id });
   return { type: "pulling" };
-}
-
-function isImageFeature(feature: string): boolean {
-  return feature === imagesFeature || architectureIn([feature]) !== undefined;
 }
 
 /**

@@ -8,12 +8,11 @@ import type { Build, ImagePin } from "../../spec/image.ts";
 import { isSlotDataList, type SlotData } from "../../spec/image-data.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
 import type { Writer } from "../../spec/mounts.ts";
-import { newerSettingsOf } from "../../spec/settings.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
 import type { JobRun, RolloutPhase, RolloutView, ServiceEvent } from "./views.ts";
 
-/** A controller leaves a state of another format alone. */
+/** Both have the same fields. A controller leaves a state of another format alone. */
 const recordFormats = [1, 2] as const;
 /** Event records form a ring of this many keys. */
 export const eventSlots = 500;
@@ -57,7 +56,7 @@ export interface Version extends Writer {
   readonly network: "overlay" | "host";
   readonly secretVersions: Readonly<Record<string, number>>;
   /**
-   * Enables the image's HEALTHCHECK, exact limits and `Uses=`. Each could stop a service that an earlier release deployed, so its units
+   * Enables the image's HEALTHCHECK, exact limits and `Uses=`. Each could stop a service that was deployed without them, so its units
    * stay as they are until a deploy, which can roll back.
    */
   readonly runtime?: 2;
@@ -72,7 +71,7 @@ export interface Version extends Writer {
   readonly unitsOf?: number;
   /** The ports of its routes that its replicas must accept connections on (spec/route-check.ts). */
   readonly checkedPorts?: readonly number[];
-  /** The version that was deployed when this one was created. Releases before 0.5.0 do not record it. */
+  /** The version that was deployed when this one was created. Absent in old records. */
   readonly replaces?: number | undefined;
   /** The saved copies of the image's VOLUME that its command has named. They are deleted once it is deployed. */
   readonly expires?: readonly string[] | undefined;
@@ -132,7 +131,7 @@ export interface ServiceState {
   /** What the last successful rollout deployed, and the version before that. */
   readonly stable: Target | null;
   readonly previous: number | null;
-  /** The ID of the rollout that made that version the stable one. Earlier releases do not record it. */
+  /** The ID of the rollout that made that version the stable one. Absent in old records. */
   readonly changedBy?: string;
   /** The restore of `service` that keeps this one stopped, because the data may be incomplete. It ends when this one gets replicas. */
   readonly stoppedBy?: { readonly service: string; readonly operation: number } | undefined;
@@ -145,9 +144,7 @@ export interface ServiceState {
   readonly versions: readonly number[];
   readonly failed: readonly number[];
   readonly nextSerial: number;
-  /** For earlier releases: the hosts of the slots with data. Only slots/migration.ts uses it. */
-  readonly homes: readonly string[];
-  /** The slots of the units that an earlier release created. Absent until slots/migration.ts has recorded them. */
+  /** The slots of old units that name none, or a wrong one. Their text cannot change without a restart. */
   readonly slots?: Readonly<Record<string, number>> | undefined;
   /** The one-shot replicas that have done their work. They keep their slots, and are not launched again. */
   readonly completed?: readonly string[] | undefined;
@@ -195,8 +192,10 @@ export type Claims = Readonly<Record<"hosts" | "ports", readonly string[]>>;
 /** How long the remains of a service are kept: after its removal, and after its project's data was deleted. */
 export const keptMs = { removed: 7 * 86_400_000, deleted: 10 * 60_000 } as const;
 
-/** What outlives a removed service: a new one of that name reuses no replica's name. Releases before 0.5.0 write only the first three. */
-export interface Remains extends Pick<ServiceState, "nextSerial" | "homes" | "provenance" | "pathHosts"> {
+/** What outlives a removed service: a new one of that name reuses no replica's name. */
+export interface Remains extends Pick<ServiceState, "nextSerial" | "provenance" | "pathHosts"> {
+  /** The machines that may have volumes of which there is no record, in the order of their slots (slots/unrecorded.ts). */
+  readonly homes: readonly string[];
   readonly removedAt?: number;
   /** When `agent project remove --volumes` deleted its data. */
   readonly deletedAt?: number;
@@ -206,13 +205,6 @@ export interface Remains extends Pick<ServiceState, "nextSerial" | "homes" | "pr
 }
 
 export type EventRecord = readonly ServiceEvent[];
-
-/** The format of a state that keeps these versions. A controller that reads only format 1 would drop their newer settings and pushed images. */
-export function formatOf(versions: readonly Version[]): ServiceState["format"] {
-  const isNewer = ({ spec, image, unitsOf }: Version): boolean =>
-    newerSettingsOf(spec).length > 0 || unitsOf !== undefined || image?.source === "pushed";
-  return versions.some(isNewer) ? 2 : 1;
-}
 
 /** The version with the present number of replicas, on which it depends whether a host path is its data. */
 export function withReplicas(version: Version, replicas: Target["replicas"]): Version {
@@ -255,7 +247,6 @@ export function isState(value: unknown, name: string): boolean {
     state.rollout?.peers,
     state.versions,
     state.failed,
-    state.homes,
     state.evicted,
     state.withdrawn,
     state.runs,

@@ -12,7 +12,6 @@ import type { Catalog } from "./catalog.ts";
 import { prunedVersions } from "./project-record.ts";
 import { pushedTags, tagKey } from "./pushed-tags.ts";
 import { type Claims, keptMs, type Remains, recordKeys, type ServiceState } from "./records.ts";
-import { remainsOf } from "./slots/migration.ts";
 import { publishedPortsOf } from "./template.ts";
 
 /** A record to delete at that time. */
@@ -44,7 +43,10 @@ export function remainsAt(removedAt: number, state: ServiceState, catalog: Catal
     return name && pushedRepository(name) === builtName ? pushedName(name) : [];
   });
   return {
-    ...remainsOf(state, catalog),
+    nextSerial: state.nextSerial,
+    homes: catalog.remains(state.name)?.homes ?? [],
+    provenance: state.provenance,
+    pathHosts: state.pathHosts,
     removedAt,
     claims: claimsOf(state, catalog),
     builtTags: [...new Set(builtTags)],
@@ -68,7 +70,6 @@ export function expiriesIn(catalog: Catalog, toolImages: readonly string[]): Exp
       catalog.membership(name)?.networks.map(({ internalBy }) => internalBy),
     ),
   ]);
-  // `homes` stands for the volumes of a release that had no records of them.
   const unneeded = removed.filter(({ name, remains }) => !needed.has(name) && remains.homes.length === 0);
   return [
     ...tagExpiries(removed, catalog, toolImages),
@@ -85,7 +86,7 @@ export function expiriesIn(catalog: Catalog, toolImages: readonly string[]): Exp
       return keys.map((key) => ({ key, at: expiryOf(remains) }));
     }),
     ...standbyExpiries(removed, catalog),
-    // A leader of an earlier release removes a service without them.
+    // An old store may have these for a service that is gone.
     ...catalog
       .namesUnder(heldPrefix)
       .flatMap((name) => (catalog.names.has(name) ? [] : { key: heldPrefix + name, at: 0 })),

@@ -10,7 +10,6 @@
 import { shortDurationText } from "../../../base/duration.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import { outageRoundMs } from "../../../units/core/outage.ts";
-import { unknownSettingsOf } from "../../spec/settings.ts";
 import { badReleaseOf } from "./bad-release.ts";
 import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
@@ -46,12 +45,10 @@ import {
   type Version,
   withTargetFailed,
 } from "./records.ts";
-import { redactedState } from "./redact.ts";
 import { awaitedMember, siblingsOf } from "./replica-set.ts";
 import { proxyVerdict, unreachedReplicas } from "./route-check.ts";
 import { isOnHeldHost, movesInTurn, recordChangedSharing, recordUse } from "./slots/controller.ts";
 import { handoverReason } from "./slots/handover.ts";
-import { migrate, recordsSlots } from "./slots/migration.ts";
 import { planSpares } from "./spares.ts";
 import { stopFirstAdvice } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
@@ -77,7 +74,6 @@ export function planService(state: ServiceState, cluster: Cluster, timeline: Tim
     batchWrites(plan, state);
   }
   holdReservations(plan);
-  plan.state = redactedState(plan.state);
   return plan;
 }
 
@@ -89,13 +85,8 @@ function planReplicas(plan: Plan): void {
   if (!state.removing) followPeers(plan);
   const goal = goalOf(state);
   const version = plan.cluster.catalog.goalVersion(state);
-  // This controller would create replicas without those settings.
-  if (version && unknownSettingsOf(version.spec).length > 0) return;
   if (version?.spec.volumes.some(({ owner = state.name }) => !plan.volumes.isReadable(owner))) return;
-  if (plan.isEmpty && plan.volumes.isReadable(state.name)) {
-    migrate(plan, version?.spec);
-    recordUse(plan, version?.spec);
-  }
+  if (plan.isEmpty && plan.volumes.isReadable(state.name)) recordUse(plan, version?.spec);
   if (plan.isEmpty && state.rollout.phase === "rolling" && changesOnlyRoutes(plan))
     awaitProxy(plan, version!);
   if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
@@ -136,8 +127,7 @@ function recordRunning(plan: Plan): void {
   if (keepsRunning !== before) plan.set({ keepsRunning });
   for (const replica of plan.replicas) {
     const isDone = replica.report?.health === "succeeded" && !replica.unit.requirements.replica!.once;
-    // A leader of an earlier release would replace a unit that is not launched.
-    if (isDone && !replica.isCompleted && !plan.isFull && recordsSlots(plan.cluster)) plan.complete(replica);
+    if (isDone && !replica.isCompleted && !plan.isFull) plan.complete(replica);
   }
 }
 

@@ -2,13 +2,7 @@
 import { isGone } from "../../../units/core/host-state.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { type Route, routeId } from "../../spec/route.ts";
-import {
-  portsToReach,
-  proxyCheckFeature,
-  routeCheckFeature,
-  routesToReach,
-  sharesUnits,
-} from "../../spec/route-check.ts";
+import { portsToReach, routesToReach, sharesUnits } from "../../spec/route-check.ts";
 import { isHealthy, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Rollout, Version } from "./records.ts";
@@ -33,9 +27,7 @@ export function proxyVerdict(
   const serves = plan.replicas.some(
     (each) => isHealthy(each) && (!version.spec.primary || each.report?.primary),
   );
-  // A host of an earlier release may run the only proxy.
-  if (!route || !serves || hosts.some(({ offer }) => !offer?.features.includes(proxyCheckFeature)))
-    return "reached";
+  if (!route || !serves) return "reached";
   const checks = hosts.flatMap(({ name: host, ingress }) => {
     const check = ingress?.routeChecks?.find(
       (each) => each.service === name && each.version === version.version,
@@ -149,10 +141,7 @@ export function reachedRoutes(
   );
 }
 
-/** Empty on a host of an earlier release, which does not probe. */
-function unreachedPorts(plan: Plan, version: Version, { machine, report }: Replica): number[] {
-  const offer = plan.cluster.table.machines.get(machine ?? "")?.report.machine.offer;
-  if (offer && !offer.features.includes(routeCheckFeature)) return [];
+function unreachedPorts(plan: Plan, version: Version, { report }: Replica): number[] {
   const open = listOf(report?.openPorts);
   return portsToReach(version, stableOf(plan)).filter((port) => !open.includes(`${port}`));
 }

@@ -1,6 +1,5 @@
 /** Decides which routes a service serves. */
 
-import { settingFeature } from "../../../units/core/replica.ts";
 import type { Endpoint } from "../../spec/endpoints.ts";
 import { blockOf } from "../../spec/proxy-labels.ts";
 import {
@@ -21,8 +20,6 @@ import { goalOf, isInProgress, type ServiceState, type Version, versionsInUse } 
 import { hostPortsOf, publishedPortsOf } from "./template.ts";
 
 export type Placed = Parameters<typeof hostPortsOf>[0];
-
-export const routesFeature: string = settingFeature("routes.host");
 
 /** The routes of the version that should run, and until its rollout has ended also those of the version that it replaces. */
 export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute[] {

@@ -8,7 +8,6 @@
 
 import { isEvicted, mayBeReplaced, mayTakeReplicas } from "../../../units/core/host-state.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
-import { unknownSettingsOf } from "../../spec/settings.ts";
 import { avoidedHosts } from "./moves.ts";
 import { type Cluster, hostName, type Replica, workloadOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -69,7 +68,7 @@ function mayRunTwice({ pin, unit }: Replica, { catalog }: Cluster): boolean {
 }
 
 function mayOverlap({ spec }: Version, cluster: Cluster): boolean {
-  return !forbidsOverlap(spec, cluster.catalog.registry.defaultLost) && unknownSettingsOf(spec).length === 0;
+  return !forbidsOverlap(spec, cluster.catalog.registry.defaultLost);
 }
 
 /** Only as many as fit now. */

@@ -2,7 +2,6 @@
  * A command may replace a deploy that is failing. `stable` does not change, so the last good version remains the fallback. The unfinished
  * services that a new deploy leaves unchanged join it, so that they still succeed or roll back together.
  */
-import { withoutProgramOutput } from "../../../units/core/program-output.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { baselineOf, failingReason, isStarting } from "./bad-release.ts";
 import { awaitedOutages } from "./dependencies.ts";
@@ -49,7 +48,7 @@ export function startingPoint(
   return {
     ...(baseline && { baseline }),
     ...(version.spec.primary && wasServing && { needsPrimary: true }),
-    ...(reason && { replaced: { version: before.target.version, reason: withoutProgramOutput(reason) } }),
+    ...(reason && { replaced: { version: before.target.version, reason } }),
   };
 }
 

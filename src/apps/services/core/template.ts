@@ -1,19 +1,13 @@
 /** From a version of a service to the units of its replicas, and what the version implies for a rollout. */
 import { globMatches } from "../../../units/core/glob.ts";
 import type { Unit } from "../../../units/core/registry.ts";
-import {
-  type ReplicaNeeds,
-  replicaNeedsOptions,
-  replicaSection,
-  settingFeature,
-} from "../../../units/core/replica.ts";
+import { type ReplicaNeeds, replicaNeedsOptions, replicaSection } from "../../../units/core/replica.ts";
 import { type Requirements, requirementsOf } from "../../../units/core/requirements.ts";
 import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
-import { architectureFeature, imagesFeature } from "../../spec/image.ts";
+import { architectureFeature } from "../../spec/image.ts";
 import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
-import { oneOffFeature, replicaName, settingsOptions, upgradeRequirement } from "../../spec/replica-unit.ts";
-import { confinedFeature, newerSettingsOf, restrictedFeature } from "../../spec/settings.ts";
+import { replicaName, settingsOptions } from "../../spec/replica-unit.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 
@@ -78,7 +72,6 @@ function replicaOptions(
   return [
     ...spec.unit.filter(({ section }) => section !== "X-Fleet"),
     ...(needs.lowPriority ? lowPriorityOptions : []),
-    ...(newerSettingsOf(spec).length > 0 ? [upgradeRequirement] : []),
     // The first MachineID= and the last Lost= count.
     ...(machine === undefined ? [] : [fleet("MachineID", machine)]),
     ...spec.unit.filter(({ section }) => section === "X-Fleet"),
@@ -91,7 +84,7 @@ function replicaOptions(
       ...(slot && { slot }),
       ...(prefer && { prefer }),
       ...(spareFor && { spareFor }),
-      ...(oneOff && { oneOff, once: false, features: [...needs.features, oneOffFeature] }),
+      ...(oneOff && { oneOff, once: false }),
       ...(oneOff && container && { uses: [...needs.uses, "init"] }),
     }),
     ...settingsOptions({
@@ -138,12 +131,7 @@ export function needsOf(version: Version): ReplicaNeeds {
           ? ["systemd"]
           : []),
       ...(network === "overlay" ? ["overlay"] : []),
-      ...newerSettingsOf(spec).map(settingFeature),
-      ...(version.confined ? [confinedFeature] : []),
-      ...(version.restrictions ? [restrictedFeature] : []),
       ...(spec.constraints ?? []),
-      // A host of an earlier release would look for the name in a registry.
-      ...(image?.source === "pushed" ? [imagesFeature] : []),
       ...(image?.onlyOn ? [architectureFeature(image.onlyOn)] : []),
     ],
     uses: version.runtime ? usesOf(version) : [],

@@ -26,7 +26,7 @@ import type { Plan } from "./plan.ts";
 import { choosePrimary, listedPrimary } from "./primary.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
 import { reachedRoutes } from "./route-check.ts";
-import { readyRoutes, routePortsOf, routesFeature, wantedRoutes } from "./routes.ts";
+import { readyRoutes, routePortsOf, wantedRoutes } from "./routes.ts";
 import { drainMsOf } from "./template.ts";
 
 /** Longer than an agent's restart. A host that is down must not hold up rollouts for the whole agent TTL. */
@@ -98,9 +98,8 @@ function routedDrainMs(replica: Replica, version: Version, isConfirmed: boolean,
 /** A silent host counts: its kernel still routes by the old endpoints while its agent restarts. */
 export function allConfirm(revision: number, isRouted: boolean, { table, catalog, now }: Cluster): boolean {
   for (const [id, { report }] of table.machines) {
-    const { balancer, ingress, offer } = report.machine;
-    const proxyLags =
-      isRouted && offer?.features.includes(routesFeature) && (ingress?.revision ?? 0) < revision;
+    const { balancer, ingress } = report.machine;
+    const proxyLags = isRouted && (ingress?.revision ?? 0) < revision;
     if ((proxyLags || (balancer?.revision ?? revision) < revision) && !isGone(id, { table, now }))
       return false;
   }

@@ -37,7 +37,7 @@ export class VolumeRecords {
     return this.changed.get(owner) ?? this.#catalog.volumes(owner) ?? emptyRecord;
   }
 
-  /** False for a record of a later release, which must not be overwritten. */
+  /** False for a damaged record, which must not be overwritten. */
   isReadable(owner: string): boolean {
     return this.#catalog.volumes(owner) !== undefined || this.#catalog.volumesRevision(owner) === 0;
   }

@@ -1,5 +1,7 @@
 /** Changes to services as transactions. Each compares the engine's claim and the revision of every state that it was decided on. */
 
+import { highestFormat } from "../../../base/format.ts";
+import { storedState } from "../../../previous-release/records.ts";
 import { type RecordKey, RecordWrite, recordIn } from "../../../records/core/record.ts";
 import type { Compare, Init, RequestOp, TxnRequest } from "../../../store/kv.ts";
 import { heldPrefix } from "../../../units/core/held-reservations.ts";
@@ -17,12 +19,10 @@ import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { EntryKind, TimelineEntry } from "../../timeline/core/entries.ts";
 import type { Catalog } from "./catalog.ts";
-import type { Cluster, Replica } from "./observe.ts";
+import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
-import { redactedEvent } from "./redact.ts";
 import { remainsAt } from "./remains.ts";
-import { storedForm } from "./slots/migration.ts";
 import type { ServiceEvent } from "./views.ts";
 import type { VolumeRecords } from "./volume-records.ts";
 
@@ -46,6 +46,9 @@ export class Write extends RecordWrite {
     super();
     this.#catalog = catalog;
     this.#time = time;
+    const { format, formatRevision } = catalog.registry;
+    // A write in the old format must not follow the migration.
+    if (format < highestFormat) this.compare.push(unchanged(registryKeys.format(), formatRevision));
   }
 
   edit({ state, version, unitVersion, event }: Edit): this {
@@ -78,7 +81,7 @@ export class Write extends RecordWrite {
     const heldKey = storeKey(heldPrefix + state.name);
     if (plan.held)
       this.success.push(plan.held.length > 0 ? put(heldKey, JSON.stringify(plan.held)) : remove(heldKey));
-    this.volumes(plan.volumes, plan.cluster);
+    this.volumes(plan.volumes);
     const hashes = new Map<string, string>();
     const users = new Set(replicas);
     for (const action of actions) {
@@ -113,23 +116,21 @@ export class Write extends RecordWrite {
     return this;
   }
 
-  volumes({ read, changed }: VolumeRecords, cluster: Cluster): this {
+  volumes({ read, changed }: VolumeRecords): this {
     for (const [owner, revision] of read)
       this.compare.push(unchanged(storeKey(recordKeys.volumes(owner)), revision));
-    return this.#putVolumes(changed, cluster);
+    return this.#putVolumes(changed);
   }
 
   /** A deploy reads more records than a transaction can compare one by one, so it compares their whole range. */
-  volumesOfDeploy({ changed }: VolumeRecords, cluster: Cluster): this {
+  volumesOfDeploy({ changed }: VolumeRecords): this {
     this.compare.push(unchangedBelow(storeKey(recordKeys.volumes("")), this.#catalog.registry.revision));
-    return this.#putVolumes(changed, cluster);
+    return this.#putVolumes(changed);
   }
 
-  #putVolumes(changed: VolumeRecords["changed"], cluster: Cluster): this {
+  #putVolumes(changed: VolumeRecords["changed"]): this {
     for (const [owner, record] of changed)
-      this.success.push(
-        put(storeKey(recordKeys.volumes(owner)), JSON.stringify(storedForm(owner, record, cluster))),
-      );
+      this.success.push(put(storeKey(recordKeys.volumes(owner)), JSON.stringify(record)));
     return this;
   }
 
@@ -140,7 +141,7 @@ export class Write extends RecordWrite {
 
   /** Without a kind, the event is routine. */
   event(service: string, message: string, kind?: EntryKind): this {
-    const event = redactedEvent({ time: this.#time, service, message });
+    const event = { time: this.#time, service, message };
     this.events.push(event);
     if (kind) this.kept.push({ ...event, kind, project: projectOf(service) });
     return this;
@@ -179,7 +180,9 @@ export class Write extends RecordWrite {
   #putState(service: string, state: ServiceState | null, events: readonly string[]): void {
     const key = storeKey(recordKeys.state(service));
     this.compare.push(unchanged(key, this.#catalog.revisionOf(service)));
-    this.success.push(state ? put(key, JSON.stringify(state)) : remove(key));
+    this.success.push(
+      state ? put(key, JSON.stringify(storedState(state, this.#catalog.registry.format))) : remove(key),
+    );
     for (const version of this.#catalog.state(service)?.versions ?? [])
       if (!state?.versions.includes(version))
         this.success.push(remove(storeKey(recordKeys.version(service, version))));

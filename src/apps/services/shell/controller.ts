@@ -4,6 +4,7 @@
  */
 
 import { AgentError, messageOf } from "../../../base/errors.ts";
+import { lowestFormat } from "../../../base/format.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
@@ -23,7 +24,7 @@ import { serviceOfName } from "../../spec/replica-unit.ts";
 import { standbyOwner } from "../../spec/standby.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { Catalog } from "../core/catalog.ts";
-import { eventRedactions, nextEventSlot } from "../core/events.ts";
+import { nextEventSlot } from "../core/events.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
 import { eventSlots, namesUnder, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
@@ -37,6 +38,10 @@ export interface ControllerModules {
   readonly timeline?: Pick<TimelineStore, "add">;
   /** The raft cluster ID, which a restored snapshot does not keep. */
   readonly storeId?: string | undefined;
+  /** Starts the migrations, and resolves when the records have at least `lowestFormat`. */
+  readonly migrate?: (context: EngineContext, signal: AbortSignal) => Promise<void>;
+  /** The store has keys of the agent's even without units, as in a secured cluster. */
+  readonly hasOwnKeys?: boolean;
 }
 
 export type WriteOptions = Pick<CallOptions, "onFullDisk">;
@@ -74,7 +79,8 @@ export class Controller implements EngineCompanion {
   #turn: Timer | null = null;
   #isInformed = false;
   #machinesChanged = true;
-  /** Resolves when the hosts have had time to report to this leader. */
+  #migrated: Promise<void> | undefined;
+  /** Resolves when the hosts have had time to report to this leader, and the records are migrated. */
   readonly ready: Promise<void>;
   readonly operations: OperationRunner;
   /** Two applications must not both find a name free, and one command must not prune the files of another. */
@@ -91,14 +97,11 @@ export class Controller implements EngineCompanion {
       storeId: modules.storeId ?? "",
       change: (decide) => this.change((_cluster, write) => decide(write), freesSpace),
     });
-    this.ready = context.informed.then(() => {
+    this.ready = context.informed.then(async () => {
+      if (this.#isStoreUsed) await this.migrate();
       this.#isInformed = true;
       this.#schedule();
       this.operations.start();
-      new TaskLoop(
-        { action: "redact old events", step: () => this.#redactEvents() },
-        { ...modules, signal: this.signal },
-      );
     });
   }
 
@@ -197,7 +200,24 @@ export class Controller implements EngineCompanion {
       commit: (write) => this.#commit(write, options),
       notWritten: () => new NotWrittenError(),
     };
-    return updateRecords(writer, (write) => decide(this.cluster, write));
+    const update = (): Promise<Result> => updateRecords(writer, (write) => decide(this.cluster, write));
+    const mustWait = this.#isStoreUsed && this.#catalog.registry.format < lowestFormat;
+    return mustWait ? this.migrate().then(update) : update();
+  }
+
+  /** Resolves when the store has at least `lowestFormat`. The first deploy calls it, because an unused store has no format. */
+  migrate(): Promise<void> {
+    this.#migrated ??= this.#context.informed.then(() => this.#modules.migrate?.(this.#context, this.signal));
+    return this.#migrated;
+  }
+
+  /** A store that serves only as etcd gets no key of the agent's. */
+  get #isStoreUsed(): boolean {
+    return (
+      this.#modules.hasOwnKeys === true ||
+      this.#context.claim() > 0 ||
+      this.#catalog.registry.records.size > 0
+    );
   }
 
   /** False if something that the write was decided on has changed. Resolves when the registry shows it. Errors: KvError. */
@@ -214,13 +234,6 @@ export class Controller implements EngineCompanion {
     this.#modules.timeline?.add(write.kept);
     await view.reached(response.header!.revision);
     return true;
-  }
-
-  /** Once is enough, because only an earlier leader can have stored such events. */
-  async #redactEvents(): Promise<number> {
-    for (const request of eventRedactions(this.#catalog.registry))
-      await this.#modules.kv.txn(request, { signal: this.signal });
-    return Number.POSITIVE_INFINITY;
   }
 
   #touch(service: string | null): void {

@@ -113,7 +113,7 @@ function isDeploy({ cause }: Intent): boolean {
 type Intent = Omit<DeployFacts, keyof GatheredFacts> & Pick<RolloutIntent, "lifetime" | "project" | "built">;
 type GatheredFacts = Pick<
   DeployFacts,
-  "grant" | "secretVersions" | "hasOverlay" | "lacksClusterKey" | "paths" | "agentPorts" | "serverNames"
+  "grant" | "secretVersions" | "hasOverlay" | "lacksClusterKey" | "paths" | "agentPorts"
 >;
 type SpecsOf = (cluster: Cluster) => readonly ServiceSpec[];
 
@@ -266,7 +266,6 @@ export class Deploys {
       lacksClusterKey: this.#ports.lacksClusterKey,
       paths: await searchPaths(bound, cluster, this.#ports),
       agentPorts: this.#ports.agentPorts,
-      serverNames: this.#ports.serverNames(),
     };
   }
 
@@ -277,6 +276,7 @@ export class Deploys {
       grant: this.#grant,
       pruned: (facts.application?.prune && facts.orphans) || [],
     };
+    if (!facts.dryRun) await this.#controller.migrate();
     const { changes, plan, operation, release } = await writeOutcome(
       this.#controller,
       this.#grant,

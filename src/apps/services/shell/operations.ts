@@ -264,13 +264,7 @@ export class Operations {
       const claims = claimTableOf(cluster.catalog);
       if (this.#grant) assertClaimsFree(version.spec, this.#grant, claims);
       assertPortsFree([version], this.#ports.agentPorts, claims);
-      return decideRollback(
-        version,
-        this.#ports.serverNames(),
-        cluster,
-        force === true,
-        oldSecretsOf(version, running, current),
-      );
+      return decideRollback(version, cluster, force === true, oldSecretsOf(version, running, current));
     }, freesSpace);
     return { changes };
   }
@@ -314,7 +308,7 @@ export class Operations {
     return this.#plan(
       this.#resolve(name),
       (plan) => {
-        const unit = startOneOff(plan, request, this.#ports.serverNames());
+        const unit = startOneOff(plan, request);
         if (this.#grant) assertOneOffWithinBudget(plan.state, this.#grant, plan.cluster);
         return { unit };
       },

@@ -17,8 +17,7 @@ import { releaseTitle } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import { hasProject } from "../../spec/grant.ts";
 import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
-import { projectRecord } from "../core/earlier-releases.ts";
-import { statesIn } from "../core/project-commands.ts";
+import { projectRecord, statesIn } from "../core/project-commands.ts";
 import {
   type NamedTarget,
   type RolloutOperation,

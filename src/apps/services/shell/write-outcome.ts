@@ -21,7 +21,7 @@ export function writeOutcome<Result extends Pick<Outcome, "edits" | "volumes">>(
     );
     assertNoneOf(controller.operations.holding(retargeted.map(({ state }) => state.name)));
     for (const edit of result.edits) write.edit(edit);
-    if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes, cluster);
+    if (result.volumes?.changed.size) write.volumesOfDeploy(result.volumes);
     return result;
   }, options);
 }

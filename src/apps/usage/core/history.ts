@@ -20,28 +20,12 @@ const storedNames = [
 ] as const;
 type StoredName = (typeof storedNames)[number];
 
-export interface RingFormat {
-  readonly minutes: number;
-  /** It has the first of `storedNames`. */
-  readonly fields: number;
-}
-
-/** Each has some time to spare, because a window that is aligned to its steps can start earlier. */
-export const ringFormats = {
-  1: { minutes: 1500, fields: 9 },
-  2: { minutes: 10_200, fields: storedNames.length },
-} as const satisfies Record<number, RingFormat>;
-
-export interface Ring extends RingFormat {
-  readonly bytes: Buffer;
-}
+/** A week, with some time to spare, because a window that is aligned to its steps can start earlier. */
+export const ringMinutes = 10_200;
+export const recordBytes: number = 8 + 4 * storedNames.length;
 
 export type Point = { readonly [Name in StoredName]?: number | null };
 export type Series = Readonly<Record<StoredName, readonly (number | null)[]>>;
-
-export function recordBytes({ fields }: RingFormat): number {
-  return 8 + 4 * fields;
-}
 
 /** `steps` steps of `stepMinutes` each, from the minute `first`. Minutes count from 1970. */
 export interface Window {
@@ -82,23 +66,22 @@ function trafficOf(routes: HostReport["routes"]): Point {
   return totalOf([...trafficNames, "waitedMsPerSecond", "timedPerSecond"], routes);
 }
 
-export function offsetOf(minute: number, format: RingFormat): number {
-  return (minute % format.minutes) * recordBytes(format);
+export function offsetOf(minute: number): number {
+  return (minute % ringMinutes) * recordBytes;
 }
 
-export function encodeRecord(minute: number, point: Point, format: RingFormat): Buffer {
-  const record = Buffer.alloc(recordBytes(format));
+export function encodeRecord(minute: number, point: Point): Buffer {
+  const record = Buffer.alloc(recordBytes);
   record.writeUInt32LE(minute);
-  for (const [index, name] of storedNames.slice(0, format.fields).entries())
+  for (const [index, name] of storedNames.entries())
     record.writeFloatLE(point[name] ?? Number.NaN, 4 + 4 * index);
   record.writeUInt32LE(crc32c(0, record.subarray(0, -4)), record.length - 4);
   return record;
 }
 
-function hasRecord(ring: Ring, minute: number): boolean {
-  const { bytes } = ring;
-  const at = offsetOf(minute, ring);
-  const checksumAt = at + recordBytes(ring) - 4;
+function hasRecord(bytes: Buffer, minute: number): boolean {
+  const at = offsetOf(minute);
+  const checksumAt = at + recordBytes - 4;
   return (
     at >= 0 &&
     checksumAt + 4 <= bytes.length &&
@@ -108,20 +91,22 @@ function hasRecord(ring: Ring, minute: number): boolean {
 }
 
 /**
- * The mean of each step, from the first of the rings that has a minute. A minute that only `hostRings` have counts as zero, because the
+ * The mean of each step. A minute that only `hostRing` has counts as zero, because the
  * service did not run here. A service that moves within a step is therefore not counted twice in the sum over the hosts.
  */
-export function* seriesOf(rings: readonly Ring[], hostRings: readonly Ring[], window: Window): Steps<Series> {
+export function* seriesOf(ring: Buffer, hostRing: Buffer, window: Window): Steps<Series> {
   const { first, stepMinutes, steps } = window;
   const series = recordOf(storedNames, (): (number | null)[] => []);
   for (let step = 0; step < steps; step++) {
     const totals = storedNames.map(() => ({ sum: 0, count: 0 }));
     let absent = 0;
     for (let minute = first + step * stepMinutes; minute < first + (step + 1) * stepMinutes; minute++) {
-      const ring = rings.find((each) => hasRecord(each, minute));
-      if (!ring && hostRings.some((each) => hasRecord(each, minute))) absent++;
-      for (let index = 0; ring && index < ring.fields; index++) {
-        const value = ring.bytes.readFloatLE(offsetOf(minute, ring) + 4 + 4 * index);
+      if (!hasRecord(ring, minute)) {
+        if (hasRecord(hostRing, minute)) absent++;
+        continue;
+      }
+      for (let index = 0; index < storedNames.length; index++) {
+        const value = ring.readFloatLE(offsetOf(minute) + 4 + 4 * index);
         if (!Number.isFinite(value)) continue;
         totals[index]!.sum += value;
         totals[index]!.count++;

@@ -11,10 +11,8 @@ import {
   minuteMs,
   offsetOf,
   type Point,
-  type Ring,
-  type RingFormat,
   recordBytes,
-  ringFormats,
+  ringMinutes,
   type Series,
   seriesOf,
   totalSeries,
@@ -22,14 +20,9 @@ import {
 } from "../core/history.ts";
 import type { HistoryQuery } from "../core/views.ts";
 
-const hostFile = "host";
-const servicePrefix = "service-";
+const hostFile = "v2-host";
+const servicePrefix = "v2-service-";
 const servicesMax = 1000;
-/** The first is written. Files of the second were written by an earlier release, and are only read. */
-const layouts = [
-  { prefix: "v2-", format: ringFormats[2] },
-  { prefix: "", format: ringFormats[1] },
-] as const;
 const sliceMs = 3;
 
 export type Subject = Pick<HistoryQuery, "project" | "service">;
@@ -59,14 +52,14 @@ export class HistoryFiles {
 
   /** With an empty subject, the whole host. */
   async read({ project, service }: Subject, window: Window): Promise<Series> {
-    const hostRings = await this.#rings(hostFile);
-    const means = (rings: readonly Ring[]): Promise<Series> =>
-      runSliced(seriesOf(rings, hostRings, window), sliceMs, this.#clock);
-    if (project === undefined && service === undefined) return means(hostRings);
+    const hostRing = await this.#ring(hostFile);
+    const means = (ring: Buffer): Promise<Series> =>
+      runSliced(seriesOf(ring, hostRing, window), sliceMs, this.#clock);
+    if (project === undefined && service === undefined) return means(hostRing);
     let total = totalSeries([], window.steps);
     for (const name of await this.#services()) {
       if ((service ?? name) !== name || (project ?? projectOf(name)) !== projectOf(name)) continue;
-      total = totalSeries([total, await means(await this.#rings(fileOf(name)))], window.steps);
+      total = totalSeries([total, await means(await this.#ring(fileOf(name)))], window.steps);
     }
     return total;
   }
@@ -75,47 +68,34 @@ export class HistoryFiles {
   async prune(wallMs: number): Promise<void> {
     for (const name of await readdir(this.#directory)) {
       const path = join(this.#directory, name);
-      if (Math.abs(wallMs - (await stat(path)).mtimeMs) > layouts[0].format.minutes * minuteMs)
+      if (Math.abs(wallMs - (await stat(path)).mtimeMs) > ringMinutes * minuteMs)
         await rm(path, { force: true });
     }
   }
 
   async #services(): Promise<Set<string>> {
     const names = await readdir(this.#directory).catch(() => []);
-    const prefixes = layouts.map(({ prefix }) => prefix + servicePrefix);
     return new Set(
-      names.flatMap((name) =>
-        prefixes.flatMap((each) => (name.startsWith(each) ? name.slice(each.length) : [])),
-      ),
+      names.flatMap((name) => (name.startsWith(servicePrefix) ? name.slice(servicePrefix.length) : [])),
     );
   }
 
   async #put(name: string, minute: number, point: Point): Promise<void> {
-    const [{ prefix, format }] = layouts;
-    await using file = await open(
-      join(this.#directory, prefix + name),
-      constants.O_WRONLY | constants.O_CREAT,
-      0o600,
-    );
-    await file.write(encodeRecord(minute, point, format), 0, recordBytes(format), offsetOf(minute, format));
+    await using file = await open(join(this.#directory, name), constants.O_WRONLY | constants.O_CREAT, 0o600);
+    await file.write(encodeRecord(minute, point), 0, recordBytes, offsetOf(minute));
   }
 
-  async #rings(name: string): Promise<Ring[]> {
-    const rings = layouts.map(({ prefix, format }) => readRing(join(this.#directory, prefix + name), format));
-    return (await Promise.all(rings)).flat();
-  }
-}
-
-/** None if the file cannot be read. */
-async function readRing(path: string, format: RingFormat): Promise<Ring | []> {
-  try {
-    await using file = await open(path);
-    const { buffer, bytesRead } = await file.read({
-      buffer: Buffer.allocUnsafe(format.minutes * recordBytes(format)),
-    });
-    return { ...format, bytes: buffer.subarray(0, bytesRead) };
-  } catch {
-    return [];
+  /** Empty if the file cannot be read. */
+  async #ring(name: string): Promise<Buffer> {
+    try {
+      await using file = await open(join(this.#directory, name));
+      const { buffer, bytesRead } = await file.read({
+        buffer: Buffer.allocUnsafe(ringMinutes * recordBytes),
+      });
+      return buffer.subarray(0, bytesRead);
+    } catch {
+      return Buffer.alloc(0);
+    }
   }
 }
 

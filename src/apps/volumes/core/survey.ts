@@ -1,7 +1,7 @@
 /** Compares the directories that a host has with the records, so that no data stays on a disk without being listed. */
 
 import { hostName } from "../../services/core/observe.ts";
-import { adoptRemoved } from "../../services/core/slots/migration.ts";
+import { adoptRemoved } from "../../services/core/slots/unrecorded.ts";
 import { projectOf } from "../../spec/names.ts";
 import { isRunning, type Volume, type VolumeName } from "../../spec/volumes.ts";
 import { type Change, volumeLimits } from "./tasks.ts";

@@ -143,7 +143,7 @@ export class VolumeLeader {
     return this.controller.change((cluster, write) => {
       const records = new VolumeRecords(cluster.catalog);
       const result = decide({ cluster, records, write });
-      write.volumes(records, cluster);
+      write.volumes(records);
       return result;
     }, options);
   }

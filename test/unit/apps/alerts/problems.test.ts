@@ -193,7 +193,7 @@ test("crashes stop being a problem when they end, or with scaling to 0", async (
 test("crashes, failed rollouts and failed jobs", async (t) => {
   const world = await watched(t);
   await world.deploy(spec("web"), spec("api"), spec("flaky"));
-  await world.deploy(spec("api", "leak"));
+  await world.deploy(spec("api", "crash"));
   await world.deploy(spec("report", "succeed", { mode: "job", schedule: "minutely" }));
   for (const restarts of [0, 1, 2, 3]) {
     await world.setState("flaky", { health: "healthy", restarts });
@@ -201,7 +201,7 @@ test("crashes, failed rollouts and failed jobs", async (t) => {
   }
   await world.setState("web", {
     health: "unhealthy",
-    problem: "exec health check failed: exited with status 1: PRIVATE",
+    problem: "exec health check failed: exited with status 1",
   });
   const byId = () => Object.fromEntries(world.look().map((problem) => [problem.id, problem]));
   t.match(byId(), {
@@ -400,7 +400,7 @@ test("each problem that a host reports is announced, and outlasts the host's sil
 test("a failed release is one cause", async (t) => {
   const world = await watched(t);
   const paused = { rollout: { onFailure: "pause" } };
-  await world.deploy(spec("web", "leak", paused), spec("worker", "leak", paused));
+  await world.deploy(spec("web", "crash", paused), spec("worker", "crash", paused));
   await world.pass(30_000);
   const problems = world.look();
   const [cause, ...others] = problems.toSorted(

@@ -9,7 +9,6 @@ import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
 import { planServiceRestore } from "../../../../src/apps/backup/core/service-restore.ts";
 import { BackupOperations } from "../../../../src/apps/backup/shell/operations.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
-import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
@@ -22,7 +21,7 @@ import { initializedRestic, password, realRestic, skip } from "./real-restic.ts"
 
 const options = { skip, timeout: 240_000 };
 const offer = {
-  features: ["overlay", "systemd", "podman", "containers", "volumes", "operations", ...settingFeatures],
+  features: ["overlay", "systemd", "podman", "containers", "volumes", "operations"],
 };
 const mount = (source, more = {}) => ({ source, target: `/mnt/${source}`, readOnly: false, ...more });
 

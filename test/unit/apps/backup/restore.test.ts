@@ -2,11 +2,10 @@
 import { test } from "tap";
 import { listedId, underPresentIds } from "../../../../src/apps/backup/core/renames.ts";
 import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
-import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { volumeId } from "../../../../src/apps/spec/volumes.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes"] };
 const mount = (owner, source, readOnly = false) => ({ owner, source, target: `/${source}`, readOnly });
 const backup = (volume, time, more = {}) => ({
   volume,

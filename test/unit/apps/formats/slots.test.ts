@@ -1,7 +1,6 @@
 /** The sharing of a volume, and Swarm's template for the slot. */
 import { test } from "tap";
 import { settingsOf, settingsOptions } from "../../../../src/apps/spec/replica-unit.ts";
-import { newerSettingsOf } from "../../../../src/apps/spec/settings.ts";
 import { compose, quadlet, read } from "./files.ts";
 
 const declared = (keys: string, mount = "v:/v") =>
@@ -79,7 +78,7 @@ test("the host expands .Task.Slot where Swarm does", async (t) => {
     ],
     rollout: { order: "stop-first" },
   });
-  t.ok(newerSettingsOf(spec).includes("container.expandsSlot"), "an earlier release does not run it");
+  t.ok(spec.container.expandsSlot);
   const { expandsSlot: _, ...container } = spec.container;
   t.same(
     onHost({ ...spec, container }).container,

@@ -9,7 +9,6 @@ import { RegistryClient } from "../../../../src/apps/images/shell/registry-clien
 import { Resolver } from "../../../../src/apps/images/shell/resolver.ts";
 import { Updates } from "../../../../src/apps/images/shell/updates.ts";
 import { parseImage } from "../../../../src/apps/spec/image.ts";
-import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
@@ -29,7 +28,7 @@ const pinOf = (of: string, more = {}) => ({
 const volumes = [{ source: "data", target: "/data", readOnly: false }];
 
 async function deployed(t, more = {}, containerMore = {}) {
-  const offer = { features: [...features, "volumes", ...settingFeatures] };
+  const offer = { features: [...features, "volumes"] };
   const world = await servicesWorld(t, { h1: { offer }, h2: { offer } });
   const web = spec("web", "good", { replicas: 2, ...more });
   await world.deploy({ ...web, unit: [], container: { ...container, image, ...containerMore } });

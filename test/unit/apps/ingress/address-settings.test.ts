@@ -1,18 +1,18 @@
 /** How the leader checks and stores the settings of the ingress address. */
 import { test } from "tap";
 import { IngressOperations } from "../../../../src/apps/ingress/shell/operations.ts";
-import { addressFormat, ingressAddressKey, ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
+import { ingressAddressKey, ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
 import { servicesWorld } from "../../../support/services-world.ts";
 
 const address = "10.0.0.100";
 
-/** Only the worker `edge` is in the address's subnet, and the worker `old` runs release 0.3.0. */
-function world(features = [addressFormat]) {
+/** Only the worker `edge` is in the address's subnet, and the worker `old` sends no result. */
+function world() {
   const records = new Map();
   const hosts = [
-    { id: "server", name: "server", memberId: "1", offer: { features } },
-    { id: "edge", name: "edge", memberId: "", offer: { features } },
-    { id: "old", name: "old", memberId: "", offer: { features: [] } },
+    { id: "server", name: "server", memberId: "1" },
+    { id: "edge", name: "edge", memberId: "" },
+    { id: "old", name: "old", memberId: "" },
   ];
   const cluster = {
     catalog: { registry: { records, metadataOf: ({ name }) => ({ name }) } },
@@ -34,7 +34,7 @@ function world(features = [addressFormat]) {
   return { records, set: (changes: object) => operations.configure(changes, false) };
 }
 
-test("the record that older releases read has no new field", async (t) => {
+test("the address has a record of its own", async (t) => {
   const { records, set } = world();
   await set({ address });
   t.same(await set({ noAccessLog: true }), { address, noAccessLog: true });
@@ -45,10 +45,9 @@ test("the record that older releases read has no new field", async (t) => {
 
 test("settings that could not work are refused", async (t) => {
   const { records, set } = world();
-  await t.rejects(world([]).set({ address }), /finish the upgrade/);
   await t.rejects(set({ address: "10.0.0.9" }), /in use by the host down/);
   await t.rejects(set({ address, hosts: ["name=server"] }), /not in the subnet/);
-  await t.rejects(set({ address, hosts: ["name=old"] }), /older release/);
+  await t.rejects(set({ address, hosts: ["name=old"] }), /old sent no result/);
   await t.rejects(set({ addressSecret: "cloud" }), /no address command/);
   await t.rejects(set({ addressCommand: "/bin/move", addressSecret: "cloud" }), /no secret cloud/);
   for (const bad of [

@@ -2,11 +2,10 @@
 import { test } from "tap";
 import { Reboots } from "../../../../src/apps/reboots/shell/reboots.ts";
 import { isDrainedHost } from "../../../../src/apps/services/core/member-stops.ts";
-import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "volumes", "reboot", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes", "reboot"] };
 const names = ["h1", "h2", "h3"];
 
 async function rebootWorld(t) {

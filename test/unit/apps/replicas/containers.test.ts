@@ -5,7 +5,6 @@ import { exitCause, explained } from "../../../../src/apps/replicas/core/causes.
 import { hostsFile } from "../../../../src/apps/replicas/core/hosts-file.ts";
 import { imageCheckOf } from "../../../../src/apps/replicas/core/image-check.ts";
 import { missingFeatures, versionIn } from "../../../../src/apps/replicas/core/requirements.ts";
-import { newerSettingsOf, withoutHints } from "../../../../src/apps/spec/settings.ts";
 import { settings } from "./sample.ts";
 
 test("the keys of a Compose file", async (t) => {
@@ -30,8 +29,6 @@ test("the keys of a Compose file", async (t) => {
     },
     { imageHealth: { disabled: true }, rollout: { limitsRuns: true } },
   ]);
-  t.same(newerSettingsOf(specs[1]), [], "a file of an earlier release still runs on its hosts");
-  t.notMatch(JSON.stringify(withoutHints(specs[1])), /imageHealth|limitsRuns/);
 });
 
 test("an image's HEALTHCHECK", async (t) => {

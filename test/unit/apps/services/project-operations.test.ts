@@ -110,11 +110,33 @@ test("a stopped project stays stopped through a rollback", async (t) => {
   t.equal(await world.services(), "db:1x1 web:1x1");
 });
 
+test("a deploy that a restored store continues is recorded, and prunes nothing", async (t) => {
+  const world = await shopWorld(t);
+  await world.deploy([db(), spec("web"), spec("old")]);
+  const slow = spec("web", "unproven");
+  const { operation: id } = await world.begin([db(), slow], { prune: true });
+  const key = storeKey(`operations/${id}`);
+  const restored = { ...world.controller().operations.find(id), storeId: "another" };
+  await Promise.all([
+    world.kv.txn({ success: [put(key, JSON.stringify(restored))] }),
+    world.replaceLeader(2000),
+  ]);
+  for (const [unit, { set }] of world.running) if (unit.startsWith("web")) set({ health: "stable" });
+  await world.pass(15_000);
+  t.match(world.controller().operations.find(id), {
+    state: "failed",
+    problem: /^did not remove old.shop, because the store was restored from a snapshot/,
+  });
+  t.equal(await world.services(), "db:1x1 old:1x1 web:2x1");
+  await world.run("rollbackProject");
+  t.equal(await world.services(), "db:1x1 old:1x1 web:1x1");
+});
+
 test("a project without a record rolls back to its previous versions", async (t) => {
   const world = await shopWorld(t);
   for (const command of ["good", "good 2"]) await world.deploy([db(), spec("web", command)]);
-  await world.kv.txn({ success: [remove(storeKey("projects/shop"))] });
-  await world.pass(100);
+  await world.kv.txn({ success: [remove(storeKey("projects/shop")), remove("/_coreos.com/fleet/format")] });
+  await world.replaceLeader();
   await world.run("rollbackProject");
   t.equal(await world.services(), "db:1x1 web:1x1");
 });

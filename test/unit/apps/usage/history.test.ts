@@ -5,10 +5,9 @@ import { join } from "node:path";
 import { test } from "tap";
 import { readHostReport, usageOf } from "../../../../src/apps/usage/core/cluster.ts";
 import {
-  encodeRecord,
   offsetOf,
   recordBytes,
-  ringFormats,
+  ringMinutes,
   totalSeries,
   windowOf,
   withLatency,
@@ -17,9 +16,9 @@ import { HistoryFiles } from "../../../../src/apps/usage/host/history-files.ts";
 import { Collector } from "../../../../src/apps/usage/shell/collector.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
+import { migrateUsageFiles } from "../../../../src/upgrade/host/usage-files.ts";
 import { rest, VirtualClock } from "../../../support/virtual-clock.ts";
 
-const format = ringFormats[2];
 const start = 30_000_000;
 const minutes = (steps, stepMinutes = 1, first = start) => ({ first, stepMinutes, steps });
 const write = (files, minute, services = {}) =>
@@ -96,14 +95,14 @@ test("history survives a restart and damage, and stays bounded", async (t) => {
   t.strictSame(await cpu({ service: "../host" }, minutes(1)), [null]);
 
   const damaged = readFileSync(path);
-  damaged[offsetOf(start + 1, format) + 6] ^= 1;
+  damaged[offsetOf(start + 1) + 6] ^= 1;
   writeFileSync(path, damaged);
-  truncateSync(path, offsetOf(start + 3, format) + 5);
+  truncateSync(path, offsetOf(start + 3) + 5);
   t.strictSame(await cpu({ service: "web.shop" }), [0, null, 2, null, null]);
 
-  await write(files, start + format.minutes, { "web.shop": { cpuMillis: 7 } });
-  t.strictSame(await cpu({ service: "web.shop" }, minutes(3, 1, start + format.minutes)), [7, null, null]);
-  t.ok(readFileSync(path).length <= format.minutes * recordBytes(format));
+  await write(files, start + ringMinutes, { "web.shop": { cpuMillis: 7 } });
+  t.strictSame(await cpu({ service: "web.shop" }, minutes(3, 1, start + ringMinutes)), [7, null, null]);
+  t.ok(readFileSync(path).length <= ringMinutes * recordBytes);
   utimesSync(path, 0, 0);
   await files.prune(Date.now());
   t.strictSame(readdirSync(directory).sort(), ["v2-host", "v2-service-db.shop", "v2-service-web"]);
@@ -116,8 +115,10 @@ test("a week adds to the files of release 0.3.0, and has the mean latency of all
     "80c3c90100007a430000c07f0000c07f0000c07f0000c07f0000c07f0000c07f0000c07f0000c07f909b6b14",
     "hex",
   );
-  t.same(encodeRecord(start, { cpuMillis: 250 }, ringFormats[1]), record);
   writeFileSync(join(directory, "service-web.shop"), record);
+  writeFileSync(join(directory, "host"), record);
+  await migrateUsageFiles(directory);
+  t.same(readdirSync(directory).sort(), ["v2-host", "v2-service-web.shop"]);
   const files = new HistoryFiles(directory, systemClock);
   await write(files, start + 7 * 1440 - 1, {
     "web.shop": { cpuMillis: 7, waitedMsPerSecond: 90, timedPerSecond: 9 },

@@ -1,17 +1,15 @@
 /** The rules of src/apps/volumes/DESIGN.md under the real controller. Random edits are the job of test/simulation/edits. */
 import { test } from "tap";
-import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
-const features = ["overlay", "systemd", "podman", "volumes", ...settingFeatures];
-const heldFeatures = features.filter((feature) => !feature.includes("volumes.sharing"));
+const features = ["overlay", "systemd", "podman", "volumes"];
 const key = (name) => Buffer.from(`/_coreos.com/fleet/services/${name}`);
 const mount = (source, more) => ({ source, target: `/mnt/${source.replaceAll("/", "")}`, ...more });
 const service = (name, source, { command = "good", options, ...more } = {}) =>
   spec(name, command, { volumes: source ? [mount(source, options)] : [], ...more });
 
-async function open(t, offered = features) {
-  const offer = { features: offered };
+async function open(t) {
+  const offer = { features };
   const world = await servicesWorld(t, { h1: { offer }, h2: { offer }, h3: { offer } });
   return {
     ...world,
@@ -196,21 +194,26 @@ test("a rollout keeps the slots, and scaling down ends with the first ones", asy
   t.same(await slots(), [1]);
 });
 
-test("slots are derived from the order of release 0.3.0, and recorded once the gate is open", async (t) => {
-  const { apply, stored, kv, pass, offer, seenBy, running, call } = await open(t, heldFeatures);
+test("a restored store without slots gets them from the order of its hosts", async (t) => {
+  const { apply, stored, kv, pass, replaceLeader, seenBy, running, call } = await open(t);
   await apply([service("db", "data", { replicas: 2 })]);
   const state = await stored("state/db");
-  await kv.put({
-    key: key("state/db"),
-    value: Buffer.from(JSON.stringify({ ...state, homes: state.homes.toReversed() })),
+  const record = await stored("volumes/db");
+  const homes = record.volumes.sort((a, b) => b.slot - a.slot).map(({ machine }) => machine);
+  const put = (name, value) => ({
+    request_put: { key: key(name), value: Buffer.from(JSON.stringify(value)) },
   });
-  await pass();
-  t.notMatch(JSON.stringify([await stored("volumes/db"), await stored("state/db")]), /"slots?"|"sharing"/);
-  for (const host of ["h1", "h2", "h3"]) offer(host, { features });
-  await pass();
+  const restored = kv.txn({
+    success: [
+      put("state/db", { ...state, homes }),
+      put("volumes/db", { ...record, volumes: record.volumes.map(({ slot: _slot, ...volume }) => volume) }),
+      { request_delete_range: { key: Buffer.from("/_coreos.com/fleet/format") } },
+    ],
+  });
+  await Promise.all([restored, replaceLeader()]);
   t.match(
     (await stored("volumes/db")).volumes.find(({ instance }) => instance === 2),
-    { slot: 1, sharing: "per-replica" },
+    { slot: 1 },
   );
   t.same([...running.keys()], ["db@1.service", "db@2.service"], "nothing restarts");
   await call("scale", "db", 1);
@@ -230,15 +233,6 @@ test("a deploy is refused when it cannot tell whose data a volume is", async (t)
     );
   await units("a", "b");
   await t.rejects(units("c", "d"), /rename one service per deploy/);
-});
-
-test("during an upgrade, edits that an earlier release would get wrong are refused", async (t) => {
-  const { apply, running, pass } = await open(t, heldFeatures);
-  await apply([service("db", "data"), service("cache")]);
-  await t.rejects(apply([service("pg", "data")]), /upgrade/);
-  running.get("cache@1.service").set({ health: "stable", imageVolumes: "/mnt/files" });
-  await pass();
-  await t.rejects(apply([service("cache", "files")]), /finish the upgrade/);
 });
 
 test("the data in an image's VOLUME is not dropped in silence by a rename, a host path or a move", async (t) => {

@@ -2,10 +2,9 @@
 import { Readable } from "node:stream";
 import { test } from "tap";
 import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
-import { settingFeatures } from "../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes"] };
 const hosts = { h1: { offer }, h2: { offer }, h3: { offer } };
 const mount = (source, more = {}) => ({
   source,
@@ -392,15 +391,14 @@ test("a drained host restarts its replica after a reboot, and can update it", as
 });
 
 test("volumes without records are adopted where they lie", async (t) => {
-  const world = await worldWithDb(t, db(), heldHosts);
+  const world = await worldWithDb(t, db());
   await world.call("scale", "db", 2);
   await world.deploy(spec("gone", "good", { volumes: [mount("old")] }));
   await world.call("remove", "gone");
   await world.call("scale", "db", 1);
   await world.pass();
   const before = [...world.running.keys()];
-  await world.kv.deleteRange({ key: key("volumes/"), range_end: key("volumes0") });
-  await world.replaceLeader();
+  await dropRecords(world, { db: ["h1", "h2"], gone: ["h3"] });
   await world.pass(60_000);
   t.match((await world.volume("list")).volumes, [
     { id: "db/data", host: "h1", sizeBytes: 1 },
@@ -562,21 +560,25 @@ test("a service that borrows a volume never leads another to it", async (t) => {
   t.strictSame(world.rowsOf("app"), [[]]);
 });
 
-/** Hosts whose format gate is closed. The store then holds what earlier releases write. */
-const heldOffer = { features: offer.features.filter((feature) => !feature.includes("volumes.sharing")) };
-const heldHosts = { h1: { offer: heldOffer }, h2: { offer: heldOffer }, h3: { offer: heldOffer } };
-
-/** As after an upgrade from a release without records. */
-async function dropRecords(world) {
-  await world.kv.deleteRange({ key: key("volumes/"), range_end: key("volumes0") });
-  await world.replaceLeader();
+/** Makes the store one from before volumes had records. `homes` has the hosts of each service's data. */
+async function dropRecords(world, homes) {
+  const success = [{ request_delete_range: { key: Buffer.from("/_coreos.com/fleet/format") } }];
+  for (const [service, hosts] of Object.entries(homes)) {
+    const name = world.cluster().catalog.state(service) ? `state/${service}` : `removed/${service}`;
+    const stored = JSON.parse(world.view.registry.records.get(name).value);
+    success.push(
+      { request_put: { key: key(name), value: Buffer.from(JSON.stringify({ ...stored, homes: hosts })) } },
+      { request_delete_range: { key: key(`volumes/${service}`) } },
+    );
+  }
+  await Promise.all([world.kv.txn({ success }), world.replaceLeader()]);
 }
 
 test("the volume of a stopped service is adopted before another shares it", async (t) => {
-  const world = await worldWithDb(t, db(), heldHosts);
+  const world = await worldWithDb(t, db());
   await world.call("scale", "db", 0);
   await world.pass();
-  await dropRecords(world);
+  await dropRecords(world, { db: ["h1"] });
   const app = spec("app", "good", {
     volumes: [mount("data", { owner: "db" })],
     unit: [fleet("MachineID", "h3")],
@@ -587,12 +589,12 @@ test("the volume of a stopped service is adopted before another shares it", asyn
 test("a removed service of an earlier release returns to its first volume", async (t) => {
   for (const fault of ["its host is measured last", "a deploy fails"])
     await t.test(fault, async (t) => {
-      const world = await worldWithDb(t, db(), heldHosts);
+      const world = await worldWithDb(t, db());
       await world.call("scale", "db", 2);
       await world.pass();
       await world.call("remove", "db");
       await world.pass();
-      await dropRecords(world);
+      await dropRecords(world, { db: ["h1", "h2"] });
       if (fault === "a deploy fails") await world.deploy(db("crash", { replicas: 2 }));
       else {
         world.powerOff("h1");
@@ -719,13 +721,12 @@ test("the advice to move a new host path names the paths that are in use", async
 });
 
 test("a volume that an earlier release left without a record is not said to start empty", async (t) => {
-  const world = await worldWithDb(t, db(), heldHosts);
+  const world = await worldWithDb(t, db());
   const other = (name) => spec(name, "good", { volumes: [mount("data")] });
   await world.deploy(other("old"));
   for (const name of ["db", "old"]) await world.call("remove", name);
   await world.pass();
-  await world.kv.deleteRange({ key: key("volumes/db") });
-  await world.replaceLeader();
+  await dropRecords(world, { db: ["h1"] });
   t.match(await world.deploy(db(), other("new")), [
     { warnings: { length: 0 } },
     { warnings: [/starts empty/] },

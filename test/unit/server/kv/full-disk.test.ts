@@ -3,15 +3,14 @@ import { FullDiskWrites } from "../../../../src/server/kv/full-disk.ts";
 import { KvError } from "../../../../src/store/errors.ts";
 import { TxnResponse } from "../../../../src/store/wire/messages.ts";
 
-for (const [name, code, fitsQuota, isSupported] of [
-  ["the quota is reached", "kv.no-space", false, true],
-  ["a member runs an older release", "kv.no-space", true, false],
-  ["the first attempt may have been applied", "kv.timeout", true, true],
+for (const [name, code, fitsQuota] of [
+  ["the quota is reached", "kv.no-space", false],
+  ["the first attempt may have been applied", "kv.timeout", true],
 ] as const)
   test(`a command does not pass the alarm if ${name}`, async (t) => {
     const writes = new FullDiskWrites({
       txn: () => Promise.reject(new KvError(code)),
-      txnDespiteAlarm: async () => (isSupported ? TxnResponse.create({}) : null),
+      txnDespiteAlarm: async () => TxnResponse.create({}),
       fitsQuota: () => fitsQuota,
     });
     const request = { success: [{ request_put: { key: Buffer.from("a") } }] };

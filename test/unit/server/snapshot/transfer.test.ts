@@ -52,7 +52,6 @@ test("after a broken stream, a leader that cannot create a file streams again", 
   const transfer = transferOf({
     ...(fakes as unknown as Partial<Modules>),
     files: await openFiles(t.testdir()),
-    acceptsStream: async () => true,
     send: (peer, source) => {
       attempts.push("stream");
       source.read(0);

@@ -35,12 +35,17 @@ test("an honest report is unchanged", async (t) => {
   const machine = {
     ...{
       ...honest.machine,
-      version: "0.2.0",
+      version: "1.2.3",
+      knownFormat: 5,
       memberId: "a1",
       clientUrl: "http://h1:2379",
       metadata: { a: "b" },
     },
-    offer: { cpuMillis: 2000, memoryBytes: 2 ** 34, features: ["overlay", "systemd"] },
+    offer: {
+      cpuMillis: 2000,
+      memoryBytes: 2 ** 34,
+      features: ["overlay", "systemd", "host=m1", "role=server", "machine=m1"],
+    },
     balancer: { revision: 9, busyPorts: ["80/tcp"], problem: "nft is missing" },
   };
   const unit = {
@@ -69,7 +74,11 @@ test("identity comes from the host record", async (t) => {
   });
   const offer = { cpuMillis: 1, memoryBytes: 1, features: ["overlay", "systemd"] };
   const { report } = validate({ machine: { offer } }, { host: { ...worker, subnets: [] } });
-  t.strictSame(report.machine.offer?.features, ["systemd"], "a host without a lease offers no overlay");
+  t.strictSame(
+    report.machine.offer?.features,
+    ["systemd", "host=h1", "role=worker", "machine=m1"],
+    "a host without a lease offers no overlay",
+  );
 });
 
 test("a replica's addresses must be in the host's subnets", async (t) => {
@@ -224,7 +233,7 @@ test("sameOffer repeats the validated offer, and only in a delta", async (t) => 
       { sameOffer: true, session: 1, sequence: 2, since: 1, ...changes },
       { host, known: table.machines.get("m1"), ...context },
     ).report;
-  t.same(next().machine.offer, { ...offer, features: ["systemd"] });
+  t.same(next().machine.offer, { ...offer, features: ["systemd", "host=h1", "role=worker", "machine=m1"] });
   t.ok(table.follows(next()));
   for (const changes of [{ since: 0 }, { sameOffer: "yes" }]) t.equal(next(changes).machine.offer, undefined);
   t.equal(next({}, { known: undefined }).machine.offer, undefined);

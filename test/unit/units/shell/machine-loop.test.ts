@@ -101,7 +101,6 @@ test("an offer is left out only while the leader is known to have it", async (t)
   for (const [what, answer] of Object.entries({
     "a lost response": new Error("lost"),
     "a new leader": { confirmed: false, reason: "resync", revision: 0 },
-    "an older leader": { confirmed: true, deltas: true },
   })) {
     answers.push(answer);
     t.same([await cpuIn(1), await cpuIn()], [500, true], what);
@@ -116,12 +115,4 @@ test("request counts do not postpone a change that waits for its batch", async (
   t.equal((await next()).afterMs, 800);
   loop.updateFigures(machine);
   t.equal((await next()).afterMs, 3000);
-});
-
-test("an older leader gets changes at once", async (t) => {
-  const { loop, machine, answers, next } = await inLargeCluster(t);
-  answers.push({ confirmed: true, deltas: true });
-  await next();
-  loop.describe(machine);
-  t.equal((await next()).afterMs, 100);
 });

@@ -6,7 +6,7 @@ import { isReporting } from "../../../../units/core/host-state.ts";
 import type { MachineDescription } from "../../../../units/core/report.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
 import { conflict } from "../../../spec/errors.ts";
-import { addressFormat, addressRecordIn, type IngressSettings } from "../../../spec/ingress.ts";
+import { addressRecordIn, type IngressSettings } from "../../../spec/ingress.ts";
 import { runsProxy } from "../../core/table.ts";
 import type { AddressCheck, HostStatus } from "../../core/views.ts";
 
@@ -28,13 +28,6 @@ export async function admitAddress(
   const { address, addressCommand } = settings;
   const before = addressRecordIn(catalog.registry.records)?.settings;
   const machines = Array.from(table.machines.values(), ({ report }) => report.machine);
-  const old = machines.find(
-    ({ memberId, offer }) => memberId !== "" && offer?.features.includes(addressFormat) === false,
-  );
-  if (old && !before)
-    throw conflict(
-      `the server ${old.name} cannot move an address yet; finish the upgrade of all servers first`,
-    );
   const isNew = address !== before?.address;
   if (!address || !(isNew || (before?.addressCommand && !addressCommand))) return;
 
@@ -71,7 +64,7 @@ async function checkOn(
 ): Promise<AddressCheck | string> {
   try {
     const check = ((await statusOf(id, address)) as HostStatus | null)?.addressCheck;
-    if (!check) return `${name} runs an older release`;
+    if (!check) return `${name} sent no result`;
     return {
       isInSubnet: check.isInSubnet === true,
       problem: typeof check.problem === "string" ? printable(check.problem.slice(0, 200)) : null,

@@ -20,7 +20,6 @@ import type { Cluster } from "../observe.ts";
 import { hasSource } from "../records.ts";
 import { hostPortsOf } from "../template.ts";
 
-import { recordsSlots } from "./migration.ts";
 import { areKeptApart, fits, latestSpec } from "./placement.ts";
 
 /** What is known of the files of a deploy. A plain API call has neither. */
@@ -132,7 +131,7 @@ function bindNames(
     ...Map.groupBy(uses, ({ spec, mount }) => volumeId(nameOfMount(spec.name, mount))).values(),
   ].flatMap((group) => {
     const owners = ownersOf(group);
-    // Release 0.2.0 gave each Quadlet file its own volume.
+    // In old deploys, each Quadlet file has its own volume.
     const wereSeparate =
       owners.length > 1 || owners.some((each) => catalog.state(each) && !catalog.state(each)!.provenance);
     if (application && !application.compose && wereSeparate)
@@ -185,7 +184,7 @@ function orphansWithoutDirectory(
   });
 }
 
-/** A volume in use comes before one that earlier releases left under the same name. */
+/** A volume in use comes before an old one with the same name. */
 function onlyOwnerOf(
   volumes: readonly Volume[],
   claimants: number,
@@ -257,7 +256,7 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
     const mayJoin = (binding: Binding): boolean => {
       const specs = [spec, ...binding.uses.map((other) => other.spec)];
       const canFollow = specs.every(fitsOnOneHost) && !displacesMembers(use, binding);
-      return recordsSlots(cluster) && canFollow && !areKeptApart(specs, cluster);
+      return canFollow && !areKeptApart(specs, cluster);
     };
     const isFree = (volume: Volume): boolean =>
       isHostPath(volume) &&
@@ -360,7 +359,7 @@ function sharingFor({ uses, owner }: Binding, catalog: Catalog): Sharing | undef
   return directories.length <= 1 && (hasSeveral || mount.owner === spec.name) ? "shared" : "per-replica";
 }
 
-/** As earlier releases store it wherever that means the same, so that deploying an unchanged file restarts nothing. */
+/** As old specs have it wherever that means the same, so that deploying an unchanged file restarts nothing. */
 function storedMount({ spec, mount }: Use, owner: string, sharing: Sharing | undefined): VolumeSpec {
   const { owner: _owner, ...plain } = mount;
   const namesOwner = owner !== spec.name || (isNamedVolume(mount) && sharing === "shared");

@@ -10,7 +10,6 @@ import { siblingHosts, siblingsOf } from "../replica-set.ts";
 import { type Position, trialUnit } from "../template.ts";
 import { awaitsImageData, recordImageData } from "./image-data.ts";
 import { recordPrimarySlot } from "./members.ts";
-import { recordsSlots } from "./migration.ts";
 import { slotsUpTo } from "./placement.ts";
 
 const roomCheckMs = 3000;
@@ -105,7 +104,7 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
   }
 }
 
-/** A host path becomes data without a launch when its service is scaled down to one replica, or if an earlier release started the members. */
+/** A host path becomes data without a launch when its service is scaled down to one replica, or if the members are old ones that name no host. */
 function recordRunningPaths(plan: Plan, goal: ServiceSpec): void {
   const { phase } = plan.state.rollout;
   if (writtenPathsOf(goal).length === 0 || (phase !== "deployed" && phase !== "rolled-back")) return;
@@ -124,9 +123,9 @@ export function recordChangedSharing(plan: Plan): void {
   }
 }
 
-function setSharing({ volumes: records, state, cluster }: Plan, mount: VolumeSpec): void {
+function setSharing({ volumes: records, state }: Plan, mount: VolumeSpec): void {
   const sharing = isNamedVolume(mount) ? sharingOf(mount) : mount.sharing;
-  for (const volume of recordsSlots(cluster) ? records.instances(nameOfMount(state.name, mount)) : [])
+  for (const volume of records.instances(nameOfMount(state.name, mount)))
     if (volume.sharing !== sharing) records.put({ ...volume, sharing });
 }
 

@@ -7,8 +7,8 @@ import { asPrefix, isHostPath, type Volume } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { type Cluster, replicasOf } from "../observe.ts";
 import { VolumeRecords } from "../volume-records.ts";
-import { adoptRemoved } from "./migration.ts";
 import { fits, followsRecords, type Placement, type SlotMount, slotsUpTo } from "./placement.ts";
+import { adoptRemoved } from "./unrecorded.ts";
 
 /** What the hosts have in the paths of `pathsToSearch`. */
 export interface PathSearch {

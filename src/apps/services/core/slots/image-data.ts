@@ -18,7 +18,6 @@ import type { Plan } from "../plan.ts";
 import { unitVersionOf, type Version } from "../records.ts";
 import { drainMsOf } from "../template.ts";
 import type { Command } from "./comparison.ts";
-import { savesImageData } from "./migration.ts";
 import { fits } from "./placement.ts";
 
 /** Every host reads each write of a state. The data of later slots is saved too, but their replicas do not return to it. */
@@ -140,10 +139,6 @@ export function imageVolumeWarnings(
   if (!paths) return [];
   const advice = "to keep using it, mount a named volume there";
   if (spec.mode === "job") return [`the data in ${paths} is deleted after each run; ${advice}`];
-  if (![...replicas, ...recorded].every(({ machine }) => savesImageData(machine, cluster)))
-    return [
-      `the data in ${paths} may be deleted when a replica is replaced, until all hosts are upgraded; ${advice}`,
-    ];
   const hosts = [...new Set(recorded.map(({ machine }) => hostName(machine, cluster)))].join(", ");
   if (spec.replicas === 0 && hosts)
     return [`the data in ${paths} is in no volume, and stays on ${hosts} for the next start`];

@@ -20,7 +20,6 @@ import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
 import { conflictsOf, isCopiedIn, otherWritersOf, writesTo } from "./handover.ts";
 import { assertMembersApart, assertPrimaryKept } from "./members.ts";
-import { slotsFeature } from "./migration.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 
 export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
@@ -151,7 +150,7 @@ function assertPathsKept({ after, entries }: Comparison): void {
 function assertNotHidden({ before, after }: Comparison, { application, placement }: Command): void {
   if (!application) return;
   const isFromEarlierRelease = !placement.cluster.catalog.state(after.name)?.provenance;
-  // A .volume file with a device was a plain named volume in earlier releases.
+  // In old deploys, a .volume file with a device is a plain named volume.
   const devices = application.compose
     ? []
     : [
@@ -213,8 +212,6 @@ function imageDataProblem(
     if (holder !== service || isHostPath(entry) || source !== entry.machine)
       return `${subject}, which ${entry.id} would not get; first mount a named volume there in a deploy of its own`;
     if (isGone(source, cluster)) return `${subject}, which is down; wait until it is up`;
-    if (!cluster.table.machines.get(source)?.report.machine.offer?.features.includes(slotsFeature))
-      return `${subject}, whose release cannot copy it to ${entry.id}; finish the upgrade first`;
   }
   return null;
 }

@@ -1,9 +1,8 @@
 /** Rollouts that fail before their deadline, and commands that replace a failing one. */
 import { test } from "tap";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const hosts = { h1: { offer: { features: ["overlay", "systemd", "volumes", ...settingFeatures] } } };
+const hosts = { h1: { offer: { features: ["overlay", "systemd", "volumes"] } } };
 const volumes = [{ source: "data", target: "/data", readOnly: false }];
 const routes = [{ host: "shop.example.com", path: "/", port: 8080 }];
 const probe = { type: "http", port: 8080, path: "/" };

@@ -64,7 +64,9 @@ test("a rollout starts each new replica before it stops an old one", async (t) =
   await world.pass();
   const keys = await world.kv.range({ key: Buffer.from("/"), range_end: Buffer.from("0"), keys_only: true });
   t.same(
-    keys.kvs.map(({ key }) => `${key}`).filter((key) => !/events|operations|removed|engine-leader/.test(key)),
+    keys.kvs
+      .map(({ key }) => `${key}`)
+      .filter((key) => !/events|operations|removed|engine-leader|format/.test(key)),
     [],
     "removal leaves no unit or version",
   );
@@ -289,11 +291,6 @@ test("ten versions are kept, with the deployed one always among them", async (t)
     (await world.call("history", "web")).versions.map(({ version }) => version),
     [12, 11, 10, 9, 8, 7, 6, 5, 4, 1],
   );
-});
-
-test("a deploy is refused while a server runs an older release", async (t) => {
-  const world = await servicesWorld(t, { h1: { offer: null }, h2: {} });
-  await t.rejects(world.deploy(spec("web")), /the server h1 runs a release without services/);
 });
 
 test("a stop-first rollout fetches the image before it stops anything", async (t) => {

@@ -7,9 +7,8 @@ import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant
 import { parseImage, pushedRepository } from "../../../../../src/apps/spec/image.ts";
 import { ingressAddressKey, ingressSettingsKey } from "../../../../../src/apps/spec/ingress.ts";
 import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
-import { confinedFeature } from "../../../../../src/apps/spec/settings.ts";
 import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
-import { deployerWorld, features, route, service } from "../../../../support/deployer-world.ts";
+import { deployerWorld, route, service } from "../../../../support/deployer-world.ts";
 import { spec } from "../../../../support/services-world.ts";
 
 const deniedSettings = `network=host health.probe.type=notify sharedPaths storeAccess
@@ -79,19 +78,6 @@ test("versions that keep an operator's replicas also keep the trust in their ima
   world.faults.clear();
   await world.pass();
   await assertTrusted(4);
-});
-
-test("a deployer's service needs upgraded servers, and runs only on upgraded hosts", async (t) => {
-  const old = { offer: { features: features.filter((each) => each !== confinedFeature) } };
-  const specs = [service("web", { replicas: 2 })];
-  const server = await setUp(t, { h1: old });
-  await t.rejects(server.deploy(server.ci, "shop", specs), /h1 runs a release without .*; upgrade it/);
-  await t.resolves(server.deploy(server.world.call, "shop", specs), "an operator's does not");
-  const { world, ci, deploy } = await setUp(t, { h2: old });
-  await deploy(ci, "shop", specs);
-  t.match((await ci("status", "web")).replicas, [{ host: "h1" }, { host: "h1" }]);
-  await deploy(world.call, "pr-1", [service("all", { replicas: "all" })]);
-  await t.rejects(ci("restart", "all.pr-1"), /cannot replace the replica of all.pr-1 on h2: .*upgrade it/);
 });
 
 test("patterns", async (t) => {

@@ -1,11 +1,9 @@
 /** When the controller has the proxies hold requests. test/unit/apps/ingress/hold-scenarios.ts has the proxy's part. */
 import { test } from "tap";
 import { RouteTable } from "../../../../../src/apps/ingress/core/table.ts";
-import { routeCheckFeature } from "../../../../../src/apps/spec/route-check.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes"] };
 const hosts = { h1: { offer }, h2: { offer } };
 const volumes = [{ source: "data", target: "/data" }];
 const routes = (host, more = {}) => [{ host, path: "/", port: 80, ...more }];
@@ -202,26 +200,14 @@ test("a dependency whose rollout pauses leaves the service that shares its volum
   t.equal((await watch(world, 10_000)).at(-1), "app@2 web@1");
 });
 
-test("a proxy of an earlier release keeps its open requests", async (t) => {
-  const earlier = { features: offer.features.filter((feature) => !feature.includes("holdMs")) };
-  const world = await servicesWorld(t, { h1: { offer }, h2: { offer: earlier } });
-  const patient = { volumes, rollout: { deadlineMs: 60_000 } };
-  await world.deploy(web("good", patient));
-  const { addresses } = world.endpoints("web").replicas[0];
-  begin(world, web("good 2", patient));
-  // It reports only the requests to replicas that are no longer listed.
-  const requests = () => (world.endpoints("web").replicas.length > 0 ? [] : addresses);
-  t.equal((await watch(world, 5000, requests)).at(-1), "[a.test] web@1");
-});
-
 test("the hold lasts until the new replica accepts connections on the port of its route", async (t) => {
-  const checking = { offer: { features: [...offer.features, routeCheckFeature] } };
-  const world = await servicesWorld(t, { h1: checking, h2: checking });
+  const world = await servicesWorld(t, hosts);
   const patient = { volumes, rollout: { deadlineMs: 60_000 } };
   const open = () => [...world.running.values()][0].set({ health: "stable", openPorts: "80" });
   await world.deploy(web("good", patient));
   open();
   await watch(world, 500);
+  for (const host of ["h1", "h2"]) world.faults.set(host, { health: "stable", openPorts: "" });
   begin(world, web("good 2", patient));
   t.equal((await watch(world, 3000)).at(-1), "[a.test] web@2");
   t.equal(world.endpoints("web").replicas.length, 1);

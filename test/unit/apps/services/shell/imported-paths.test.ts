@@ -1,7 +1,6 @@
 /** ImportPaths, from the Compose file to the records that the controller writes. test/lab/slots.test.ts covers the copy. */
 import { test } from "tap";
 import { violationOf } from "../../../../../src/apps/spec/baseline.ts";
-import { newerSettingsOf, settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld } from "../../../../support/services-world.ts";
 import { compose, read } from "../../formats/files.ts";
 
@@ -33,14 +32,13 @@ test("the mounts that become volumes", async (t) => {
   }
 });
 
-test("deployers and earlier releases cannot use it", async (t) => {
+test("deployers cannot use it", async (t) => {
   const [spec] = (await file(t, db, key)).specs;
   t.match(violationOf(spec), { what: "volumes.importFrom" });
-  t.ok(newerSettingsOf(spec).includes("volumes.importFrom"));
 });
 
 async function open(t, ...hostsWithFiles: string[]) {
-  const offer = { features: ["overlay", "systemd", "podman", "volumes", ...settingFeatures] };
+  const offer = { features: ["overlay", "systemd", "podman", "volumes"] };
   const world = await servicesWorld(t, { h1: { offer }, h2: { offer } });
   for (const host of hostsWithFiles) world.disks.disk(host, { name: "/srv/app/db" }).active = { rows: [] };
   return {

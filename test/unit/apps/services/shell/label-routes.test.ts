@@ -2,11 +2,10 @@
 import { test } from "tap";
 import { RouteTable } from "../../../../../src/apps/ingress/core/table.ts";
 import { blockOf } from "../../../../../src/apps/spec/proxy-labels.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 const hosts = {
-  h1: { offer: { features: ["overlay", "systemd", "podman", "containers", ...settingFeatures] } },
+  h1: { offer: { features: ["overlay", "systemd", "podman", "containers"] } },
 };
 const route = (path: string) => ({ host: "a.test", path, port: 8080 });
 const block = blockOf(route("/admin"));

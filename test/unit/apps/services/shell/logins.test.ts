@@ -1,7 +1,6 @@
 /** A mistake in forward-auth= fails the deploy, instead of closing or opening the site. */
 
 import { test } from "tap";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 const tool = (service, port, path = "/") =>
@@ -9,7 +8,7 @@ const tool = (service, port, path = "/") =>
 
 test("a deploy checks the login service", async (t) => {
   const world = await servicesWorld(t, {
-    h1: { offer: { features: ["overlay", "systemd", ...settingFeatures] } },
+    h1: { offer: { features: ["overlay", "systemd"] } },
   });
   const login = spec("login", "good", { routes: [{ host: "login.test", port: 4180 }] });
   const deploy = (...specs) => world.call("deploy", specs, false, {});

@@ -3,7 +3,7 @@ import { targetOf } from "../../../../../src/apps/exec/core/target.ts";
 import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "volumes", "one-off", "setting:networks.name"] };
+const offer = { features: ["overlay", "systemd", "volumes"] };
 const hosts = { h1: { offer }, h2: { offer }, h3: { offer } };
 const command = { hasCommand: true, withoutVolumes: false };
 const volumes = [{ source: "data", target: "/data", readOnly: false }];
@@ -88,9 +88,6 @@ test("it ends with its host and with its service, and needs upgraded servers", a
   await world.call("remove", "web");
   await world.pass();
   t.equal(world.hostsOf("web"), "");
-  world.offer("h1", { features: ["overlay"] });
-  await world.pass();
-  await t.rejects(world.call("startOneOff", "new", command), /upgrade all servers/);
 });
 
 test("a job runs now, once, and keeps its schedule", async (t) => {
@@ -107,7 +104,7 @@ test("a job runs now, once, and keeps its schedule", async (t) => {
 });
 
 test("with volumes on two hosts, the error names the one to move", async (t) => {
-  const host = { offer: { features: [...offer.features, "setting:volumes.owner"] } };
+  const host = { offer };
   const world = await servicesWorld(t, { h1: host, h2: host });
   const owners = ["db", "web"];
   for (const name of owners) await world.deploy(spec(name, "good", { volumes }));

@@ -1,10 +1,9 @@
 /** Deploys of applications on the real controller: projects, ownership, stored files and membership. */
 import { test } from "tap";
 import { isArchive } from "../../../../../src/apps/spec/application.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "podman", "volumes", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "podman", "volumes"] };
 const container = (name, image, settings = {}, more = {}) => ({
   ...spec(name),
   unit: [],

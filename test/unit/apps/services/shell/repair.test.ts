@@ -1,12 +1,11 @@
 /** What the leader repairs by itself, what it leaves alone, and how it holds back while many hosts are silent. */
 import { type Test, test } from "tap";
 import { hostName } from "../../../../../src/apps/services/core/observe.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 type World = Awaited<ReturnType<typeof servicesWorld>>;
 
-const host = { isProbed: true, offer: { features: ["overlay", "systemd", ...settingFeatures] } };
+const host = { isProbed: true, offer: { features: ["overlay", "systemd"] } };
 const idsUpTo = (length: number): string[] => Array.from({ length }, (_, index) => `h${index + 1}`);
 const fleet = (name: string, value: string) => ({ section: "X-Fleet", name, value });
 const mount = (source: string) => ({ volumes: [{ source, target: "/data", readOnly: false }] });

@@ -1,20 +1,19 @@
 /** A rollout must reach the ports of its routes. */
 import { type Test, test } from "tap";
 import { blockOf } from "../../../../../src/apps/spec/proxy-labels.ts";
-import { proxyCheckFeature, routeCheckFeature } from "../../../../../src/apps/spec/route-check.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const earlierFeatures = ["overlay", "systemd", "volumes", ...settingFeatures];
+const features = ["overlay", "systemd", "volumes"];
 const route = (port: number, path = "/") => ({ host: "shop.example.com", path, port });
 const web = (command: string, routes: object[], more = {}) =>
   spec("web", command, { routes, rollout: { deadlineMs: 300_000 }, ...more });
 const refusing = { refusedPorts: "300", listensOn: "3000" };
 
-async function worldOf(t: Test, features = [...earlierFeatures, routeCheckFeature]) {
+async function worldOf(t: Test) {
   const world = await servicesWorld(t, { h1: { offer: { features } } });
+  world.faults.set("h1", { health: "stable", openPorts: "" });
   const report = async (state: object, ms = 1000) => {
-    [...world.running.values()].at(-1).set({ health: "stable", ...state });
+    [...world.running.values()].at(-1).set({ health: "stable", openPorts: "", ...state });
     await world.pass(ms, 250);
   };
   const rollout = async () => (await world.status("web")).rollout;
@@ -82,26 +81,21 @@ test("a program that listens on nothing yet has until the deadline", async (t) =
   t.match(await rollout(), { phase: "deployed" });
 });
 
-test("nothing is awaited without a port, a replica or a host that probes", async (t) => {
-  for (const [title, wanted, features] of [
+test("nothing is awaited without a port or a replica", async (t) => {
+  for (const [title, wanted] of [
     ["no replicas", web("good", [route(300)], { replicas: 0 })],
     ["a redirect", web("good", [{ host: "a.example.com", path: "/", redirect: "https://example.com" }])],
     ["a block", web("good", [blockOf(route(300))])],
     ["no primary", web("good", [route(300)], { primary: { type: "tcp", port: 1 } })],
-    ["an earlier release", web("good", [route(300)]), earlierFeatures],
   ]) {
-    const { world, rollout } = await worldOf(t, features);
+    const { world, rollout } = await worldOf(t);
     await world.deploy(wanted);
     t.match(await rollout(), { phase: "deployed" }, title);
   }
 });
 
 test("a new or changed route must work in a proxy", async (t) => {
-  const { world, report, rollout } = await worldOf(t, [
-    ...earlierFeatures,
-    routeCheckFeature,
-    proxyCheckFeature,
-  ]);
+  const { world, report, rollout } = await worldOf(t);
   const proxy = async (check: object, ms: number) => {
     world.confirm(
       "h1",
@@ -110,6 +104,7 @@ test("a new or changed route must work in a proxy", async (t) => {
     );
     await world.pass(ms, 250);
   };
+  await proxy({ version: 1, isReached: false }, 0);
   await world.deploy(web("good", [route(3000)]));
   await report({ openPorts: "3000" });
   await proxy({ version: 1, isReached: false }, 60_000);

@@ -2,10 +2,9 @@
 import { test } from "tap";
 import { routesIn } from "../../../../../src/apps/spec/endpoints.ts";
 import { blockOf } from "../../../../../src/apps/spec/proxy-labels.ts";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
-const offer = { features: ["overlay", "systemd", "volumes", ...settingFeatures] };
+const offer = { features: ["overlay", "systemd", "volumes"] };
 const hosts = { h1: { offer }, h2: { offer } };
 const route = (more = {}) => ({ host: "shop.example.com", path: "/", port: 8080, ...more });
 const web = (command, ...routes) => spec("web", command, { routes });
@@ -151,7 +150,6 @@ test("labels make routes only where the ingress can run", async (t) => {
   for (const [world, others, note] of [
     [await servicesWorld(t, hosts), [], undefined],
     [await servicesWorld(t, hosts), [spec("edge", "good", { publish })], /edge publishes port 80 or 443/],
-    [await servicesWorld(t, { ...hosts, h3: {} }), [], /h3 cannot serve routes/],
     [
       await servicesWorld(t, hosts),
       [spec("old", "good", { routes: [route()] })],

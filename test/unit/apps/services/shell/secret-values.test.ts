@@ -1,7 +1,6 @@
 /** A changed secret reaches whatever starts afterwards, and a rollback does not bring the old value back unnoticed. */
 
 import { test } from "tap";
-import { settingFeatures } from "../../../../../src/apps/spec/settings.ts";
 import { databaseWorld, db } from "../../../../support/database-world.ts";
 import { deployerWorld, service } from "../../../../support/deployer-world.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
@@ -55,7 +54,7 @@ test("a project's rollback can keep the current value", async (t) => {
     ["rollbackProjectWithSecrets", "/good 1 9"],
   ]) {
     const world = await servicesWorld(t, {
-      h1: { offer: { features: ["overlay", "systemd", ...settingFeatures] } },
+      h1: { offer: { features: ["overlay", "systemd"] } },
     });
     world.secrets.set("key", 7);
     for (const each of ["good 1", "good 2"]) {

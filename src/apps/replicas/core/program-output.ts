@@ -1,6 +1,6 @@
 /**
- * Agents of older releases append a program's output to a replica's problem, and it may contain a secret. These are all the
- * forms that they produce, so the list does not grow: a current agent writes such output to the replica's log.
+ * Old agents stored a program's output with a replica's problem, and it may contain a secret. These are all the
+ * forms that they produced, so the list does not grow: a current agent writes such output to the replica's log.
  */
 const summaries = [
   /exec health check failed: (?:exited with status \d+|killed by a signal)/,

@@ -1,10 +1,10 @@
-/** Program output that older releases have reported or stored. */
+/** Program output that release 0.2.0 has stored. */
 import { test } from "tap";
-import { eventsAfter } from "../../../../../src/apps/services/core/events.ts";
-import { storeKey } from "../../../../../src/apps/services/core/records.ts";
-import { utf8 } from "../../../../../src/base/bytes.ts";
-import { withoutProgramOutput } from "../../../../../src/units/core/program-output.ts";
-import { servicesWorld, spec } from "../../../../support/services-world.ts";
+import { withoutProgramOutput } from "../../../src/apps/replicas/core/program-output.ts";
+import { eventsAfter } from "../../../src/apps/services/core/events.ts";
+import { storeKey } from "../../../src/apps/services/core/records.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { servicesWorld, spec } from "../../support/services-world.ts";
 
 const summary = "exec health check failed: exited with status 1";
 const leaking = ({ view }) => [...view.registry.records].filter(([, { value }]) => value.includes("PRIVATE"));
@@ -25,15 +25,6 @@ test("each form of output is removed, and the agent's own text is kept", async (
     t.equal(withoutProgramOutput(text), text);
 });
 
-test("the report of an older host is neither shown nor stored", async (t) => {
-  const world = await servicesWorld(t);
-  await world.deploy(spec("web", "leak", { rollout: { onFailure: "pause" } }));
-  const shown = [await world.status("web"), await world.call("explain", "web"), world.events("web")];
-  for (const text of shown.map((each) => JSON.stringify(each)))
-    t.same([text.includes(summary), text.includes("PRIVATE")], [true, false]);
-  t.same(leaking(world), []);
-});
-
 test("a new leader rewrites what an older one has stored, and keeps the order of events", async (t) => {
   const world = await servicesWorld(t);
   const put = (key, value) =>
@@ -48,14 +39,16 @@ test("a new leader rewrites what an older one has stored, and keeps the order of
   });
   await put("events/100", [{ time: 1, service: "job", message: problem }]);
   await put("events/101", [{ time: 2, service: "job", message: "last" }]);
+  await world.kv.deleteRange({ key: utf8.encode("/_coreos.com/fleet/format") });
   await world.pass();
+  const before = eventsAfter(world.view.registry, 0, undefined);
+
+  await world.replaceLeader();
   const page = eventsAfter(world.view.registry, 0, undefined);
   t.same(
     page.events.slice(-2).map(({ message }) => message),
     ["failed to pull image a", "last"],
   );
-
-  await world.replaceLeader();
   t.same(leaking(world), []);
-  t.strictSame(eventsAfter(world.view.registry, 0, undefined), page);
+  t.same([page.cursor, page.events.length], [before.cursor, before.events.length]);
 });

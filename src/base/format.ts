@@ -1,0 +1,23 @@
+/**
+ * The cluster's format: one integer that says what the records in the store look like, and what all hosts understand. The leader raises
+ * it one migration at a time (docs/internals/format-cluster.md). New behaviour asks only whether it is at least N.
+ */
+
+/** Each has the migration of its number in src/migrations. A store without the key has format 0. */
+export const formats = {
+  /** Every volume and replica has a slot. */
+  slots: 1,
+  /** Every deploy of a named project is in the project's record. */
+  projects: 2,
+  /** No state or event holds a program's output. */
+  programOutput: 3,
+  /** Hosts keep their usage history in one file per service. */
+  usageFiles: 4,
+  /** States have no `homes`, and volumes no `rank`. */
+  slotsOnly: 5,
+} as const;
+
+/** The oldest format that the service controller can work with. Every host of the previous release knows it. */
+export const lowestFormat: number = formats.usageFiles;
+
+export const highestFormat: number = formats.slotsOnly;

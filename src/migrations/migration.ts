@@ -1,0 +1,21 @@
+/** What a migration of the store's records is. See docs/internals/format-cluster.md. */
+import type { Catalog } from "../apps/services/core/catalog.ts";
+
+export interface StoredCluster {
+  readonly catalog: Catalog;
+  readonly wallMs: number;
+  /** Undefined for a machine that the leader does not know. */
+  hostName(machine: string): string | undefined;
+}
+
+/** The new value of a record. The key is relative to the services' prefix. */
+export interface Rewrite {
+  readonly key: string;
+  readonly value: unknown;
+}
+
+/**
+ * Returns rewrites of different records, or none once the store is migrated. The leader writes them one at a time, and then calls the
+ * migration again. It may die after any write, so the final result must not depend on which of them were written.
+ */
+export type Migration = (cluster: StoredCluster) => Rewrite[];

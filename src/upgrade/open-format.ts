@@ -1,0 +1,91 @@
+/** Connects the cluster's format to the rest of the agent. The migrations are loaded only if one has to run. */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { AppsContext } from "../apps/runtime/open.ts";
+import type { Services } from "../apps/services/open.ts";
+import { messageOf } from "../base/errors.ts";
+import { highestFormat, lowestFormat } from "../base/format.ts";
+import { hex } from "../base/ids.ts";
+import { TaskLoop } from "../base/task-loop.ts";
+import { formatKnownTo } from "../previous-release/hosts.ts";
+import type { EngineContext } from "../units/shell/engine-companion.ts";
+import { allowedFormat, laterFormatError, oldHostError } from "./core/format.ts";
+import { isUnfinished } from "./core/records.ts";
+import { readUpgrade } from "./shell/store.ts";
+
+/** Call it before the usage history is opened. */
+export async function openFormat(context: AppsContext & Services): Promise<void> {
+  const { units, migrations, server, security, kv, clock } = context;
+  const logger = context.logger.child({ module: "upgrade" });
+  units.view.onChange(() => {
+    const error = laterFormatError(units.view.registry.format);
+    if (error) context.fatal(error);
+  });
+  refuseOldHosts(context);
+  migrations.provide(async (engine, signal) => {
+    const { format } = engine.view.registry;
+    if (format === highestFormat) return;
+    const reporting = [...engine.table.machines.values()].map(({ report }) => report.machine);
+    const error = format === 0 ? oldHostError(reporting) : laterFormatError(format);
+    if (error) {
+      context.fatal(error);
+      // The controller must not start while the agent closes.
+      return new Promise(() => {});
+    }
+    const { startMigrations } = await import("./shell/migrator.ts");
+    const allowed = async (): Promise<number> => {
+      const known = await knownFormats(engine, context);
+      const isUpgrading =
+        server && security ? isUnfinished(await readUpgrade(server, "linearizable")) : false;
+      return allowedFormat(known, isUpgrading);
+    };
+    return startMigrations(engine, { kv, allowedFormat: allowed, signal, clock, logger });
+  });
+  await migrateFiles(context);
+}
+
+/** A secured cluster has a record of every host. In another, a host that has not reported to this leader may run the previous release. */
+async function knownFormats(
+  { table, view }: EngineContext,
+  { security, server }: AppsContext,
+): Promise<number[]> {
+  if (security?.knownFormats) return security.knownFormats();
+  const machines = [...table.machines.values()].map(({ report }) => report.machine);
+  const otherMembers = server?.store.members.list().filter(({ ID }) => ID !== server.identity.memberId) ?? [];
+  const isAnyAbsent =
+    otherMembers.some(({ ID }) => !machines.some(({ memberId }) => memberId === hex(ID))) ||
+    [...view.registry.machinesWithUnits].some((id) => !table.machines.has(id));
+  return [...machines.map(formatKnownTo), ...(isAnyAbsent ? [lowestFormat] : [])];
+}
+
+/** Stops an agent that was installed by hand beside hosts that are too old. Once the cluster has a format, the leader guards it instead. */
+function refuseOldHosts({ units, security, machineId, fatal, scope, clock, logger }: AppsContext): void {
+  const { view } = units;
+  const step = async (): Promise<number> => {
+    await view.reached(1);
+    const { format, engine } = view.registry;
+    if (format === 0 && (security || engine)) {
+      const others = (await units.machines()).filter(
+        ({ id, condition }) => id !== machineId && condition === "live",
+      );
+      const error = oldHostError(others);
+      if (error) fatal(error);
+    }
+    return Number.POSITIVE_INFINITY;
+  };
+  new TaskLoop(
+    { action: "check the releases of the other hosts", step },
+    { signal: scope.signal, clock, logger },
+  );
+}
+
+/** The history is not worth a failed start, and the next start tries again. */
+async function migrateFiles({ config, logger }: AppsContext): Promise<void> {
+  const usage = join(config.dataDir, "usage");
+  if (!existsSync(join(usage, "host"))) return;
+  const { migrateUsageFiles } = await import("./host/usage-files.ts");
+  await migrateUsageFiles(usage).catch((error: unknown) =>
+    logger.warn({ problem: messageOf(error) }, "failed to migrate the usage history"),
+  );
+}
