@@ -13,6 +13,12 @@ export class Store {
     this.registry.apply([], 1);
   }
 
+  /** Starts from the keys of another store, with their revisions. */
+  load(pairs: readonly RegistryChange[], revision: number): void {
+    for (const pair of pairs) this.#pairs.set(pair.key, pair);
+    this.registry.apply(pairs, revision);
+  }
+
   /** A registry that receives no further changes. */
   snapshot(): Registry {
     const registry = new Registry();

@@ -1,0 +1,106 @@
+/** When the cluster's format rises, and what a host that does not know it may do. */
+import { test } from "tap";
+import { replicaText } from "../../../src/apps/services/core/template.ts";
+import { Write } from "../../../src/apps/services/core/writes.ts";
+import { runnableOptions } from "../../../src/apps/spec/replica-unit.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { highestFormat, lowestFormat } from "../../../src/base/format.ts";
+import { formatKnownTo } from "../../../src/previous-release/hosts.ts";
+import { assertKnowsFormat } from "../../../src/trust/core/join.ts";
+import { registryKeys } from "../../../src/units/core/registry.ts";
+import { writeUnit } from "../../../src/units/core/registry-writes.ts";
+import { hashOfUnitText, parseUnitFile } from "../../../src/units/core/unit-file.ts";
+import { allowedFormat, laterFormatError, oldHostError } from "../../../src/upgrade/core/format.ts";
+import { servicesWorld, spec } from "../../support/services-world.ts";
+
+const storedState = ({ view }, name) => JSON.parse(view.registry.records.get(`state/${name}`).value);
+
+test("a host's format follows from its version only where its release reports none", async (t) => {
+  const cases = [
+    [{ version: "0.2.0-dev" }, 0],
+    [{ version: "0.5.0" }, 0],
+    [{ version: "0.6.0" }, lowestFormat],
+    // It went back, and a leader of that release has updated its record.
+    [{ version: "0.6.0", knownFormat: 5 }, lowestFormat],
+    // It has checked in only with a leader of the previous release.
+    [{ version: "0.7.0" }, lowestFormat],
+    [{ version: "0.7.0", knownFormat: 5 }, 5],
+    [{ version: "0.10.0", knownFormat: 9 }, 9],
+  ];
+  for (const [host, format] of cases) t.equal(formatKnownTo(host), format, JSON.stringify(host));
+});
+
+test("the format rises when all hosts know it and no upgrade is unfinished", async (t) => {
+  t.equal(allowedFormat([highestFormat, highestFormat + 1], false), highestFormat);
+  t.equal(allowedFormat([highestFormat, highestFormat], true), lowestFormat);
+  t.equal(allowedFormat([highestFormat, lowestFormat], false), lowestFormat);
+  t.equal(
+    allowedFormat([highestFormat, 0], false),
+    lowestFormat,
+    "a restored store lists hosts that are gone",
+  );
+});
+
+test("an agent does not run in a later format, or beside a host that is too old", async (t) => {
+  t.equal(laterFormatError(highestFormat), null);
+  t.match(laterFormatError(highestFormat + 1)?.message, /use a newer release/);
+  t.equal(oldHostError([{ name: "h2", version: "0.6.0" }]), null);
+  t.match(oldHostError([{ name: "h2", version: "0.5.0" }])?.message, /^h2 runs 0.5.0, .* to 0.6.0 first$/);
+});
+
+test("a host joins only if it knows the cluster's format", async (t) => {
+  t.doesNotThrow(() => assertKnowsFormat({ name: "h4", version: "0.6.0" }, lowestFormat));
+  t.throws(
+    () => assertKnowsFormat({ name: "h4", version: "0.6.0" }, highestFormat),
+    /h4 runs 0.6.0, which is too old/,
+  );
+  t.throws(() => assertKnowsFormat({ name: "h4", version: "0.5.0" }, 0), /too old/);
+});
+
+test("a store gets its format with the first change", async (t) => {
+  const world = await servicesWorld(t);
+  t.equal((await world.kv.range({ key: utf8.encode(registryKeys.format()) })).count, 0);
+  await world.deploy(spec("web"));
+  t.equal(world.view.registry.format, highestFormat);
+  t.notOk("homes" in storedState(world, "web"));
+});
+
+test("the previous release can read the records until the format rises beside the controller", async (t) => {
+  let allowed = lowestFormat;
+  const world = await servicesWorld(t, undefined, { allowedFormat: async () => allowed });
+  await world.deploy(spec("web", "good", { replicas: 2 }));
+  const running = [...world.running.keys()];
+  t.equal(world.view.registry.format, lowestFormat);
+  t.hasStrict(storedState(world, "web"), { homes: [], slots: {} });
+  const { catalog } = world.cluster();
+  const late = new Write(catalog, 0).edit({ state: { ...catalog.state("web"), name: "late" } });
+
+  allowed = highestFormat;
+  await world.pass(5000);
+  t.equal(world.view.registry.format, highestFormat);
+  t.notOk("homes" in storedState(world, "web"));
+  t.same([...world.running.keys()], running);
+  const { succeeded } = await world.kv.txn(late.request(world.view.registry.engine.revision, 0));
+  t.notOk(succeeded, "a write that was decided in the old format fails");
+});
+
+test("a host that does not know the format keeps its replicas, and gets no new ones", async (t) => {
+  const world = await servicesWorld(t, { h1: {}, h2: {} });
+  await world.deploy(spec("web", "good", { replicas: 2 }));
+  world.describe("h2", { version: "0.6.0", offer: { ...world.cluster().table.descriptionOf("h2").offer } });
+  await world.pass();
+  await world.deploy(spec("api", "good", { replicas: 2 }));
+  t.same([world.hostsOf("web"), world.hostsOf("api")], ["h1 h2", "h1 h1"]);
+  t.match((await world.call("explain", "api")).hosts, [{}, { obstacle: /runs 0.6.0, which is too old/ }]);
+});
+
+test("a unit of the previous release runs, although no host offers its settings", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  const current = replicaText({ version: 1, spec: spec("web"), network: "host", secretVersions: {} }, {});
+  const needs = "[X-Replica]\nNeeds=setting:routes.host\nNeeds=images\nNeeds=one-off\n";
+  const text = `[Unit]\nRequires=argosy-upgrade-required.service\n${current.replace("[X-Replica]\n", needs)}`;
+  await world.kv.txn(writeUnit("web@1.service", { hash: hashOfUnitText(text), text }, "launched", null));
+  await world.pass();
+  t.equal(world.hostsOf("web"), "h1");
+  t.notMatch(JSON.stringify(runnableOptions(parseUnitFile(text))), /upgrade-required/);
+});
