@@ -17,7 +17,7 @@ export const groups: readonly Group[] = [
     needsExecutable: true,
   }),
   group("clients", "third-party client libraries: npm etcd3, Go, Python, Java"),
-  group("upgrade", "data, cluster and interface compatibility with the released build", {
+  group("upgrade", "data, cluster and interface compatibility with the previous release", {
     needsExecutable: true,
   }),
   group("package", "npm installs, the .deb, the arm64 build and the container image; requires root", {

@@ -1,10 +1,12 @@
-/** A cluster of the released build is upgraded member by member, under writes, and old and new members never diverge. */
+/** A cluster of the previous release is upgraded member by member, under writes, and old and new members never diverge. */
 import { setTimeout as pause } from "node:timers/promises";
 import { type Test, test } from "tap";
 import { BuiltAgent, base64, builtExecutable } from "../support/built-agent.ts";
 import { until } from "../support/until.ts";
 import { contents, fill, rootToken, storedContents } from "./contents.ts";
-import { noRelease, releasedExecutable } from "./released.ts";
+import { previousCommit, release } from "./releases.ts";
+
+const { executable: releasedExecutable, skip: noRelease } = await release(previousCommit);
 
 async function startCluster(t: Test, executables: string[], more = {}) {
   const members = await Promise.all(executables.map((_, at) => BuiltAgent.create(`m${at}`)));
@@ -113,8 +115,8 @@ for (const [direction, sender, receiver] of [
   });
 }
 
-test("auth enable keeps the auth revision only when every member can", { skip: noRelease }, async (t) => {
-  const { members, flags } = await startCluster(t, [builtExecutable, builtExecutable, releasedExecutable]);
+test("auth enable keeps the auth revision in a mixed cluster", { skip: noRelease }, async (t) => {
+  const { members } = await startCluster(t, [builtExecutable, builtExecutable, releasedExecutable]);
   const [first, , last] = members;
   await first.shell("etcdctl user add root:root-secret && etcdctl user grant-role root root");
   const revision = async (member: BuiltAgent, token?: string) =>
@@ -131,9 +133,10 @@ test("auth enable keeps the auth revision only when every member can", { skip: n
     );
     return raised;
   };
-  t.strictSame(await enableThrough(first), [1, 1, 1], "mixed, through a new member");
-  t.strictSame(await enableThrough(last), [1, 1, 1], "mixed, through the old member");
-  await last.stop("SIGKILL");
-  await last.start(flags);
-  t.strictSame(await enableThrough(last), [0, 0, 0], "all upgraded");
+  t.strictSame(await enableThrough(first), [0, 0, 0], "through a new member");
+  t.strictSame(
+    await enableThrough(last),
+    [0, 0, 0],
+    "through the old member, which asks the others for their features",
+  );
 });

@@ -1,19 +1,19 @@
 /**
  * Reads commands, flags and variables from `--help`. The help of a released build never changes, and reading it takes hundreds of
- * processes, so it is recorded in released-help.jsonl. After adding a release, run `node test/upgrade/help.ts`.
+ * processes, so it is recorded in released-help.jsonl. After a release, run `node test/upgrade/help.ts`.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
-import { release, releasedCommits } from "./releases.ts";
+import { previousCommit, release } from "./releases.ts";
 
-/** One command, in all releases that have it. */
+/** One command of the previous release. */
 export interface ReleasedHelp {
   /** An index into `programs`. */
   readonly program: number;
   readonly path: string[];
-  readonly codes: number[];
+  readonly code: number;
   readonly subcommands: string[];
   readonly names: string[];
 }
@@ -60,37 +60,28 @@ export function subcommandsIn(help: string, path: string[]): string[][] {
   );
 }
 
-export function readRecordedHelp(): { commits: string[]; commands: ReleasedHelp[] } {
-  const [commits, ...commands] = readFileSync(file, "utf8")
+export function readRecordedHelp(): { commit: string; commands: ReleasedHelp[] } {
+  const [commit, ...commands] = readFileSync(file, "utf8")
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line));
-  return { commits, commands };
+  return { commit, commands };
 }
 
-/** Yields the command and all below it. `executables` are the released builds that have it. */
-async function* walk(executables: string[], program: number, path: string[]): AsyncGenerator<ReleasedHelp> {
-  const helps = await Promise.all(
-    executables.map((each) => run(each, [...path, "--help"], programs[program].env)),
-  );
-  const children = helps.map(({ text }) => subcommandsIn(text, path).map(String));
-  const subcommands = [...new Set(children.flat())].filter((each) => !each.endsWith(",help"));
-  const names = [...new Set(helps.flatMap(({ text }) => namesIn(text)))];
-  yield { program, path, codes: helps.map(({ code }) => code), subcommands, names };
-  for (const subcommand of subcommands) {
-    const having = executables.filter((_, at) => children[at].includes(subcommand));
-    yield* walk(having, program, subcommand.split(","));
-  }
+/** Yields the command and all below it. */
+async function* walk(executable: string, program: number, path: string[]): AsyncGenerator<ReleasedHelp> {
+  const help = await run(executable, [...path, "--help"], programs[program].env);
+  const listed = new Set(subcommandsIn(help.text, path).map(String));
+  const subcommands = [...listed].filter((each) => !each.endsWith(",help"));
+  yield { program, path, code: help.code, subcommands, names: [...new Set(namesIn(help.text))] };
+  for (const subcommand of subcommands) yield* walk(executable, program, subcommand.split(","));
 }
 
 if (import.meta.main) {
-  const commits = Object.values(releasedCommits);
-  const executables = (await Promise.all(commits.map(release))).map(({ executable, skip }) => {
-    if (skip) throw new Error(skip);
-    return executable;
-  });
-  const lines: unknown[] = [commits];
+  const { executable, skip } = await release(previousCommit);
+  if (skip) throw new Error(skip);
+  const lines: unknown[] = [previousCommit];
   for (const [at, { path }] of programs.entries())
-    lines.push(...(await Array.fromAsync(walk(executables, at, path))));
+    lines.push(...(await Array.fromAsync(walk(executable, at, path))));
   writeFileSync(file, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
 }

@@ -1,4 +1,4 @@
-/** The released builds' routes, JSON fields and metric names are all still there. All builds get the same requests on the same data. */
+/** The previous release's routes, JSON fields and metric names are all still there. Both builds get the same requests on the same data. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Test, test } from "tap";
@@ -6,11 +6,11 @@ import { BuiltAgent, builtExecutable } from "../support/built-agent.ts";
 import { isolatedHost } from "../support/isolated-host.ts";
 import { until } from "../support/until.ts";
 import { fieldsOf, metricsOf } from "./fields.ts";
-import { release, releasedCommits } from "./releases.ts";
+import { previousCommit, release } from "./releases.ts";
 
-const releases = await Promise.all(Object.values(releasedCommits).map(release));
-const noRelease = releases.find(({ skip }) => skip)?.skip;
-const skip = noRelease || (process.getuid?.() !== 0 && "needs root, for units and a network in namespaces");
+const previous = await release(previousCommit);
+const skip =
+  previous.skip || (process.getuid?.() !== 0 && "needs root, for units and a network in namespaces");
 
 const key = '"key":"YQ=="';
 const leader = '{"leader":{"name":"ZQ==","key":"ZS83","rev":0,"lease":7}}';
@@ -183,12 +183,12 @@ async function observe(
 }
 
 test("routes, JSON fields and metrics", { skip }, async (t) => {
-  const released = Promise.all(releases.map(({ executable }) => observe(t, executable)));
-  const lacksFeatures = released.then((all) =>
-    all.some((seen) => [...seen.values()].flat().some((fact) => fact.includes(".offer.missing"))),
+  const released = observe(t, previous.executable);
+  const lacksFeatures = released.then((seen) =>
+    [...seen.values()].flat().some((fact) => fact.includes(".offer.missing")),
   );
-  const [now, olds] = await Promise.all([observe(t, builtExecutable, lacksFeatures), released]);
-  for (const [what, facts] of olds.flatMap((old) => [...old])) {
+  const [now, old] = await Promise.all([observe(t, builtExecutable, lacksFeatures), released]);
+  for (const [what, facts] of old) {
     const missing = facts.filter((fact) => !now.get(what)!.includes(fact));
     t.strictSame([...new Set(missing)], [], `${what}: ${facts[0]}, ${new Set(facts).size} facts`);
   }

@@ -2,14 +2,15 @@
 import { test } from "tap";
 import { BuiltAgent, builtExecutable } from "../support/built-agent.ts";
 import { until } from "../support/until.ts";
-import { release, releasedCommits } from "./releases.ts";
+import { previousCommit, release } from "./releases.ts";
 
-const released = await release(releasedCommits.projects);
+const released = await release(previousCommit);
 const web = "/argosy/v1/services/web";
 
-for (const [name, executable] of [
-  ["this build", builtExecutable],
-  ["0.3.0", released.executable],
+for (const [name, entryExecutable, executable] of [
+  ["this build", builtExecutable, builtExecutable],
+  ["the previous release", builtExecutable, released.executable],
+  ["this build, when the previous release forwards them", released.executable, builtExecutable],
 ])
   test(`commands outlast a leader of ${name}`, { skip: released.skip }, async (t) => {
     const members = await Promise.all(["a", "b", "c"].map((each) => BuiltAgent.create(each)));
@@ -20,7 +21,7 @@ for (const [name, executable] of [
       "election-timeout": "2000",
     };
     await Promise.all(
-      members.map((member) => member.start(flags, member === entry ? builtExecutable : executable)),
+      members.map((member) => member.start(flags, member === entry ? entryExecutable : executable)),
     );
     await leader.takeLeadership(members);
     const file = "[Service]\nExecStart=/bin/sleep 100\n[X-Deploy]\nReplicas=0\nNetwork=host";
@@ -50,10 +51,8 @@ for (const [name, executable] of [
       await leader.start(flags, executable);
       await leader.takeLeadership(members);
     }
-    // 0.3.0 does not learn the outcome of a write during which it is deposed.
-    if (executable === builtExecutable)
-      for (const next of [entry, other, leader])
-        await Promise.all([next.takeLeadership(members), restart(`while ${next.name} takes over`)]);
+    for (const next of [entry, other, leader])
+      await Promise.all([next.takeLeadership(members), restart(`while ${next.name} takes over`)]);
 
     leader.signal("SIGSTOP");
     const [read, scaled] = await Promise.all([

@@ -1,4 +1,4 @@
-/** The released executables, each built from git history with its own lock file, once per machine. */
+/** The executable of the previous release, built from git history with its own lock file, once per machine. */
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -7,17 +7,7 @@ import { attempt, must } from "../lab/command.ts";
 import { notBuilt } from "../support/built-agent.ts";
 import { removeTestTools } from "../support/test-tools.ts";
 
-export const releasedCommits = {
-  first: "8cc71c69f19a2201c651fff6dd061c6f864bceef",
-  /** The first with `agent init` and services. */
-  secured: "85aac275225856d8ad4e9f314cce045ccae68ec5",
-  /** The first with `agent upgrade`, projects, volume records, backups, images and routes. */
-  projects: "353da77c4083664e0fbb9a32f8f03dfe0e2e8d4a",
-  /** 0.4.0, the first with slots, `Primary=`, `StoreAccess=`, the ingress address and deployers. */
-  failover: "dba3df002315187abad0bd0156ae17483e5af9d2",
-  /** 0.5.0, the first with standbys, operations, project records, budgets and the timeline. */
-  standby: "d97b4a60a2852cca54517a022885871d0f82efe0",
-};
+export const previousCommit = "511b6f49990d8e0992c70fb76785b9bab87a9c1b";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
