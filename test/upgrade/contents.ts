@@ -3,7 +3,7 @@ import { type BuiltAgent, base64 } from "../support/built-agent.ts";
 
 const everyKey = { key: base64("\0"), range_end: base64("\0") };
 const appKeys = { key: base64("app/"), range_end: base64("app0") };
-const engineClaim = base64("/_coreos.com/fleet/lease/engine-leader");
+const leaderKeys = ["lease/engine-leader", "format"].map((name) => base64(`/_coreos.com/fleet/${name}`));
 const leaseId = "4242";
 /** Over 60 years, so that nothing expires in a recorded fixture. */
 const ttlSeconds = 2_000_000_000;
@@ -62,8 +62,9 @@ export async function storedContents(agent: BuiltAgent) {
     `curl -sSf -u root:root-secret 'http://${agent.endpoint}/v2/keys/v2?recursive=true&sorted=true&quorum=true'`,
   );
   const { grantedTTL, keys } = await ask("lease/timetolive", { ID: leaseId, keys: true });
-  // Each new leader writes the engine's claim, so that key and the revisions after the last other write are left out.
-  const kvs = (await ask("kv/range", everyKey)).kvs.filter(({ key }) => key !== engineClaim);
+  // A new leader writes the engine's claim and the cluster's format, so those keys and the revisions after the last other
+  // write are left out.
+  const kvs = (await ask("kv/range", everyKey)).kvs.filter(({ key }) => !leaderKeys.includes(key));
   const lastWrite = Math.max(...kvs.map((kv) => Number(kv.mod_revision)));
   return {
     kvs,
