@@ -1,6 +1,7 @@
 /** Scenarios of a project with a standby, and the short form of standby/run.ts. Each also checks the rules of standby/project.ts. */
 import { test } from "tap";
 import { standbyFindings } from "../../src/apps/alerts/core/standby.ts";
+import { lossOutcomeText } from "../../src/apps/projects/core/status.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { Project } from "./standby/project.ts";
 import { runSequence } from "./standby/sequence.ts";
@@ -70,6 +71,26 @@ test("adding a standby stops each service once, also with volumes on two hosts",
     ["db.shop@2.service", "web.shop@2.service"].map((name) => ({ name, requirements: { lost: "stop" } })),
   );
   t.same([project.writingHosts, project.record.state], [[project.primary.name], "current"]);
+  project.assertAllKept();
+});
+
+test("removing and adding the line keep the data", async (t) => {
+  const project = await started(t);
+  const arePooled = () => project.catalog.allVolumes().map(({ subvolume }) => Boolean(subvolume));
+  await project.deploy({ line: "" });
+  await project.pass(60_000);
+  t.same(arePooled(), [false, false]);
+  const loss = (await lossOf(project)).find(({ host }) => host === project.writingHosts[0]);
+  t.match(lossOutcomeText(loss), "down until the host returns");
+  t.match(loss.advice, [/add x-argosy: \{ Standby/]);
+  t.match(JSON.stringify(await project.deploy({ line })), "a failover can lose the last seconds of writes");
+  await project.pass(60_000);
+  t.same([arePooled(), project.record.state], [[true, true], "current"]);
+  for (const id of ["db.shop/db", "web.shop/web"])
+    t.notOk(
+      project.rowsOf(id).some(({ isGivenUp }) => isGivenUp),
+      id,
+    );
   project.assertAllKept();
 });
 
