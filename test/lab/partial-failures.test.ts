@@ -1,6 +1,9 @@
-/** A host that half fails is named and taken out, and examples/postgres-ha accepts writes again while the fault lasts. */
+/**
+ * A host that half fails is named and taken out, and examples/postgres-ha accepts writes again while the fault lasts.
+ * test/simulation/faulty-hosts.test.ts has the other faults and roles, and test/bench/availability.ts runs them on lab hosts.
+ */
 import tap, { test } from "tap";
-import { FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
+import { FailoverCluster, failoverSkipReason, type Role } from "./failover-cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { imagesSkipReason } from "./images.ts";
 import { faults, hostProblems, inject, labOptions, namesFault, readmit } from "./partial-failures.ts";
@@ -10,6 +13,14 @@ tap.setTimeout(2_400_000);
 
 const skip = (await failoverSkipReason()) ?? (await imagesSkipReason("debian-13")) ?? false;
 const polling = { everyMs: 1000 };
+
+/** One fault for each way in which a host's checks can fail, and the roles of its host. */
+const cases: Record<string, readonly Role[]> = {
+  "full-disk": ["standby"],
+  "hung-disk": ["leader"],
+  "blocked-overlay": ["leader", "holder", "primary"],
+  "large-packets": ["holder"],
+};
 
 async function doctorOn(host) {
   const { stdout } = await host.exec(["agent", "doctor", "-o", "json"]);
@@ -44,9 +55,10 @@ test("partial failures", { skip }, async (t) => {
     await cluster.recovered();
   });
 
-  for (const fault of faults)
-    steps.add(`${fault.name} on the ${fault.testedOn.join("+")}`, async (t) => {
-      const repair = await inject(lab, cluster, fault, fault.testedOn);
+  for (const [name, roles] of Object.entries(cases))
+    steps.add(`${name} on the ${roles.join("+")}`, async (t) => {
+      const fault = faults.find((each) => each.name === name)!;
+      const repair = await inject(lab, cluster, fault, roles);
       try {
         const { subject } = await until(
           "the status names the host",
@@ -59,7 +71,7 @@ test("partial failures", { skip }, async (t) => {
           polling,
         );
         await cluster.writes();
-        await commandsDuring[fault.name]?.(t, cluster);
+        await commandsDuring[name]?.(t, cluster);
       } finally {
         await repair();
       }

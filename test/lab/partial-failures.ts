@@ -11,8 +11,6 @@ export const labOptions: LabOptions = { drives: [1, 2, 3], volumeDrives: [1, 2, 
 
 export interface Fault {
   readonly name: string;
-  /** The roles of the host in the test. The benchmark tries every role. */
-  readonly testedOn: readonly Role[];
   /** True if it affects `peer` as much as `host`. */
   readonly isLink?: boolean;
   start(lab: Lab, host: number, peer: number): Promise<Repair>;
@@ -21,25 +19,15 @@ export interface Fault {
 export const faults: readonly Fault[] = [
   {
     name: "full-disk",
-    testedOn: ["standby"],
     start: async (lab, host) => all(await Promise.all(lab.host(host).drives.map((drive) => drive.fill()))),
   },
-  { name: "hung-disk", testedOn: ["leader"], start: (lab, host) => hang(lab.host(host).drives) },
-  { name: "hung-volume", testedOn: ["primary"], start: (lab, host) => hang([lab.host(host).volumeDrive]) },
-  { name: "read-only-disk", testedOn: ["standby"], start: async (lab, host) => makeReadOnly(lab.host(host)) },
-  {
-    name: "blocked-overlay",
-    testedOn: ["leader", "holder", "primary"],
-    start: (lab, host) => lab.blockPort(host, "udp", 8472),
-  },
-  { name: "large-packets", testedOn: ["holder"], start: (lab, host) => lab.loseLargePackets(host) },
-  {
-    name: "broken-link",
-    testedOn: ["standby"],
-    isLink: true,
-    start: (lab, host, peer) => lab.cut(host, peer),
-  },
-  { name: "packet-loss", testedOn: ["standby"], start: (lab, host) => lab.loseAtRandom(host, 30) },
+  { name: "hung-disk", start: (lab, host) => hang(lab.host(host).drives) },
+  { name: "hung-volume", start: (lab, host) => hang([lab.host(host).volumeDrive]) },
+  { name: "read-only-disk", start: async (lab, host) => makeReadOnly(lab.host(host)) },
+  { name: "blocked-overlay", start: (lab, host) => lab.blockPort(host, "udp", 8472) },
+  { name: "large-packets", start: (lab, host) => lab.loseLargePackets(host) },
+  { name: "broken-link", isLink: true, start: (lab, host, peer) => lab.cut(host, peer) },
+  { name: "packet-loss", start: (lab, host) => lab.loseAtRandom(host, 30) },
 ];
 
 function all(repairs: readonly Repair[]): Repair {

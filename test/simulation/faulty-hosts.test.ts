@@ -344,6 +344,16 @@ test("a disk with only other services' volumes cuts off no member", async (t) =>
   );
 });
 
+test("a primary whose volume hangs is cut off, and another member takes over", async (t) => {
+  const world = await healthWorld(t);
+  const primary = world.receivers();
+  world.badDisks.set(primary, "hung");
+  world.sideDisks.set(primary, ["db"]);
+  await world.run(namedMs + 25_000);
+  t.same([world.evicted(), world.cutOff()], [primary, primary]);
+  t.match(world.receivers(), new RegExp(`^(?!${primary})h\\d$`));
+});
+
 test("a member is cut off only while its database can do without it", async (t) => {
   const world = await healthWorld(t);
   const primary = world.receivers();

@@ -1,10 +1,14 @@
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { test } from "tap";
 import { completedWrites, mountOf, PendingWrite } from "../../../../src/apps/health/core/disks.ts";
 import { peersToCheck } from "../../../../src/apps/health/core/links.ts";
 import { DiskProbe } from "../../../../src/apps/health/host/disk-probe.ts";
 import { validChecks } from "../../../../src/units/core/host-checks.ts";
 import { hostStatesIn, hostStatesKey } from "../../../../src/units/core/host-record.ts";
+import { Drive } from "../../../lab/drive.ts";
+
+const lacksDrives =
+  (process.geteuid?.() !== 0 || !existsSync("/dev/loop-control")) && "needs root and loop devices";
 
 test("a host checks at most three peers, which check it too, and every link has its turn", async (t) => {
   for (const count of [1, 2, 3, 10, 31]) {
@@ -64,6 +68,21 @@ test("the disk check leaves no file, and a missing directory is no fault", async
   t.same(readdirSync(directory), []);
   await probe.close();
   t.equal(await new DiskProbe(`${directory}/missing`).run(), null);
+});
+
+test("the disk check notices a file system that has turned read-only", { skip: lacksDrives }, async (t) => {
+  const drive = new Drive(`${t.testdir()}/drive`);
+  await drive.mount();
+  const probe = new DiskProbe(drive.path);
+  try {
+    t.equal(await probe.run(), null);
+    drive.makeReadOnly();
+    t.equal(await probe.run(), "read-only", "with its open file");
+    t.equal(await probe.run(), "read-only", "and with a new one");
+  } finally {
+    await probe.close();
+    await drive.erase();
+  }
 });
 
 test("malformed checks and records are dropped", async (t) => {
