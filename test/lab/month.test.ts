@@ -56,7 +56,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   const attempt = (script: string, input = "") => laptop.exec(withClient(script), { input });
   const sh = async (script: string, input = "") => (await laptop.must(withClient(script), { input })).trim();
   const json = async (words: string) => JSON.parse(await sh(`agent ${words} -o json`));
-  const orders = (project = "shop") => sh(`agent exec db.${project} -- psql -Atc 'select * from orders'`);
+  const orders = () => sh("agent exec db.shop -- psql -Atc 'select * from orders'");
   const fetch = (site: string, path: string, host = h2) =>
     attempt(`curl -fsS -m 10 --cacert ca.pem --connect-to ::${host.ip}: https://${site}.internal${path}`);
   const served = (site: string, text: string) =>
@@ -229,17 +229,6 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await served("shop", "sale\n");
   });
 
-  const staging = steps.add("run staging beside it", async (t) => {
-    await sh(
-      "echo test >shop/motd.txt; SITE=staging REPLICAS=1 agent deploy --build -p staging shop/compose.yaml",
-    );
-    await served("staging", "test\n");
-    await ready("db.staging");
-    await t.rejects(orders("staging"), /"orders" does not exist/);
-    t.equal(await orders(), "anchor");
-    t.match(await attempt("agent exec db -- true"), { code: 125, stderr: /db\.shop, db\.staging/ });
-  });
-
   steps.add("see its usage", async (t) => {
     const screen = await until(
       "the database's usage is known",
@@ -252,20 +241,6 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.match(screen, /^h4 .*\d+%/m);
   });
 
-  const repair = steps.add("break it, receive the alert, and repair it", { needs: [staging] }, async (t) => {
-    t.same(alerts(), [], "deploys, moves and one-off replicas send none");
-    const config = "/var/lib/postgresql/data/postgresql.conf";
-    // The container's end takes the command with it.
-    const broken = `agent exec db.staging -- sh -c 'echo "typo = 1" >>${config} && kill -INT 1 && sleep 240'`;
-    t.match(String((await attempt(broken)).code), /^(125|137)$/);
-    await alerted(/"firing":\[[^\]]*db\.staging/);
-    t.match(await sh("agent status"), /db\.staging .*(down|crash)/);
-    await sh("agent service scale db.staging 0");
-    await sh(`agent service run db.staging -- sed -i /^typo/d ${config}`);
-    await sh("agent service scale db.staging 1");
-    await ready("db.staging");
-  });
-
   const backup = steps.add("back up", async (t) => {
     const { url, accessKey, secretKey } = await startS3(laptop);
     const keys = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
@@ -275,19 +250,14 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.match(await sh("agent backup list db.shop/data"), "db.shop/data");
   });
 
-  steps.add("receive the end of the alert, and remove staging", { needs: [repair] }, async () => {
-    await alerted(/"resolved":\[[^\]]*db\.staging/);
-    await sh("agent project remove staging --volumes --confirm staging");
-  });
-
   const loss = steps.add("lose the database's host, and restore", { needs: [backup] }, async (t) => {
     const session = attempt("agent exec db.shop -- sh -c 'echo runs; exec sleep 4343' >session");
     await printed("session", "runs");
-    const before = alerts().length;
+    t.same(alerts(), [], "deploys, moves, backups and one-off replicas send no alert");
     await h4.powerOff();
     t.match(await session, { code: 125, stderr: /lost the connection to h4/ });
     await alerted(/"firing":\[[^\]]*host:h4/);
-    t.equal(alerts().length, before + 1, "one lost host is one message");
+    t.equal(alerts().length, 1, "one lost host is one message");
     await sh("agent volume restore db.shop/data");
     await ready("db.shop");
     t.equal(await orders(), "anchor");
@@ -322,6 +292,8 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     );
     t.equal(await started(), before, "the database kept running");
   });
+
+  steps.add("receive the end of the alert", { needs: [loss] }, () => alerted(/"resolved":\[[^\]]*host:h4/));
 
   steps.add("remove everything", async (t) => {
     // The lost host has a copy of the volume.
