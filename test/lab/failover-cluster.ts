@@ -6,7 +6,6 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import type { ReplicaView } from "../../src/apps/services/core/views.ts";
 import { executable, skipReason } from "./cluster.ts";
-import { must } from "./command.ts";
 import { type Host, type Lab, until } from "./hosts.ts";
 import type { ImageName } from "./image-recipes.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
@@ -131,30 +130,12 @@ export class FailoverCluster {
     await Promise.all(this.servers.flatMap(({ drives }) => drives.map((drive) => drive.flush())));
   }
 
-  /** Writes postgres-ha as it is in `commit` or in this checkout, and adds the web application. */
-  async writeExample(commit?: string): Promise<void> {
-    const { server } = this;
-    const home = `${server.root}/root`;
-    await this.shell("rm -r postgres-ha");
-    if (commit)
-      await must([
-        "sh",
-        "-c",
-        'git -C "$0" archive "$1" postgres-ha | tar -x -C "$2"',
-        examples,
-        commit,
-        home,
-      ]);
-    else cpSync(`${examples}/postgres-ha`, `${home}/postgres-ha`, { recursive: true });
+  /** Deploys PostgreSQL and the web application, and starts the client. */
+  async deploy({ writeEveryMs }: { writeEveryMs: number }): Promise<void> {
+    const { server, client, address } = this;
     const file = "/root/postgres-ha/compose.yaml";
     server.write(file, server.read(file).replace("services:\n", web));
     server.put(join(import.meta.dirname, "failover-web.py"), "/root/postgres-ha/web.py");
-  }
-
-  /** Deploys PostgreSQL and the web application, and starts the client. */
-  async deploy({ commit, writeEveryMs }: { commit?: string; writeEveryMs: number }): Promise<void> {
-    const { client, address } = this;
-    await this.writeExample(commit);
     await this.shell(commandsOf("Set one address").replace("10.0.0.100", address));
     await this.shell(commandsOf("Run PostgreSQL"));
     await this.sql(createTable);
