@@ -6,7 +6,7 @@ import { verdictOf } from "../../src/apps/services/core/verdict.ts";
 import { diskFaults } from "../../src/units/core/host-checks.ts";
 import { currentHostStates } from "../../src/units/core/host-record.ts";
 import { registryKeys } from "../../src/units/core/registry.ts";
-import { put } from "../../src/units/core/registry-writes.ts";
+import { remove } from "../../src/units/core/registry-writes.ts";
 import { healthWorld } from "../support/health-world.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { spec } from "../support/services-world.ts";
@@ -335,13 +335,9 @@ test("a disk with only other services' volumes cuts off no member", async (t) =>
   t.same(await cutOffWith(full(["uploads", "db"])), ["h3", "h3"]);
   t.same(await cutOffWith(undefined, 40_000), ["h3", "h3"], "a report without checks is no repair");
   t.equal(currentHostStates(world.view.registry).hosts.length, 1);
-  await world.kv.txn({ success: [put(registryKeys.engineLeader(), '{"MachineID":"h2","Version":1}')] });
+  await world.kv.txn({ success: [remove(registryKeys.engineLeader())] });
   await world.pass(100);
-  t.same(
-    currentHostStates(world.view.registry).hosts,
-    [],
-    "hosts enforce nothing under an earlier release's leader",
-  );
+  t.same(currentHostStates(world.view.registry).hosts, [], "hosts enforce nothing without an engine");
 });
 
 test("a primary whose volume hangs is cut off, and another member takes over", async (t) => {
@@ -378,17 +374,6 @@ test("a member is cut off only while its database can do without it", async (t) 
   await world.run(185_000);
   t.same([world.cutOff(), world.receivers()], ["", primary], "no successor was elected");
   await assertAtRest(t, world, "afterwards");
-});
-
-test("no member is cut off while a host runs an earlier release", async (t) => {
-  const world = await healthWorld(t);
-  const { offer } = world.cluster().table.descriptionOf("h2");
-  world.describe("h2", {
-    offer: { ...offer, features: offer.features.filter((each) => each !== "host-checks") },
-  });
-  world.badDisks.set("h3", "hung");
-  await world.run(namedMs);
-  t.same([world.evicted(), world.cutOff()], ["h3", ""]);
 });
 
 test("a host without its overlay keeps the address and the traffic of a site that only it can serve", async (t) => {

@@ -29,7 +29,6 @@ for (const [title, { agentTtlMs = 30_000, next = { confirmed: true, machines: 10
   ["waits longer", {}, [18_000, 3]],
   ["keeps waiting longer for a new leader", { next: { confirmed: false, reason: "resync" } }, [18_000, 3]],
   ["has time for a retry within a short TTL", { agentTtlMs: 10_000 }, [6000, 3]],
-  ["returns to the timings of an older leader", { next: { confirmed: true } }, [2000, 1]],
   ["uses short timeouts as soon as it has a fence", { fences: true }, [2000, 1]],
 ])
   test(`one of 100 hosts ${title}`, async (t) => {

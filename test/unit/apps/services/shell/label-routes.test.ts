@@ -58,32 +58,6 @@ test("blocks alone start no proxy, and leave port 80 free", async (t) => {
   await t.resolves(world.deploy(spec("own", "good", { publish: [{ hostPort: 80, port: 8080 }] })));
 });
 
-test("a host of release 0.3.0 gets only routes that it can read", async (t) => {
-  const features = hosts.h1.offer.features.filter((each) => !/partial|stripAuth|streamBody/.test(each));
-  const previous = {
-    ...hosts,
-    h2: { offer: { features: hosts.h1.offer.features.filter((each) => !each.includes("compress")) } },
-  };
-  const known = { ...route("/admin"), maxBodyBytes: 9 };
-  const newer = { ...known, partial: true, stripAuth: true, streamBody: true };
-  for (const [machines, given, expected, note] of [
-    [hosts, newer, [newer], /^$/],
-    [{ ...hosts, h2: { offer: { features } } }, newer, [known], /admin.php.*Authorization.*411.*upgrade/],
-    [previous, { ...known, compress: true }, [known], /not compressed.*upgrade/],
-    [
-      previous,
-      { ...known, rateLimit: { requests: 1, periodMs: 1000 } },
-      [blockOf(known)],
-      /is blocked.*upgrade/,
-    ],
-    [{ h1: { offer: { features } } }, block, undefined, /is not blocked/],
-  ]) {
-    const world = await servicesWorld(t, machines);
-    t.match(`${(await deploy(world, [spec("web")], [given])).notes ?? ""}`, note);
-    t.same(world.endpoints("web").routes, expected);
-  }
-});
-
 test("passwords leave the labels, and change without a restart", async (t) => {
   const keys = [
     "traefik.http.middlewares.m.basicAuth.users",

@@ -96,12 +96,6 @@ test("a named file that an earlier release deployed keeps its services and volum
   t.equal(await preview([db()], { ...elsewhere, project: "shop" }), "create db");
 });
 
-test("with a server of an earlier release, name: works as before and -p is refused", async (t) => {
-  const { preview } = await open(t, { h1: {}, h2: { offer } });
-  t.equal(await preview([spec("web")], { project: "shop" }), "create web");
-  t.match(await preview([spec("web")], staging), "h1 runs a release without the setting networks");
-});
-
 test("a project keeps its isolation, ports and volumes", async (t) => {
   const { apply, preview, specOf, call, rowsOf, pass } = await open(t);
   const open80 = web({ publish: [{ hostPort: 80, port: 80, assigned: true }] });
