@@ -18,6 +18,7 @@ import {
   statesIn,
 } from "../../services/core/project-commands.ts";
 import {
+  afterFailure,
   afterSuccess,
   failuresOf,
   type RemovalRequest,
@@ -153,7 +154,12 @@ export class ProjectProcedures {
       const release = kind === "deploy" ? findRelease(record, request.release) : undefined;
       if (release?.result !== "running") return [];
       operation.save(write, {});
-      putProject(write, project!, withFailure(record, release.number, reason), catalog);
+      putProject(
+        write,
+        project!,
+        afterFailure(withFailure(record, release.number, reason), request, catalog),
+        catalog,
+      );
       write.projectEvent(project!, `${releaseTitle(release)} failed: ${reason}`);
       return [];
     });

@@ -19,7 +19,7 @@ export interface RolloutRequest {
   readonly rollout: number;
   readonly source?: Source | undefined;
   readonly adds?: DeployRecord | undefined;
-  /** Old records have this one ID in place of `undoesAll`. */
+  /** The newest of `undoesAll`, which old records lack. */
   readonly undoes?: number | undefined;
   readonly undoesAll?: readonly number[] | undefined;
   /** The number of a deploy's release, or of the one to which a rollback returns. */
@@ -127,4 +127,17 @@ export function afterSuccess(record: ProjectRecord, { kind, request }: RolloutOp
   if (kind === "rollback" || (release === undefined && adds)) return withLive(next, release);
   // Two deploys of different files may end in either order.
   return withLive(next, Math.max(release ?? 0, previous ?? 0) || undefined);
+}
+
+/** A deploy fails if another command replaces one of its rollouts. The others may still succeed, and a rollback must then undo them first. */
+export function afterFailure(
+  record: ProjectRecord,
+  { adds, rollout }: RolloutRequest,
+  catalog: Catalog,
+): ProjectRecord {
+  const isDeployed = (name: string): boolean => catalog.state(name)?.changedBy === `${rollout}`;
+  const undo = adds?.undo.filter(({ name, isPruned }) => !isPruned && isDeployed(name)) ?? [];
+  if (!adds || undo.length === 0 || rollout <= record.latest) return record;
+  const deploys = [{ ...adds, undo, previous: liveNumber(record) }, ...record.deploys].slice(0, deploysMax);
+  return { ...record, deploys, latest: rollout };
 }

@@ -172,7 +172,7 @@ export function beginRollout(
     : deployRecordOf(project, outcome, { ...intent, pruned: pruning }, controller);
   if (wayBack) {
     const { undoes, release } = wayBack;
-    return save(record, begin({ adds, undoesAll: undoes, release }), release);
+    return save(record, begin({ adds, undoes: undoes[0], undoesAll: undoes, release }), release);
   }
   if (application?.keepsCount) return save(record, isIdle ? undefined : begin({}), undefined);
   const number = nextNumber(record);

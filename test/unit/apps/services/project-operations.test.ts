@@ -110,6 +110,28 @@ test("a stopped project stays stopped through a rollback", async (t) => {
   t.equal(await world.services(), "db:1x1 web:1x1");
 });
 
+test("a rollback undoes what a failed deploy has changed, and returns to the earlier files", async (t) => {
+  const world = await shopWorld(t);
+  const patient = { rollout: { deadlineMs: 60_000 } };
+  for (const release of [1, 2])
+    await world.deploy([spec("web", `good ${release}`), spec("api", `good ${release}`)]);
+  const { operation } = await world.begin([spec("web", "good 3"), spec("api", "hang", patient)]);
+  await world.pass();
+  await world.call("remove", "api.shop");
+  await world.pass(15_000);
+  t.same(
+    [world.controller().operations.find(operation).state, await world.services()],
+    ["failed", "web:3x1"],
+  );
+  await world.run("rollbackProject");
+  t.equal(await world.services(), "web:2x1");
+
+  await world.deploy([spec("web", "good 4"), spec("extra")], { profiles: ["debug"] });
+  await world.run("rollbackProject");
+  const { source } = JSON.parse(world.view.registry.records.get("projects/shop").value);
+  t.same([source.profiles, source.services], [[], ["web", "api"]]);
+});
+
 test("a deploy that a restored store continues is recorded, and prunes nothing", async (t) => {
   const world = await shopWorld(t);
   await world.deploy([db(), spec("web"), spec("old")]);
