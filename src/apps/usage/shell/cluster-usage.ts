@@ -36,7 +36,6 @@ export interface ClusterUsageModules {
 const requestsMax = 64;
 const timeoutMs = { host: 3000, all: 8000 } as const;
 const bytesMax = 2 << 20;
-const tooOld = "its agent is too old to report usage; upgrade it";
 
 export class ClusterUsage {
   readonly #modules: ClusterUsageModules;
@@ -117,7 +116,7 @@ export class ClusterUsage {
     path: string,
     deadline: AbortSignal,
   ): Promise<{ json: unknown } | { problem: string }> {
-    if (url === undefined) return { problem: tooOld };
+    if (url === undefined) return { problem: "it has not reported its address" };
     if (!/^https?:\/\//.test(url)) return { problem: "it advertises no http or https client URL" };
     const request = { method: "GET", path, tls, pass: this.#modules.pass, bytesMax } as const;
     try {
@@ -135,9 +134,6 @@ function problemOf(url: string, error: unknown): string {
     return `cannot reach ${url} (${error.isAborted ? "no response in time" : error.reason.slice(0, 200)})`;
   if (!(error instanceof StatusError))
     return `cannot reach ${url} (${errnoOf(error) ?? messageOf(error).slice(0, 200)})`;
-  // A worker rejects a route that it does not know before it looks for a handler.
-  if (error.status === 404 || error.status === 403) return tooOld;
-  if (error.status === 400) return "its agent keeps only a day of history; upgrade it";
   if (error.status === 409) return `another host responds at ${url}`;
   return `it responded with status ${error.status}`;
 }
