@@ -55,7 +55,7 @@ function isDeployed(state: ServiceState, { latest }: ProjectRecord, catalog: Cat
   const version = catalog.version(state.name, state.stable?.version);
   if (!version || countOf(state) === 0) return false;
   // A rollback returns to a version that was stored before its rollout began.
-  const { revision } = catalog.registry.records.get(recordKeys.version(state.name, version.version))!;
+  const { revision } = catalog.registry.records.get(recordKeys.version(state.name, state.stable!.version))!;
   const isNew = version.version > (state.previous ?? 0) && revision > Number(state.changedBy);
   return latest === 0 || (isNew && ["deploy", "auto-update"].includes(version.cause));
 }

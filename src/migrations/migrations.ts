@@ -33,6 +33,13 @@ export function migrationWrites(cluster: StoredCluster, target: number): Init<Tx
   return registry.format < target ? [raise(target, registry)] : [];
 }
 
+/** True if the records would need no change for the format `target`. */
+export function isMigrated(cluster: StoredCluster, target: number): boolean {
+  return migrations
+    .slice(cluster.catalog.registry.format, target)
+    .every((each) => each(cluster).length === 0);
+}
+
 function rewrite({ key, value }: Rewrite, { records }: Registry): Init<TxnRequest> {
   return {
     compare: [unchanged(storeKey(key), records.get(key)?.revision ?? 0)],

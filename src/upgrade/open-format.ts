@@ -23,7 +23,7 @@ export async function openFormat(context: AppsContext & Services): Promise<void>
     if (error) context.fatal(error);
   });
   refuseOldHosts(context);
-  migrations.provide(async (engine, signal) => {
+  migrations.provide(async (engine) => {
     const { format } = engine.view.registry;
     if (format === highestFormat) return;
     const reporting = [...engine.table.machines.values()].map(({ report }) => report.machine);
@@ -34,29 +34,33 @@ export async function openFormat(context: AppsContext & Services): Promise<void>
       return new Promise(() => {});
     }
     const { startMigrations } = await import("./shell/migrator.ts");
+    // Only time shows that every host without a record has reported. Nothing is at stake in a store without records.
+    const isUnused = engine.view.registry.records.size === 0;
+    const allReportedAt = clock.now() + (isUnused ? 0 : context.config.agentTtlMs);
     const allowed = async (): Promise<number> => {
-      const known = await knownFormats(engine, context);
+      const known =
+        (await security?.knownFormats?.()) ?? reportedFormats(engine, context, clock.now() < allReportedAt);
       const isUpgrading =
         server && security ? isUnfinished(await readUpgrade(server, "linearizable")) : false;
       return allowedFormat(known, isUpgrading);
     };
-    return startMigrations(engine, { kv, allowedFormat: allowed, signal, clock, logger });
+    return startMigrations(engine, { kv, allowedFormat: allowed, clock, logger });
   });
   await migrateFiles(context);
 }
 
-/** A secured cluster has a record of every host. In another, a host that has not reported to this leader may run the previous release. */
-async function knownFormats(
+/** For a cluster without host records. A host that has not reported to this leader may run the previous release. */
+function reportedFormats(
   { table, view }: EngineContext,
-  { security, server }: AppsContext,
-): Promise<number[]> {
-  if (security?.knownFormats) return security.knownFormats();
+  { server }: AppsContext,
+  isEarly: boolean,
+): number[] {
   const machines = [...table.machines.values()].map(({ report }) => report.machine);
   const otherMembers = server?.store.members.list().filter(({ ID }) => ID !== server.identity.memberId) ?? [];
   const isAnyAbsent =
     otherMembers.some(({ ID }) => !machines.some(({ memberId }) => memberId === hex(ID))) ||
     [...view.registry.machinesWithUnits].some((id) => !table.machines.has(id));
-  return [...machines.map(formatKnownTo), ...(isAnyAbsent ? [lowestFormat] : [])];
+  return [...machines.map(formatKnownTo), ...(isEarly || isAnyAbsent ? [lowestFormat] : [])];
 }
 
 /** Stops an agent that was installed by hand beside hosts that are too old. Once the cluster has a format, the leader guards it instead. */

@@ -88,7 +88,7 @@ export async function servicesWorld(
     if (off.has(machine)) throw new ServiceError("services.unavailable", `cannot reach ${machine}`);
     return work();
   });
-  const migrate = (context, signal) => startMigrations(context, { ...modules, allowedFormat, signal });
+  const migrate = (context) => startMigrations(context, { ...modules, allowedFormat });
   const startController = (context) => {
     controller = new Controller(context, { ...modules, migrate });
     const ports = {
@@ -316,6 +316,7 @@ export async function servicesWorld(
       clock.at(Instant(clock.now() + 1000), () => muted.delete(id));
     },
     clock,
+    engine: () => engine,
     controller: () => controller,
     cluster: () => controller.cluster,
     status: (name) => operations.status(name),

@@ -99,6 +99,8 @@ export class EngineLoop {
   #roundTimer: Timer | null = null;
   readonly #settling: Settling;
   #isInformed = false;
+  /** The highest that the store has had under this engine. */
+  #format: number;
   readonly #introductions = Promise.withResolvers<void>();
   readonly #introductionTimer: Timer;
   readonly #begun: Promise<void>;
@@ -108,6 +110,7 @@ export class EngineLoop {
   constructor(options: EngineLoopOptions, modules: EngineLoopModules) {
     this.#options = options;
     this.#modules = modules;
+    this.#format = modules.view.registry.format;
     const { signal } = this.#abort;
     this.#otherTtls = new LimitedLog({ message: otherTtlAdvice, counter: "reports" }, modules);
     this.#excessMachines = new LimitedLog({ message: tooManyMachines, counter: "reports" }, modules);
@@ -158,12 +161,17 @@ export class EngineLoop {
     return !["inactive", "activating"].includes(state.active);
   }
 
-  /** Another agent has claimed the engine since; this one decides and confirms nothing any more. */
+  /** Another agent has claimed the engine since, or the store is in an older format; this one decides and confirms nothing any more. */
   get superseded(): boolean {
+    if (this.#modules.view.registry.format < this.#format) return true;
     return !this.#claiming && this.#running !== null && this.#claim.isSuperseded;
   }
 
   registryChanged(delta: RegistryDelta): void {
+    const { format } = this.#modules.view.registry;
+    // An external etcd was restored. The controller of the next engine migrates the records before it reads them.
+    if (format < this.#format) this.#controller?.close();
+    this.#format = Math.max(this.#format, format);
     this.#running?.engine.registryChanged(delta);
     this.#controller?.registryChanged(delta);
     this.#learnt();

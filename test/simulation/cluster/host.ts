@@ -422,11 +422,10 @@ export class Host {
       life.services = new LeaderAccess({
         ...shared,
         kv: deployer.observed(server.kv, () => engine, process),
-        migrate: (context, signal) =>
+        migrate: (context) =>
           startMigrations(context, {
             kv: server.kv,
             allowedFormat: async () => highestFormat,
-            signal,
             clock: process,
             logger,
           }),

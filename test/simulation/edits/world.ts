@@ -192,7 +192,7 @@ export class World {
     const modules = { kv: store, view: store, clock, logger: silent };
     const http = { isUnreachable: (id, ms) => sleep(clock, ms).then(() => !this.host(id).isReachable) };
     const allowedFormat = async () => highestFormat;
-    const migrate = (context, signal) => startMigrations(context, { ...modules, allowedFormat, signal });
+    const migrate = (context) => startMigrations(context, { ...modules, allowedFormat });
     const startController = (context) => {
       this.controller = new Controller(context, { ...modules, migrate });
       this.#openOperations(this.controller);

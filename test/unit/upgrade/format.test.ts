@@ -1,14 +1,19 @@
 /** When the cluster's format rises, and what a host that does not know it may do. */
+
 import { test } from "tap";
+import { storeKey } from "../../../src/apps/services/core/records.ts";
 import { replicaText } from "../../../src/apps/services/core/template.ts";
 import { Write } from "../../../src/apps/services/core/writes.ts";
+import { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
+import { Operations } from "../../../src/apps/services/shell/operations.ts";
 import { runnableOptions } from "../../../src/apps/spec/replica-unit.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { highestFormat, lowestFormat } from "../../../src/base/format.ts";
 import { formatKnownTo } from "../../../src/previous-release/hosts.ts";
+import { KvError } from "../../../src/store/errors.ts";
 import { assertKnowsFormat } from "../../../src/trust/core/join.ts";
 import { registryKeys } from "../../../src/units/core/registry.ts";
-import { writeUnit } from "../../../src/units/core/registry-writes.ts";
+import { put, remove, writeUnit } from "../../../src/units/core/registry-writes.ts";
 import { hashOfUnitText, parseUnitFile } from "../../../src/units/core/unit-file.ts";
 import { allowedFormat, laterFormatError, oldHostError } from "../../../src/upgrade/core/format.ts";
 import { servicesWorld, spec } from "../../support/services-world.ts";
@@ -82,6 +87,55 @@ test("the previous release can read the records until the format rises beside th
   t.same([...world.running.keys()], running);
   const { succeeded } = await world.kv.txn(late.request(world.view.registry.engine.revision, 0));
   t.notOk(succeeded, "a write that was decided in the old format fails");
+});
+
+/** Makes the next leader find a store of format 0 that rejects puts. Returns the function that frees its space. */
+async function fillOldStore(world, ...writes) {
+  const txn = world.kv.txn.bind(world.kv);
+  await txn({ success: [remove(registryKeys.format()), ...writes] });
+  world.kv.txn = (request, options) =>
+    request.success?.some((each) => each.request_put)
+      ? Promise.reject(new KvError("kv.no-space"))
+      : txn(request, options);
+  await world.replaceLeader();
+  return () => {
+    world.kv.txn = txn;
+  };
+}
+
+test("a full store holds up the controller only if records must change, and commands then say so", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("web"));
+  const list = () => {
+    const commands = new LeaderCommands("services", {});
+    commands.lead(
+      world.controller(),
+      () => new Operations(world.controller(), { clock: world.clock, secrets: world.store }),
+    );
+    return commands.perform({ operation: "list", args: [] });
+  };
+  const stored = (changes) =>
+    put(storeKey("state/web"), JSON.stringify({ ...storedState(world, "web"), ...changes }));
+  let free = await fillOldStore(world, stored({ slots: {} }));
+  t.match(await list(), { result: { services: [{ name: "web" }] } });
+  free();
+
+  free = await fillOldStore(world, stored({ slots: undefined }));
+  t.match(await list(), { error: { message: /the store is full/ } });
+  free();
+  await world.pass(30_000);
+  t.equal(world.view.registry.format, highestFormat);
+  t.match(await list(), { result: { services: [{ name: "web" }] } });
+});
+
+test("a controller stops when a restore takes the store back to an older format", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("web"));
+  await world.kv.txn({ success: [remove(registryKeys.format())] });
+  await world.pass(100);
+  t.same([world.controller().isClosed, world.engine().superseded], [true, true]);
+  await world.replaceLeader();
+  t.same([world.view.registry.format, world.engine().superseded], [highestFormat, false]);
 });
 
 test("a host that does not know the format keeps its replicas, and gets no new ones", async (t) => {

@@ -31,6 +31,13 @@ import { planService } from "../core/rollout.ts";
 import { Timeline } from "../core/timeline.ts";
 import { Write } from "../core/writes.ts";
 
+export interface MigrationContext extends EngineContext {
+  /** Aborts when this agent stops leading. */
+  readonly signal: AbortSignal;
+  /** A migration that the controller waits for has failed, and will be tried again. */
+  onFailure(error: AgentError): void;
+}
+
 export interface ControllerModules {
   readonly kv: KvClient;
   readonly clock: Clock;
@@ -38,8 +45,8 @@ export interface ControllerModules {
   readonly timeline?: Pick<TimelineStore, "add">;
   /** The raft cluster ID, which a restored snapshot does not keep. */
   readonly storeId?: string | undefined;
-  /** Starts the migrations, and resolves when the records have at least `lowestFormat`. */
-  readonly migrate?: (context: EngineContext, signal: AbortSignal) => Promise<void>;
+  /** Starts the migrations. Resolves when the records are those of `lowestFormat`, or the leadership has ended. */
+  readonly migrate?: (context: MigrationContext) => Promise<void>;
   /** The store has keys of the agent's even without units, as in a secured cluster. */
   readonly hasOwnKeys?: boolean;
 }
@@ -80,6 +87,7 @@ export class Controller implements EngineCompanion {
   #isInformed = false;
   #machinesChanged = true;
   #migrated: Promise<void> | undefined;
+  #migrationError: AgentError | null = null;
   /** Resolves when the hosts have had time to report to this leader, and the records are migrated. */
   readonly ready: Promise<void>;
   readonly operations: OperationRunner;
@@ -207,8 +215,19 @@ export class Controller implements EngineCompanion {
 
   /** Resolves when the store has at least `lowestFormat`. The first deploy calls it, because an unused store has no format. */
   migrate(): Promise<void> {
-    this.#migrated ??= this.#context.informed.then(() => this.#modules.migrate?.(this.#context, this.signal));
+    this.#migrated ??= this.#context.informed.then(async () => {
+      const onFailure = (error: AgentError): void => {
+        this.#migrationError = error;
+      };
+      await this.#modules.migrate?.({ ...this.#context, signal: this.signal, onFailure });
+      this.#migrationError = null;
+    });
     return this.#migrated;
+  }
+
+  /** Why the records cannot be migrated now. A command fails with it, instead of waiting for `ready`. */
+  get migrationError(): AgentError | null {
+    return this.#migrationError;
   }
 
   /** A store that serves only as etcd gets no key of the agent's. */

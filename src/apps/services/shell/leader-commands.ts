@@ -165,6 +165,8 @@ export class LeaderCommands<Operations extends object> {
   /** Runs the call here if this agent leads. */
   async perform({ operation, args }: ForwardedCall): Promise<ForwardedResult> {
     try {
+      const controller = this.#own?.controller;
+      if (controller?.migrationError && !controller.isClosed) throw controller.migrationError;
       const operations = await this.local();
       if (!operations) return { elsewhere: true };
       const prototype = Object.getPrototypeOf(operations) as object;
