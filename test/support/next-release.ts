@@ -13,8 +13,6 @@ const faults = {
   exits: ["data-dir", "data-dix"],
   /** A worker runs, but the leader does not hear from it. */
   "never-rejoins": ["/self/check-in", "/self/check-ix"],
-  /** It cannot read a format that the built executable can. */
-  "lacks-format": ["database:2", "database:0"],
 } as const;
 
 /** Writes an executable of version `nextVersion` to `path`, and returns that version. It passes `agent version` despite a `fault`. */

@@ -30,6 +30,3 @@ export const success = (...members) => field(2, ...members);
 /** Commit 85aac275 authorizes this as a read of `readable`, and writes `key`. */
 export const hiddenPut = (readable, key, ...more) =>
   success(member.range(readable), member.put(key, ...more), member.txn(success(member.put("x"))));
-
-/** Commit 85aac275 commits this and then crashes: the put keeps the value of a key that does not exist. */
-export const crashingTxn = (readable) => hiddenPut(readable, "/no/such/key", field(5, 1));
