@@ -4,15 +4,21 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { AppsContext } from "../apps/runtime/open.ts";
 import type { Services } from "../apps/services/open.ts";
+import type { MigrationContext } from "../apps/services/shell/controller.ts";
 import { messageOf } from "../base/errors.ts";
 import { highestFormat, lowestFormat } from "../base/format.ts";
 import { hex } from "../base/ids.ts";
+import type { Clock } from "../base/ports.ts";
+import { sleep } from "../base/sleep.ts";
 import { TaskLoop } from "../base/task-loop.ts";
 import { formatKnownTo } from "../previous-release/hosts.ts";
 import type { EngineContext } from "../units/shell/engine-companion.ts";
 import { allowedFormat, laterFormatError, oldHostError } from "./core/format.ts";
 import { isUnfinished } from "./core/records.ts";
 import { readUpgrade } from "./shell/store.ts";
+
+/** How long the first migration waits for hosts to show their release, and how often it checks. */
+const reportsMs = { max: 10_000, poll: 100 } as const;
 
 /** Call it before the usage history is opened. */
 export async function openFormat(context: AppsContext & Services): Promise<void> {
@@ -26,6 +32,7 @@ export async function openFormat(context: AppsContext & Services): Promise<void>
   migrations.provide(async (engine) => {
     const { format } = engine.view.registry;
     if (format === highestFormat) return;
+    if (format === 0) await awaitReports(engine, clock);
     const reporting = [...engine.table.machines.values()].map(({ report }) => report.machine);
     const error = format === 0 ? oldHostError(reporting) : laterFormatError(format);
     if (error) {
@@ -49,17 +56,24 @@ export async function openFormat(context: AppsContext & Services): Promise<void>
   await migrateFiles(context);
 }
 
+/** The engine's own wait is too short for this: it can end before the workers have reconnected to a server that has just started. */
+async function awaitReports(engine: MigrationContext, clock: Clock): Promise<void> {
+  const deadline = clock.now() + reportsMs.max;
+  while (clock.now() < deadline && !engine.signal.aborted && isAnyUnreported(engine))
+    await sleep(clock, reportsMs.poll, engine.signal);
+}
+
+function isAnyUnreported({ table, view }: EngineContext): boolean {
+  return [...view.registry.machinesWithUnits].some((id) => !table.machines.has(id));
+}
+
 /** For a cluster without host records. A host that has not reported to this leader may run the previous release. */
-function reportedFormats(
-  { table, view }: EngineContext,
-  { server }: AppsContext,
-  isEarly: boolean,
-): number[] {
-  const machines = [...table.machines.values()].map(({ report }) => report.machine);
+function reportedFormats(engine: EngineContext, { server }: AppsContext, isEarly: boolean): number[] {
+  const machines = [...engine.table.machines.values()].map(({ report }) => report.machine);
   const otherMembers = server?.store.members.list().filter(({ ID }) => ID !== server.identity.memberId) ?? [];
   const isAnyAbsent =
     otherMembers.some(({ ID }) => !machines.some(({ memberId }) => memberId === hex(ID))) ||
-    [...view.registry.machinesWithUnits].some((id) => !table.machines.has(id));
+    isAnyUnreported(engine);
   return [...machines.map(formatKnownTo), ...(isEarly || isAnyAbsent ? [lowestFormat] : [])];
 }
 

@@ -11,7 +11,10 @@ import tap, { type Test, test } from "tap";
 import { Catalog } from "../../src/apps/services/core/catalog.ts";
 import { formats, highestFormat, lowestFormat } from "../../src/base/format.ts";
 import { migrationWrites } from "../../src/migrations/migrations.ts";
+import { previousRelease } from "../../src/previous-release/hosts.ts";
+import { hostTimings } from "../../src/units/core/host-timings.ts";
 import { type RegistryChange, recordsPrefix, registryKeys } from "../../src/units/core/registry.ts";
+import type { MachineReport } from "../../src/units/core/report.ts";
 import { etcdctlMissing, etcdMissing, startEtcd, type Target } from "../compat/etcd.ts";
 import { etcdctl } from "../compat/etcdctl.ts";
 import { clusterFixtures, fleetKeys, fleetPrefix } from "../fixtures/fixtures.ts";
@@ -280,4 +283,41 @@ test("an external etcd", { skip }, async (t) => {
   const before = await records();
   t.match(await runAgent(t, etcd, port), refusal, "and does not start again");
   t.strictSame(await records(), before);
+});
+
+test("an old host that reports late still stops a new leader before its first migration", {
+  skip,
+}, async (t) => {
+  const etcd = await startEtcd();
+  t.teardown(() => etcd.stop());
+  const fixture = clusterFixtures.find(({ name }) => name === "0.5.0");
+  const stored = async (key: string) => (await v3(etcd.endpoint, "kv/range", { key: base64(key) })).kvs;
+  for (const { key, value } of fleetKeys(fixture).filter(({ key }) => key !== registryKeys.engineLeader()))
+    await v3(etcd.endpoint, "kv/put", { key: base64(key), value: base64(value) });
+  const [port] = await freePorts(1);
+  const running = runAgent(t, etcd, port);
+  await until("the agent leads", () => stored(registryKeys.engineLeader()));
+
+  // The engine stops waiting for first reports meanwhile.
+  await pause(hostTimings.introduction + 500);
+  const [{ name, ip, machine: id }] = fixture.facts.hosts;
+  const report: MachineReport = {
+    machine: { id, name, primaryIp: ip, version: "0.5.0", metadata: {}, draining: false },
+    incarnation: "first",
+    challenged: false,
+    revision: 0,
+    ttlMs: 30_000,
+    session: 0,
+    sequence: 0,
+    since: 0,
+    units: [],
+    gone: [],
+  };
+  const path = `/argosy/v1/machines/${id}/report`;
+  const headers = { "content-type": "application/json" };
+  await until("the agent takes the report", () =>
+    post(`127.0.0.1:${port}`, path, JSON.stringify(report), { headers }).catch(() => null),
+  );
+  t.match(await running, { code: 1, log: `${name} runs 0.5.0, and only ${previousRelease} can be upgraded` });
+  t.equal(await stored(registryKeys.format()), undefined);
 });
