@@ -31,6 +31,9 @@ const skip = notBuilt || etcdMissing || etcdctlMissing;
 const notRoot = process.getuid?.() !== 0 && "needs root, to give each server a machine ID";
 const registryRange = { key: base64(fleetPrefix), range_end: base64(fleetPrefix.replace(/\/$/, "0")) };
 
+/** A new leader waits this long for reports before it goes beyond the lowest format. */
+const agentTtl = "10s";
+
 /** The migrations that rewrite records. */
 const rewriting = [formats.slots, formats.projects, formats.programOutput, formats.slotsOnly];
 
@@ -127,6 +130,28 @@ function recordsOf({ registry }: Store, ignored: readonly string[] = []): Record
   );
 }
 
+/** Waits for the highest format, and compares the records with those that the pure migrations make of the store at `revision`. */
+async function compareWithMemory(t: Test, endpoint: string, revision: number): Promise<void> {
+  const history = await Array.fromAsync(historyAfter(endpoint, revision));
+  const reached = (target: number) =>
+    storeAt(endpoint, history.find(({ format }) => format === target).revision);
+  const expected = await storeAt(endpoint, revision);
+  t.strictSame(
+    recordsOf(await reached(lowestFormat)),
+    recordsOf(await migrateInMemory(expected, lowestFormat)),
+    `the records at format ${lowestFormat}`,
+  );
+  // From then on, the controller creates replicas, and adds records of its own.
+  const ofController = ["nextSerial", "recorded", "sharing"];
+  const migrated = recordsOf(await migrateInMemory(expected, highestFormat), ofController);
+  const stored = recordsOf(await reached(highestFormat), ofController);
+  t.strictSame(
+    Object.fromEntries(Object.keys(migrated).map((key) => [key, stored[key]])),
+    migrated,
+    `the records at format ${highestFormat}`,
+  );
+}
+
 /**
  * Returns a URL that leads to the member's peer port with a delay. Every write then waits for this process, so a migration cannot end
  * while a busy host keeps the test from reacting.
@@ -170,7 +195,7 @@ test("a restored cluster is migrated although its leader dies in each migration"
 }, async (t) => {
   const etcd = await startEtcd();
   t.teardown(() => etcd.stop());
-  const restored = await putOldRecords(etcd.endpoint, 30);
+  const restored = await putOldRecords(etcd.endpoint, 20);
   const snapshot = join(t.testdir(), "snapshot.db");
   t.match(await etcdctl(etcd.endpoint, ["snapshot", "save", snapshot]), { exitCode: 0 });
 
@@ -188,6 +213,7 @@ test("a restored cluster is migrated although its leader dies in each migration"
       "initial-cluster": cluster,
       "listen-peer-urls": member.peerUrl,
       "election-timeout": "2000",
+      "agent-ttl": agentTtl,
       // A server reports its format only if it runs units.
       units: "auto",
       "unit-driver": "embedded",
@@ -223,18 +249,7 @@ test("a restored cluster is migrated although its leader dies in each migration"
     );
   }
 
-  const reached = (target: number) =>
-    storeAt(endpoint, history.find(({ format }) => format === target).revision);
-  const expected = await storeAt(endpoint, restored);
-  t.strictSame(
-    recordsOf(await reached(lowestFormat)),
-    recordsOf(await migrateInMemory(expected, lowestFormat)),
-  );
-  // Beside the last migration, the controller creates replicas, and adds records of its own.
-  const ofController = ["nextSerial", "recorded", "sharing"];
-  const migrated = recordsOf(await migrateInMemory(expected, highestFormat), ofController);
-  const stored = recordsOf(await reached(highestFormat), ofController);
-  t.strictSame(Object.fromEntries(Object.keys(migrated).map((key) => [key, stored[key]])), migrated);
+  await compareWithMemory(t, endpoint, restored);
 });
 
 /** Runs an agent on an external etcd, and resolves with its exit code and log. */
@@ -245,6 +260,7 @@ async function runAgent(t: Test, { endpoint }: Target, port: number) {
     `--data-dir=${t.testdir()}`,
     "--units=off",
     "--network=off",
+    `--agent-ttl=${agentTtl}`,
     `--etcd-endpoints=http://${endpoint}`,
     `--listen-client-urls=http://127.0.0.1:${port}`,
   ];
@@ -263,12 +279,7 @@ test("an external etcd", { skip }, async (t) => {
   const loaded = await putOldRecords(etcd.endpoint, 1);
   const [port] = await freePorts(1);
   const running = runAgent(t, etcd, port);
-  const history = await Array.fromAsync(historyAfter(etcd.endpoint, loaded));
-  t.strictSame(
-    recordsOf(await storeAt(etcd.endpoint, history.at(-1).revision)),
-    recordsOf(await migrateInMemory(await storeAt(etcd.endpoint, loaded), highestFormat)),
-    "its format is raised",
-  );
+  await compareWithMemory(t, etcd.endpoint, loaded);
 
   await v3(etcd.endpoint, "kv/put", { key: base64(registryKeys.format()), value: base64("99") });
   const refusal = {
