@@ -1,6 +1,6 @@
 /**
- * A cluster of the previous release goes through its own `agent upgrade`, under requests and writes. The first attempt stops at the last
- * host and is cancelled, and the second succeeds. h1 and h2 are servers, h3 is a witness, and h4 is a worker. h5 runs the clients.
+ * A cluster of the previous release goes through its own `agent upgrade`, under requests and writes. The first attempt stops after one
+ * server and is cancelled, and the second succeeds. h1 and h2 are servers, h3 is a witness, and h4 is a worker. h5 runs the clients.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -250,13 +250,16 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
     writing = write();
   });
 
-  steps.setup("an upgrade stops at the last host, under a new leader", async (t) => {
+  steps.setup("an upgrade of the servers stops at the second, under a new leader", async (t) => {
     await handOver(h2, h1);
     h1.write(obstacle.path, obstacle.text);
     await run(h1, "systemctl daemon-reload");
-    await t.rejects(oldCli(`upgrade ${executable} --timeout 5m`), /h1 returned to its previous executable/);
+    await t.rejects(
+      oldCli(`upgrade ${executable} --timeout 5m --skip ${witness.name} --skip ${worker.name}`),
+      /h1 returned to its previous executable/,
+    );
     await run(h1, `rm ${obstacle.path}; systemctl daemon-reload`);
-    await hostsRun(t, (name) => (name === h1.name ? previousRelease : builtVersion));
+    await hostsRun(t, (name) => (name === h2.name ? builtVersion : previousRelease));
     t.ok(await leads(h2));
     t.equal(await format(), lowestFormat);
     t.strictSame(await contents(), before);
