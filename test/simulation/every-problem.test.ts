@@ -360,7 +360,9 @@ for (const kind of problemKinds)
     t.equal(alerted("firing")?.id, problem.id, "alert");
     t.equal(logged("problem")?.id, hasEvent ? problem.id : undefined, "event");
     t.ok(
-      problemLines({ problems: [] }, problems).some((line) => line.startsWith(problem.message)),
+      problemLines({ problems: [], findings: { problems: [] } }, problems).some((line) =>
+        line.startsWith(problem.message),
+      ),
       "status",
     );
     const registry = new MetricRegistry();

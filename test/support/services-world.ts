@@ -25,11 +25,10 @@ import { RegistryView } from "../../src/units/shell/registry-view.ts";
 import { startMigrations } from "../../src/upgrade/shell/migrator.ts";
 import { FakeDisks } from "./fake-volume-hosts.ts";
 import { MemoryKv } from "./memory-kv.ts";
+import { openPorts, reachingIngress } from "./route-checks.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 const ttlMs = 12_000;
-/** With `reachesRoutes`, every replica accepts connections on these, and every proxy reaches them. */
-const openPorts = [...Array(100).keys(), 3000, 4000, 4180, 8000, 8080, 9000].join(", ");
 const resultOf = {
   good: { health: "stable" },
   crash: { health: "unhealthy", restarts: 3, exitStatus: 1, problem: "exited with status 1" },
@@ -56,7 +55,6 @@ export async function servicesWorld(
   hosts = { h1: {}, h2: {}, h3: {} },
   {
     hasHostRecords = false,
-    reachesRoutes = true,
     allowedFormat = async () => highestFormat,
     lookUpImage = async () => ({ type: "hosts", problem: null }),
   } = {},
@@ -137,13 +135,9 @@ export async function servicesWorld(
   const send = (report) =>
     muted.has(report.machine.id) ? Promise.reject(new Error("lost")) : engine.report(withRouteChecks(report));
   function withRouteChecks(report) {
-    const catalog = controller?.cluster.catalog;
-    const routeChecks = (catalog?.states() ?? [])
-      .filter(({ name, target }) => catalog.version(name, target.version)?.spec.routes)
-      .map(({ name, target }) => ({ service: name, version: target.version, isReached: true }));
-    if (!reachesRoutes || routeChecks.length === 0) return report;
-    const ingress = { revision: 0, requests: [], connections: [], routeChecks, ...report.machine.ingress };
-    return { ...report, machine: { ...report.machine, ingress } };
+    const reaching = reachingIngress(controller?.cluster.catalog);
+    const ingress = { ...reaching, ...report.machine.ingress };
+    return reaching ? { ...report, machine: { ...report.machine, ingress } } : report;
   }
   const startEngine = () =>
     new EngineLoop(
@@ -184,7 +178,7 @@ export async function servicesWorld(
               active: "active",
               sub: "running",
               address,
-              ...(reachesRoutes && { openPorts }),
+              openPorts,
               ...role,
               ...more,
             },

@@ -9,6 +9,7 @@ import type { Registry, Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { UnitOption } from "../../../src/units/core/unit-file.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
+import { openPorts, reachingIngress } from "../../support/route-checks.ts";
 import { ImageVolumes, seedPrefix } from "./image-volumes.ts";
 import { imageVolumePath, isPath } from "./steps.ts";
 import { clusterView, features, slotOf } from "./wiring.ts";
@@ -276,6 +277,7 @@ export class Host {
   #report(): void {
     const { id, name } = this;
     const draining = this.registry.metadataOf({ id, metadata: {} })[drainingKey] === "true";
+    const ingress = reachingIngress(this.#world.controller?.cluster.catalog);
     const units = [...this.#replicas.values()].map(({ name, unit, phase, state, settings }) => ({
       name,
       hash: unit.content.hash,
@@ -283,6 +285,7 @@ export class Host {
       load: "loaded",
       active: phase === "loaded" ? "inactive" : "active",
       sub: phase === "loaded" ? "dead" : "running",
+      ...(ingress && { openPorts }),
       ...state,
       ...(this.imageVolumes.of(name) && { imageVolumes: imageVolumePath }),
       ...(settings.primary && { primary: this.#world.primaries.get(settings.service) === name }),
@@ -302,6 +305,7 @@ export class Host {
         draining,
         clientUrl: id,
         offer,
+        ingress,
         knownFormat: highestFormat,
       },
       incarnation: `${id} ${this.reboots}`,

@@ -41,10 +41,15 @@ export class World {
   readonly store = new Store((delta) => {
     this.changedAt = this.clock.now();
     this.engine.registryChanged(delta);
+    const { records } = this.store.registry;
+    const mayCheckRoutes =
+      [...delta.records].some((key) => key.startsWith("state/")) &&
+      [...records].some(([key, { value }]) => key.startsWith("versions/") && value.includes('"routes"'));
     for (const host of this.hosts)
       if (
         delta.machines.has(host.id) ||
         host.isWaiting ||
+        mayCheckRoutes ||
         (this.#addresses.size > 0 && [...delta.records].some((key) => key.startsWith("endpoints/")))
       )
         host.wake();
