@@ -7,11 +7,12 @@ import type { Services } from "../apps/services/open.ts";
 import type { MigrationContext } from "../apps/services/shell/controller.ts";
 import { messageOf } from "../base/errors.ts";
 import { highestFormat, lowestFormat } from "../base/format.ts";
-import { hex } from "../base/ids.ts";
+import { MemberId } from "../base/ids.ts";
 import type { Clock } from "../base/ports.ts";
 import { sleep } from "../base/sleep.ts";
 import { TaskLoop } from "../base/task-loop.ts";
 import { formatKnownTo } from "../previous-release/hosts.ts";
+import { knownFormatOf } from "../server/maintenance/known-format.ts";
 import type { EngineContext } from "../units/shell/engine-companion.ts";
 import { allowedFormat, laterFormatError, oldHostError } from "./core/format.ts";
 import { isUnfinished } from "./core/records.ts";
@@ -46,7 +47,8 @@ export async function openFormat(context: AppsContext & Services): Promise<void>
     const allReportedAt = clock.now() + (isUnused ? 0 : context.config.agentTtlMs);
     const allowed = async (): Promise<number> => {
       const known =
-        (await security?.knownFormats?.()) ?? reportedFormats(engine, context, clock.now() < allReportedAt);
+        (await security?.knownFormats?.()) ??
+        (await reportedFormats(engine, context, clock.now() < allReportedAt));
       const isUpgrading =
         server && security ? isUnfinished(await readUpgrade(server, "linearizable")) : false;
       return allowedFormat(known, isUpgrading);
@@ -68,13 +70,18 @@ function isAnyUnreported({ table, view }: EngineContext): boolean {
 }
 
 /** For a cluster without host records. A host that has not reported to this leader may run the previous release. */
-function reportedFormats(engine: EngineContext, { server }: AppsContext, isEarly: boolean): number[] {
-  const machines = [...engine.table.machines.values()].map(({ report }) => report.machine);
-  const otherMembers = server?.store.members.list().filter(({ ID }) => ID !== server.identity.memberId) ?? [];
-  const isAnyAbsent =
-    otherMembers.some(({ ID }) => !machines.some(({ memberId }) => memberId === hex(ID))) ||
-    isAnyUnreported(engine);
-  return [...machines.map(formatKnownTo), ...(isEarly || isAnyAbsent ? [lowestFormat] : [])];
+async function reportedFormats(
+  engine: EngineContext,
+  { server, clock }: AppsContext,
+  isEarly: boolean,
+): Promise<number[]> {
+  if (isEarly || isAnyUnreported(engine)) return [lowestFormat];
+  const others = server?.store.members.list().filter(({ ID }) => ID !== server.identity.memberId) ?? [];
+  const ofMembers = await Promise.all(
+    others.map(({ ID }) => knownFormatOf(MemberId(ID), (...call) => server!.transport.call(...call), clock)),
+  );
+  const ofMachines = [...engine.table.machines.values()].map(({ report }) => formatKnownTo(report.machine));
+  return [...ofMachines, ...ofMembers.map((format) => format ?? lowestFormat)];
 }
 
 /** Stops an agent that was installed by hand beside hosts that are too old. Once the cluster has a format, the leader guards it instead. */

@@ -6,6 +6,7 @@ import { featuresCall } from "../../previous-release/names.ts";
 import type { Role } from "../../raft/event.ts";
 import { answerPeer, peerPortAnswer, readable } from "../forward/peer-answers.ts";
 import { encodeResult } from "../forward/peer-calls.ts";
+import { answerKnownFormat } from "../maintenance/known-format.ts";
 import { dropped } from "../replication/dropped.ts";
 import type { ReplicatedMachine } from "../replication/raft-shell.ts";
 import type { PeerNetworkHandlers } from "../server-parts.ts";
@@ -90,6 +91,7 @@ export function peerHandlers(
         return Promise.resolve(encodeResult(utf8.encode(featuresCall.response)));
       const { maintenance, membership, diskMonitor, kv } = server.get();
       return (
+        answerKnownFormat(method) ??
         diskMonitor.answerPeer(method) ??
         maintenance.answerPeer(method, payload) ??
         membership.answerPeer(method, payload) ??
