@@ -257,7 +257,8 @@ export function isState(value: unknown, name: string): boolean {
     state.failedMoves ? state.failedMoves.machines : [],
     ...Object.values(state.recorded ?? {}),
   ];
-  return lists.every(Array.isArray) && [state.nextSerial, state.moves, state.lastTick].every(Number.isFinite);
+  if (!lists.every(Array.isArray) || !state.runs!.every(Boolean)) return false;
+  return [state.nextSerial, state.moves, state.lastTick].every(Number.isFinite);
 }
 
 export function isVersion(value: unknown): boolean {

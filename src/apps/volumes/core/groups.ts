@@ -332,7 +332,7 @@ export function obstacleOn(
 
 export function poolObstacleOn(machine: string, { table }: Cluster): string | null {
   const isOffered = table.machines.get(machine)?.report.machine.offer?.features.includes(poolFeature);
-  return isOffered ? null : "btrfs-progs is not installed, or the agent is too old for a standby";
+  return isOffered ? null : "btrfs-progs is not installed";
 }
 
 export function machineNamed(text: string, cluster: Cluster): string {
