@@ -13,7 +13,7 @@ export const formats = {
   programOutput: 3,
   /** Hosts keep their usage history in one file per service. */
   usageFiles: 4,
-  /** States have no `homes`, and volumes no `rank`. */
+  /** Only slots say where data lies: the `homes` of states are empty, and volumes have no `rank`. */
   slotsOnly: 5,
 } as const;
 

@@ -1,12 +1,12 @@
-/** Removes what slots have replaced: the `homes` of states, and the `rank` of volumes. Release 0.6.0 cannot read a state without `homes`. */
+/** Clears what slots have replaced: the `homes` of states, and the `rank` of volumes. Release 0.6.0 writes both while it leads. */
 import { recordKeys, type ServiceState } from "../apps/services/core/records.ts";
 import type { Volume } from "../apps/spec/volumes.ts";
 import type { Rewrite, StoredCluster } from "./migration.ts";
 
 export function migrateToSlotsOnly({ catalog }: StoredCluster): Rewrite[] {
   const states = catalog.states().flatMap((state: ServiceState & { readonly homes?: unknown }) => {
-    const { homes, ...value } = state;
-    return homes === undefined ? [] : { key: recordKeys.state(state.name), value };
+    const hasHomes = Array.isArray(state.homes) && state.homes.length > 0;
+    return hasHomes ? { key: recordKeys.state(state.name), value: { ...state, homes: [] } } : [];
   });
   const volumes = catalog.namesUnder(recordKeys.volumes("")).flatMap((owner) => {
     const record = catalog.volumes(owner);

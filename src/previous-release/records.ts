@@ -1,9 +1,11 @@
 /** What the store must hold for as long as a host of 0.6.0 may read it. */
-import { formats } from "../base/format.ts";
 
-/** 0.6.0 ignores a service's state without `homes`, and derives the slots of one without `slots`. */
-export function storedState(state: object, format: number): object {
-  return format >= formats.slotsOnly ? state : { ...state, homes: [], slots: {}, ...state };
+/**
+ * 0.6.0 ignores a service's state without `homes`, and derives the slots of one without `slots`. It does not read the cluster's format,
+ * so these stay in every format: a host that was away could otherwise become the leader, and list all volumes as unused.
+ */
+export function storedState(state: object): object {
+  return { ...state, homes: [], slots: {}, ...state };
 }
 
 /** Hosts of 0.6.0 act on the stored host states only while the engine's claim has this field. */

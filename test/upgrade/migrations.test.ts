@@ -101,11 +101,11 @@ async function* historyAfter(endpoint: string, revision: number) {
   let format = 0;
   for await (const change of changesAfter(endpoint, revision)) {
     if (change.key === registryKeys.format()) format = Number(change.value);
-    // From the lowest format on, the controller writes too. Its states keep `homes` for the previous release.
+    // From the lowest format on, the controller writes too. It leaves the `homes` of `shard` as they are.
     const isRewrite =
       format < lowestFormat
         ? change.key.startsWith(recordsPrefix)
-        : change.key.startsWith(`${recordsPrefix}state/`) && !change.value.includes('"homes"');
+        : change.key.startsWith(`${recordsPrefix}state/shard`) && change.value.includes('"homes":[]');
     yield { ...change, format, isRewrite };
     if (format === highestFormat) return;
   }
@@ -214,9 +214,8 @@ test("a restored cluster is migrated although its leader dies in each migration"
       "listen-peer-urls": member.peerUrl,
       "election-timeout": "2000",
       "agent-ttl": agentTtl,
-      // A server reports its format only if it runs units.
-      units: "auto",
-      "unit-driver": "embedded",
+      // Such a server sends no reports, so the leader has to ask for its format.
+      units: "off",
     });
   const starts = members.map(start);
 

@@ -60,7 +60,7 @@ export async function tryExecutable({
   if (formatKnownTo(next) >= needed) return next.version;
   throw new UpgradeError(
     "upgrade.conflict",
-    `version ${next.version} is an unsafe downgrade, because it cannot read format ${needed}; to go back to such a release, restore a backup`,
+    `version ${next.version} is an unsafe downgrade, because it cannot read format ${needed}; to go back, restore the store snapshot that the upgrade saved, as docs/reference/upgrades.md describes`,
   );
 }
 

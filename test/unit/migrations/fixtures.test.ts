@@ -86,7 +86,7 @@ for (const fixture of clusterFixtures) {
       );
     }
     t.ok(catalog.allVolumes().every(({ slot }) => slot > 0));
-    t.notMatch(JSON.stringify([catalog.states(), catalog.allVolumes()]), /"homes"|"rank"/);
+    t.notMatch(JSON.stringify([catalog.states(), catalog.allVolumes()]), /"homes":\["|"rank"/);
     t.notMatch(JSON.stringify(recordsOf(store)), facts.secret, "no record has a program's output");
     t.equal(
       Boolean(facts.standby && catalog.standby(facts.standby.project)?.standby),

@@ -67,23 +67,26 @@ test("a store gets its format with the first change", async (t) => {
   t.equal((await world.kv.range({ key: utf8.encode(registryKeys.format()) })).count, 0);
   await world.deploy(spec("web"));
   t.equal(world.view.registry.format, highestFormat);
-  t.notOk("homes" in storedState(world, "web"));
+  t.hasStrict(storedState(world, "web"), { homes: [], slots: {} }, "0.6.0 can still read it");
 });
 
-test("the previous release can read the records until the format rises beside the controller", async (t) => {
+test("a later migration waits for the hosts, and runs beside the controller", async (t) => {
   let allowed = lowestFormat;
   const world = await servicesWorld(t, undefined, { allowedFormat: async () => allowed });
   await world.deploy(spec("web", "good", { replicas: 2 }));
   const running = [...world.running.keys()];
   t.equal(world.view.registry.format, lowestFormat);
-  t.hasStrict(storedState(world, "web"), { homes: [], slots: {} });
+  const written = JSON.stringify({ ...storedState(world, "web"), homes: ["h1"] });
+  await world.kv.txn({ success: [put(storeKey("state/web"), written)] });
+  await world.pass(5000);
+  t.same(storedState(world, "web").homes, ["h1"]);
   const { catalog } = world.cluster();
   const late = new Write(catalog, 0).edit({ state: { ...catalog.state("web"), name: "late" } });
 
   allowed = highestFormat;
   await world.pass(5000);
   t.equal(world.view.registry.format, highestFormat);
-  t.notOk("homes" in storedState(world, "web"));
+  t.same(storedState(world, "web").homes, []);
   t.same([...world.running.keys()], running);
   const { succeeded } = await world.kv.txn(late.request(world.view.registry.engine.revision, 0));
   t.notOk(succeeded, "a write that was decided in the old format fails");

@@ -180,9 +180,7 @@ export class Write extends RecordWrite {
   #putState(service: string, state: ServiceState | null, events: readonly string[]): void {
     const key = storeKey(recordKeys.state(service));
     this.compare.push(unchanged(key, this.#catalog.revisionOf(service)));
-    this.success.push(
-      state ? put(key, JSON.stringify(storedState(state, this.#catalog.registry.format))) : remove(key),
-    );
+    this.success.push(state ? put(key, JSON.stringify(storedState(state))) : remove(key));
     for (const version of this.#catalog.state(service)?.versions ?? [])
       if (!state?.versions.includes(version))
         this.success.push(remove(storeKey(recordKeys.version(service, version))));
