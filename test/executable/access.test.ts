@@ -1,4 +1,5 @@
 /** Every RPC and route, on every listener of a cluster made by `agent init`, tried by every kind of caller. */
+
 import { execFile } from "node:child_process";
 import { createHash, X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -13,6 +14,7 @@ import { promisify } from "node:util";
 import { test } from "tap";
 import { routeGroups } from "../../src/agent/routes.ts";
 import { v3Methods } from "../../src/api/v3/methods.ts";
+import { highestFormat } from "../../src/base/format.ts";
 import { silent } from "../../src/base/ports.ts";
 import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
@@ -674,6 +676,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       address: "10.0.0.9",
       machineId: hex(32),
       version: "0",
+      knownFormat: highestFormat,
       publicKey: "x",
     });
     const statuses = [await post("null"), await post("[]"), await post(guess)];

@@ -3,6 +3,7 @@ import { request } from "node:https";
 import { text as readText } from "node:stream/consumers";
 import { test } from "tap";
 import { pki } from "../../src/apps/certificates/shell/pki.ts";
+import { highestFormat } from "../../src/base/format.ts";
 import { parseToken } from "../../src/trust/core/token.ts";
 import { newKeyPair, randomHex } from "../../src/trust/host/ca.ts";
 import { BuiltAgent, notBuilt } from "../support/built-agent.ts";
@@ -302,7 +303,13 @@ async function securedCluster(t): Promise<DocumentedApi> {
 
   const { id, secret } = parseToken((await call(`POST ${v1}/tokens`, { role: "worker" })).body.token);
   await anonymous(`GET ${v1}/join`);
-  const host = { name: "w1", address: address(2), machineId: randomHex(16), version: "0" };
+  const host = {
+    name: "w1",
+    address: address(2),
+    machineId: randomHex(16),
+    version: "0",
+    knownFormat: highestFormat,
+  };
   await anonymous(`POST ${v1}/join`, { ...host, token: id, secret, attempt: randomHex(16), publicKey });
   await call(`POST ${v1}/credentials`, { name: "shop", role: "application", prefix: "/shop/", publicKey });
   await call(`POST ${v1}/credentials/shop/certificate`, { publicKey, ttlMs: 60_000 });

@@ -1,9 +1,11 @@
 /** A cluster made by the built executable's `agent init --no-service`, on loopback addresses of its own, without units or an overlay. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { highestFormat } from "../../src/base/format.ts";
 import { findCluster, requestJoin } from "../../src/setup/join-client.ts";
 import { parseToken } from "../../src/trust/core/token.ts";
 import { newKeyPair, randomHex } from "../../src/trust/host/ca.ts";
@@ -77,6 +79,7 @@ export async function initializedCluster(t, serverFlags = [], executable = built
       secret: token.secret,
       attempt: randomHex(16),
       version: "0",
+      knownFormat: highestFormat,
       publicKey,
       ...more,
     };

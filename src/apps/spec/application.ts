@@ -98,23 +98,6 @@ export function readApplication(json: unknown): Application {
   return application.parse(json, "deploy", "application");
 }
 
-/** False if a release without projects deploys the services correctly when it ignores `application`. */
-export function needsProjects({
-  explicit,
-  prune,
-  only,
-  lifetimeMs,
-  imagesFrom,
-  secrets,
-  contents,
-  expectedData,
-}: Application): boolean {
-  return (
-    Boolean(explicit || prune || only || lifetimeMs || imagesFrom) ||
-    secrets.length + contents.length + expectedData.length > 0
-  );
-}
-
 /** The named services, and those that they need. The search leaves out one that `isRunning`, and stops there unless it is a job. */
 export function withDependencies(
   names: readonly string[],

@@ -27,6 +27,8 @@ const mount = (source, more = {}) => ({ source, target: `/mnt/${source}`, readOn
 
 async function clusterOf(t, real = realRestic(t)) {
   const world = await servicesWorld(t, { h1: { offer }, h2: { offer } }, { lookUpImage });
+  // Later, a command would wait for this while no virtual time passes.
+  await Promise.all([world.controller().migrate(), world.pass(100)]);
   const clusterKey = newClusterKey();
   const secrets = new Secrets(
     { clusterKeys: async () => [clusterKey] },

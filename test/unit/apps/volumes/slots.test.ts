@@ -203,14 +203,15 @@ test("a restored store without slots gets them from the order of its hosts", asy
   const put = (name, value) => ({
     request_put: { key: key(name), value: Buffer.from(JSON.stringify(value)) },
   });
-  const restored = kv.txn({
+  await kv.txn({
     success: [
-      put("state/db", { ...state, homes }),
+      put("state/db", { ...state, homes, slots: undefined }),
       put("volumes/db", { ...record, volumes: record.volumes.map(({ slot: _slot, ...volume }) => volume) }),
       { request_delete_range: { key: Buffer.from("/_coreos.com/fleet/format") } },
     ],
   });
-  await Promise.all([restored, replaceLeader()]);
+  await pass(100);
+  await replaceLeader();
   t.match(
     (await stored("volumes/db")).volumes.find(({ instance }) => instance === 2),
     { slot: 1 },

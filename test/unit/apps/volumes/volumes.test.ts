@@ -567,11 +567,18 @@ async function dropRecords(world, homes) {
     const name = world.cluster().catalog.state(service) ? `state/${service}` : `removed/${service}`;
     const stored = JSON.parse(world.view.registry.records.get(name).value);
     success.push(
-      { request_put: { key: key(name), value: Buffer.from(JSON.stringify({ ...stored, homes: hosts })) } },
+      {
+        request_put: {
+          key: key(name),
+          value: Buffer.from(JSON.stringify({ ...stored, homes: hosts, slots: undefined })),
+        },
+      },
       { request_delete_range: { key: key(`volumes/${service}`) } },
     );
   }
-  await Promise.all([world.kv.txn({ success }), world.replaceLeader()]);
+  await world.kv.txn({ success });
+  await world.pass(100);
+  await world.replaceLeader();
 }
 
 test("the volume of a stopped service is adopted before another shares it", async (t) => {
