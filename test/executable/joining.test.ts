@@ -1,7 +1,5 @@
 /** What a join token, and the input of hosts and admins, can and cannot do to a cluster made by `agent init`. */
-
 import { test } from "tap";
-import { highestFormat } from "../../src/base/format.ts";
 import { parseToken } from "../../src/trust/core/token.ts";
 import { newKeyPair, randomHex, signRejoin } from "../../src/trust/host/ca.ts";
 import { notBuilt } from "../support/built-agent.ts";
@@ -15,7 +13,7 @@ test("joining", { skip: notBuilt, timeout: 120_000 }, async (t) => {
   const { must, enter, call, read, address } = await initializedCluster(t);
   const token = await must("token create --role worker");
   const { publicKey } = newKeyPair();
-  const checkIn = { version: "0", knownFormat: highestFormat, issuer: "0".repeat(64) };
+  const checkIn = { version: "0", issuer: "0".repeat(64) };
   const other = await enter("other", 3, token);
 
   await t.test("a worker token replaces a host only with that host's attempt or key", async (t) => {
@@ -44,13 +42,7 @@ test("joining", { skip: notBuilt, timeout: 120_000 }, async (t) => {
     await must("credentials create admin --role admin");
     const admin = { cert: read("admin.credentials"), key: read("admin.credentials") };
     const { id, secret } = parseToken(token);
-    const host = {
-      name: "x",
-      address: address(5),
-      machineId: randomHex(16),
-      version: "0",
-      knownFormat: highestFormat,
-    };
+    const host = { name: "x", address: address(5), machineId: randomHex(16), version: "0" };
     const join = {
       ...host,
       token: id,
