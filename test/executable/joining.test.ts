@@ -1,5 +1,6 @@
 /** What a join token, and the input of hosts and admins, can and cannot do to a cluster made by `agent init`. */
 import { test } from "tap";
+import { highestFormat } from "../../src/base/format.ts";
 import { parseToken } from "../../src/trust/core/token.ts";
 import { newKeyPair, randomHex, signRejoin } from "../../src/trust/host/ca.ts";
 import { notBuilt } from "../support/built-agent.ts";
@@ -42,7 +43,13 @@ test("joining", { skip: notBuilt, timeout: 120_000 }, async (t) => {
     await must("credentials create admin --role admin");
     const admin = { cert: read("admin.credentials"), key: read("admin.credentials") };
     const { id, secret } = parseToken(token);
-    const host = { name: "x", address: address(5), machineId: randomHex(16), version: "0" };
+    const host = {
+      name: "x",
+      address: address(5),
+      machineId: randomHex(16),
+      version: "0",
+      knownFormat: highestFormat,
+    };
     const join = {
       ...host,
       token: id,

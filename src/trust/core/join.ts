@@ -56,7 +56,9 @@ export function fieldOf(body: unknown, field: keyof typeof patterns): string {
 export function releaseOf(body: unknown): Pick<JoinRequest, "version" | "knownFormat"> {
   const version = fieldOf(body, "version");
   const { knownFormat } = body as JoinRequest;
-  return { version, knownFormat: Number.isSafeInteger(knownFormat) ? knownFormat : undefined };
+  if (knownFormat === undefined || (Number.isSafeInteger(knownFormat) && knownFormat >= 0))
+    return { version, knownFormat };
+  throw new TrustError("trust.invalid", 'the request field "knownFormat" is malformed');
 }
 
 /** Throws TrustError if the joining host could not read the cluster's records. */
