@@ -77,6 +77,16 @@ fi
 exec "$@"
 `;
 
+/** Without OPcache, which the official image has too, every request compiles WordPress, and a few clients overload the server. */
+const phpSettings = `extension=mysqlnd
+extension=mysqli
+extension=ctype
+extension=xml
+zend_extension=opcache
+display_errors=0
+log_errors=1
+`;
+
 const wordpressConfig = `<?php
 foreach (['HOST', 'NAME', 'USER', 'PASSWORD'] as $key)
   define("DB_$key", getenv("WORDPRESS_DB_$key") ?: rtrim(file_get_contents(getenv("WORDPRESS_DB_{$key}_FILE"))));
@@ -241,12 +251,11 @@ export const recipes = {
     packages: ["wordpress", "php-cli", "php-mysql", "php-xml", "tzdata"],
     paths: [
       "usr/bin/php[0-9]*",
-      "usr/lib/php/*/{mysqlnd,mysqli,ctype,xml}.so",
+      "usr/lib/php/*/{mysqlnd,mysqli,ctype,xml,opcache}.so",
       "usr/share/zoneinfo/{UTC,Etc/UTC}",
     ],
     files: {
-      "etc/php.ini":
-        "extension=mysqlnd\nextension=mysqli\nextension=ctype\nextension=xml\ndisplay_errors=0\nlog_errors=1\n",
+      "etc/php.ini": phpSettings,
       "var/www/html/wp-config.php": wordpressConfig,
     },
     user: ["www-data", 33],

@@ -129,7 +129,8 @@ const addLibraries = `
 loader=$(find "$1" -type f -name 'ld-linux*.so*' -print -quit)
 search=$(printf '%s:' "$1"/{,usr/}lib/*-linux-gnu)
 find usr -type f | while read -r file; do
-  if [ "$(head -c 4 "$file" | tr -dc A-Z)" = ELF ]; then "$loader" --inhibit-cache --library-path "$search" --list "$file"; fi
+  read -r -n 4 magic <"$file" || continue
+  if [ "\${magic:1}" = ELF ]; then "$loader" --inhibit-cache --library-path "$search" --list "$file"; fi
 done | awk '$2 == "=>" { print $1, $3 }' | sort -u | while read -r name path; do
   case $name in /*) install -D "$path" ".$name" ;; *) install -D "$path" "lib/$name" ;; esac
 done`;
@@ -139,7 +140,7 @@ install -d bin etc run var usr/local/bin
 install -d -m 1777 tmp
 ln -s ../run var/run
 install "$(find "$1" -type f -path '*/bin/busybox' -print -quit)" bin
-bin/busybox --list | grep -vx busybox | xargs -I NAME ln -s busybox bin/NAME`;
+env -i "$(command -v chroot)" . /bin/busybox --install -s /bin`;
 
 /** Writes `work`/images/`name`.tar, in the format of `docker save`. */
 async function build(name: string, recipe: Recipe, work: string): Promise<void> {
