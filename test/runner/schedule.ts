@@ -10,28 +10,45 @@ export interface Machine {
   readonly hasSpareCpu: boolean;
 }
 
-/** A cluster uses CPU time for as long as it exists, so too many at once add work. Idle clusters may also all turn busy at once. */
-const hostsPerCpu = { always: 6, whileSpare: 8 };
-const otherJobsPerCpu = { always: 0.5, whileSpare: 2 };
+/** Jobs that wait, for example for a shared build, may all turn busy at once. */
+const perCpuMax = { hosts: 7, otherJobs: 2 };
 
 /**
- * Labs start in the order of `queue`, so that a large one is not left for the end. Other tests run beside them and take the spare CPU time.
- * Only when none of those is left does it go to further labs.
+ * Orders the jobs so that the labs are spread over the whole run, where other tests fill their waits. Of each kind the longest come first,
+ * so that the short ones fill the gaps at the end.
+ */
+export function inOrder<T extends Job & { readonly seconds: number }>(jobs: readonly T[]): T[] {
+  const longestFirst = jobs.toSorted((a, b) => b.seconds - a.seconds);
+  const shareBefore = new Map<T, number>();
+  for (const kind of Map.groupBy(longestFirst, ({ hosts }) => hosts > 0).values()) {
+    const total = kind.reduce((sum, { seconds }) => sum + seconds, 0);
+    let before = 0;
+    for (const job of kind) {
+      shareBefore.set(job, before / total);
+      before += job.seconds;
+    }
+  }
+  return longestFirst.sort((a, b) => shareBefore.get(a)! - shareBefore.get(b)!);
+}
+
+/**
+ * Beyond one job for each CPU, a job starts only when CPU time is spare. A cluster uses CPU time for as long as it exists, so a machine
+ * with too many at once has more work to do. A lab never overtakes another, so that a large one is not left for the end.
  */
 export function nextJob<T extends Job>(
   queue: readonly T[],
   running: readonly Job[],
   { cpus, hasSpareCpu }: Machine,
 ): T | undefined {
-  const lab = queue.find(({ hosts }) => hosts > 0);
-  const other = queue.find(({ hosts }) => hosts === 0);
+  if (running.length >= cpus && !hasSpareCpu) return undefined;
   const hosts = running.reduce((sum, job) => sum + job.hosts, 0);
-  const hostsMax = cpus * hostsPerCpu[hasSpareCpu && !other ? "whileSpare" : "always"];
-  if (lab && (hosts === 0 || hosts + lab.hosts <= hostsMax)) return lab;
-
-  const others = running.filter(({ hosts }) => hosts === 0).length;
-  const othersMax = cpus * otherJobsPerCpu[hasSpareCpu ? "whileSpare" : "always"];
-  return others < othersMax || running.length < cpus ? other : undefined;
+  const others = running.filter((job) => job.hosts === 0).length;
+  const lab = queue.find((job) => job.hosts > 0);
+  const fits = (job: T): boolean =>
+    job.hosts === 0
+      ? others < cpus * perCpuMax.otherJobs
+      : job === lab && (hosts === 0 || hosts + job.hosts <= cpus * perCpuMax.hosts);
+  return queue.find(fits);
 }
 
 /** Divides the files into `count` parts of about equal weight. */

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { idleSeconds } from "./cpu-time.ts";
 import { costOf, secondsOf } from "./durations.ts";
 import { type Group, groupOf } from "./groups.ts";
-import { divide, type Job, nextJob } from "./schedule.ts";
+import { divide, inOrder, type Job, nextJob } from "./schedule.ts";
 import { type Failure, type FileOutcome, runTogether, type Skip } from "./test-run.ts";
 
 /** Files that share a process. */
@@ -20,12 +20,10 @@ const sharedSecondsMax = 40;
 /** CPU time is spare if so many CPUs were idle for so long. */
 const spare = { cpus: 0.3, seconds: 0.7 };
 
-/** Runs the longest tasks first, so that the short ones fill the gaps at the end. A line is printed at the end of each file. */
+/** Prints a line at the end of each file. */
 export async function runFiles(files: readonly string[]): Promise<FileOutcome[]> {
   const outcomes: FileOutcome[] = [];
-  const queue = [...Map.groupBy(files, groupOf)]
-    .flatMap(([group, own]) => tasksOf(group, own))
-    .sort((a, b) => b.seconds - a.seconds);
+  const queue = inOrder([...Map.groupBy(files, groupOf)].flatMap(([group, own]) => tasksOf(group, own)));
   const running = new Map<Task, Promise<unknown>>();
   const report = (outcome: FileOutcome): void => {
     outcomes.push(outcome);
