@@ -128,6 +128,13 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
     if (await leads(to)) return;
     const targetID = (await storeStatus(to)).header.member_id;
     await call(from, "/v3/maintenance/transfer-leadership", { targetID });
+    // A new leader serves reads only after a write to its disk, and `agent upgrade` refuses a host that cannot read.
+    const read = `agent get ${registryKeys.format()}`;
+    for (const host of [h1, h2, witness])
+      await until(
+        `${host.name} reads the store`,
+        async () => (await run(host, read).catch(() => null)) !== null,
+      );
   }
 
   const currentStandby = () =>
