@@ -8,13 +8,15 @@ import { authority } from "../support/certificates.ts";
 import { executableMissing } from "../support/drill/host.ts";
 import { readDrills } from "../support/drill/page.ts";
 import { DrillWorld } from "../support/drill/world.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 
 const drills = readDrills(new URL("../../docs/guide/compat/recovery.md", import.meta.url));
 
 tap.equal(drills.length, 7, "procedures on the page");
 tap.jobs = 2;
 for (const isSecured of [false, true]) {
-  tap.test(isSecured ? "with TLS and auth" : "as written", { skip: executableMissing }, async (t) => {
+  const skip = executableMissing || (isSecured && onlyInLongRuns);
+  tap.test(isSecured ? "with TLS and auth" : "as written", { skip }, async (t) => {
     const prefix = `127.${isSecured ? 120 : 100}.${process.pid % 250}`;
     const world = new DrillWorld(prefix, isSecured ? authority(t) : null);
     t.teardown(() => world.close());

@@ -1,13 +1,16 @@
 /**
- * PostgreSQL under Patroni keeps every acknowledged row through a power loss, a partition and a rollout, with Argosy's default timings and
- * the commands of docs/guide/high-availability.md. The pauses are printed but not checked; test/bench/availability.ts measures them.
+ * PostgreSQL under Patroni keeps every acknowledged row through a power loss, a partition, partial failures and a rollout, with Argosy's
+ * default timings and the commands of docs/guide/high-availability.md. The pauses are printed but not checked;
+ * test/bench/availability.ts measures them.
  */
 import tap, { type Test, test } from "tap";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
 import { commandsOf, FailoverCluster, failoverSkipReason } from "./failover-cluster.ts";
 import { sharedPath } from "./host-script.ts";
 import { Lab } from "./hosts.ts";
 import { imagesSkipReason } from "./images.ts";
+import { addPartialFailureSteps } from "./partial-failure-steps.ts";
 import { call, passesChecks } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
@@ -45,20 +48,24 @@ test("failover", { skip }, async (t) => {
     await passesChecks(...servers);
   });
 
-  steps.add("a new configuration takes over the volumes, one member at a time", async (t) => {
-    // A member that copied the database again would lose this file, because pg_basebackup skips the prefix.
-    const marker = "/var/lib/postgresql/data/pgsql_tmp.marker";
-    const inMembers = (script: string): Promise<string[]> =>
-      Promise.all(
-        servers.map(async (host) =>
-          (await host.must(`nsenter -m -r -t $(pgrep -ox postgres) /bin/sh -c '${script}'`)).trim(),
-        ),
-      );
-    await inMembers(`echo kept >${marker}`);
-    await survives(t, "rollout", () => cluster.shell(commandsOf("Change the configuration")));
-    t.equal(await cluster.sql("SHOW shared_buffers"), "256MB");
-    t.same(await inMembers(`cat ${marker}`), ["kept", "kept", "kept"]);
-  });
+  steps.add(
+    "a new configuration takes over the volumes, one member at a time",
+    { skip: onlyInLongRuns },
+    async (t) => {
+      // A member that copied the database again would lose this file, because pg_basebackup skips the prefix.
+      const marker = "/var/lib/postgresql/data/pgsql_tmp.marker";
+      const inMembers = (script: string): Promise<string[]> =>
+        Promise.all(
+          servers.map(async (host) =>
+            (await host.must(`nsenter -m -r -t $(pgrep -ox postgres) /bin/sh -c '${script}'`)).trim(),
+          ),
+        );
+      await inMembers(`echo kept >${marker}`);
+      await survives(t, "rollout", () => cluster.shell(commandsOf("Change the configuration")));
+      t.equal(await cluster.sql("SHOW shared_buffers"), "256MB");
+      t.same(await inMembers(`cat ${marker}`), ["kept", "kept", "kept"]);
+    },
+  );
 
   steps.add("another major version of PostgreSQL does not start on the volume", (t) =>
     t.rejects(
@@ -120,6 +127,8 @@ for address in "old", "new":
     }),
   );
 
+  addPartialFailureSteps(steps, lab, cluster);
+
   const backup = steps.add(
     "the leader, holder and primary is lost for good, and its slot starts empty",
     async (t) => {
@@ -145,7 +154,7 @@ for address in "old", "new":
     },
   );
 
-  steps.add("the backup restores on a new cluster", { needs: [backup] }, async (t) => {
+  steps.add("the backup restores on a new cluster", { skip: onlyInLongRuns, needs: [backup] }, async (t) => {
     await Promise.all(servers.map((host) => host.replace()));
     for (const host of servers) await cluster.prepare(host);
     await cluster.shell(`agent init --from-backup ${access} --recovery-key-file ${sharedPath}/recovery.key`);

@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import tap, { type Test, test } from "tap";
 import { readQuickStart } from "../support/drill/page.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, type Spawned, stockRootSkipReason, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
@@ -260,12 +261,12 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
     t.same(versions, ["one", "two"]);
   });
 
-  steps.add("a failed rollout", async (t) => {
+  steps.add("a failed rollout", { skip: onlyInLongRuns }, async (t) => {
     const versions = await withoutFailures(t, async () => t.match(await deploy("broken"), { code: 1 }));
     t.same(versions, ["two"]);
   });
 
-  steps.add("a drain", async (t) => {
+  steps.add("a drain", { skip: onlyInLongRuns }, async (t) => {
     const [{ host }] = await replicas();
     await withoutFailures(t, () => agent(`machine drain --wait ${host}`));
     t.notOk((await replicas()).some((replica) => replica.host === host));
@@ -333,7 +334,7 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
     },
   );
 
-  steps.add("short-lived certificates renew themselves", async (t) => {
+  steps.add("short-lived certificates renew themselves", { skip: onlyInLongRuns }, async (t) => {
     await agent("service remove app.p");
     await startPebble(15_000, 20);
     const serials = new Set([await serialOn(h1, "shop.example.com")]);

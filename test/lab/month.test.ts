@@ -7,6 +7,7 @@ import { join } from "node:path";
 import tap, { test } from "tap";
 import { noBrowser, openPage } from "../support/browser.ts";
 import { writeNextRelease } from "../support/next-release.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { browserOn } from "./dashboard-cluster.ts";
 import { buildToken, djangoSkipReason, writeDjangoSite } from "./django.ts";
@@ -131,7 +132,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await sh("agent status --check-all");
   });
 
-  steps.add("open the dashboard", async (t) => {
+  steps.add("open the dashboard", { skip: onlyInLongRuns }, async (t) => {
     laptop.spawn(withClient("echo $$ >ui.pid; exec argosy ui >ui"), laptop.consolePath);
     await printed("ui", "login=");
     await using browser = await browserOn(laptop);
@@ -293,7 +294,9 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     t.equal(await started(), before, "the database kept running");
   });
 
-  steps.add("receive the end of the alert", { needs: [loss] }, () => alerted(/"resolved":\[[^\]]*host:h4/));
+  steps.add("receive the end of the alert", { skip: onlyInLongRuns, needs: [loss] }, () =>
+    alerted(/"resolved":\[[^\]]*host:h4/),
+  );
 
   steps.add("remove everything", async (t) => {
     // The lost host has a copy of the volume.

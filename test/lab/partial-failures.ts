@@ -1,4 +1,4 @@
-/** The faults that leave a host partly working, for partial-failures.test.ts and test/bench/availability.ts. */
+/** The faults that leave a host partly working, for partial-failure-steps.ts and test/bench/availability.ts. */
 import type { ClusterProblem } from "../../src/apps/alerts/core/views.ts";
 import { rawRequest } from "../support/raw-request.ts";
 import { inTime } from "../support/until.ts";

@@ -1,5 +1,6 @@
 /** Planned work on examples/wordpress fails no request. The pauses are printed but not checked; test/bench/planned.ts measures them. */
 import tap, { type Test, test } from "tap";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { Lab } from "./hosts.ts";
 import { Blog, plannedSkipReason } from "./planned.ts";
 import { run } from "./secured-hosts.ts";
@@ -26,8 +27,8 @@ test("planned work", { skip: await plannedSkipReason() }, async (t) => {
 
   steps.setup("WordPress runs", () => blog.start(1000));
 
-  steps.add("ten releases", async (t) => {
-    for (let number = 1; number <= 10; number++)
+  steps.add("releases of WordPress alone, and with its database", async (t) => {
+    for (const number of onlyInLongRuns ? [1, 5] : [1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
       t.match(await failsNothing(t, () => blog.release(number)), {
         code: 0,
         stdout: /requests wait while it restarts/,

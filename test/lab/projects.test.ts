@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import process from "node:process";
 import tap, { test } from "tap";
 import { readDrills } from "../support/drill/page.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, until } from "./hosts.ts";
 import { imagesSkipReason, installImages } from "./images.ts";
@@ -342,25 +343,29 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
     t.equal(await guest.reaches(near.address, 8000), false);
   });
 
-  steps.add("a VPN container gets a new namespace, and its sidecar follows", async (t) => {
-    const tunnel =
-      "ip link add wg0 type bridge; ip link set wg0 up; ip route add 128.0.0.0/1 dev wg0; echo nameserver 192.0.2.1 >/etc/resolv.conf";
-    h1.write(
-      "/root/vpn.yaml",
-      `services:
+  steps.add(
+    "a VPN container gets a new namespace, and its sidecar follows",
+    { skip: onlyInLongRuns },
+    async (t) => {
+      const tunnel =
+        "ip link add wg0 type bridge; ip link set wg0 up; ip route add 128.0.0.0/1 dev wg0; echo nameserver 192.0.2.1 >/etc/resolv.conf";
+      h1.write(
+        "/root/vpn.yaml",
+        `services:
   vpn: {${quick}, user: root, cap_add: [NET_ADMIN], command: "sh -ec '${tunnel}; exec serve'", healthcheck: {test: grep 192.0.2.1 /etc/resolv.conf, timeout: 30s}}
   client: {${quick}, network_mode: "service:vpn", command: sleep 1000}\n`,
-    );
-    await agent("deploy -p vpn vpn.yaml");
-    await agent("service restart vpn");
-    const [vpn, client] = [await settled("vpn"), await replicaOf("client")];
-    t.equal(vpn.restarts, 0);
-    await until("the sidecar reaches a virtual IP", () => client.reaches(vpn.address, 8000));
-    t.match(
-      (await client.exec("cat /etc/resolv.conf; ip route")).stdout,
-      /^nameserver 192.0.2.1\n.* dev wg0/s,
-    );
-  });
+      );
+      await agent("deploy -p vpn vpn.yaml");
+      await agent("service restart vpn");
+      const [vpn, client] = [await settled("vpn"), await replicaOf("client")];
+      t.equal(vpn.restarts, 0);
+      await until("the sidecar reaches a virtual IP", () => client.reaches(vpn.address, 8000));
+      t.match(
+        (await client.exec("cat /etc/resolv.conf; ip route")).stdout,
+        /^nameserver 192.0.2.1\n.* dev wg0/s,
+      );
+    },
+  );
 
   await steps.run(t);
 });

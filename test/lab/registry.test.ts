@@ -9,6 +9,7 @@ import type { ImageView } from "../../src/apps/images/core/views.ts";
 import type { ServiceStatus, VersionView } from "../../src/apps/services/core/views.ts";
 import { shortDigest } from "../../src/apps/spec/image.ts";
 import { readDrills } from "../support/drill/page.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { attempt as attemptHere } from "./command.ts";
 import { diskPath, sharedPath } from "./host-script.ts";
@@ -252,25 +253,29 @@ test("images", { skip }, async (t) => {
     await agent("service remove site");
   });
 
-  steps.add("a host whose policy lists the registries pulls by itself", { needs: [loggedIn] }, async (t) => {
-    const [image, path] = [`${registryName}/listed:1`, "/etc/containers/policy.json"];
-    const original = h2.read(path);
-    const docker = { [registryName]: [{ type: "insecureAcceptAnything" }] };
-    h2.write(path, JSON.stringify({ default: [{ type: "reject" }], transports: { docker } }));
-    await run(h2, `podman login --username ci --password-stdin ${registryName}`, password);
-    await registry.publish(image, "listed");
-    t.match(await deploy("listed", serviceFile(image, on(h2))), { code: 0 });
-    t.same(await served("listed"), ["h2 listed"]);
-    await agent("service remove listed");
-    await run(h2, `podman logout ${registryName}`);
-    h2.write(path, original);
-  });
+  steps.add(
+    "a host whose policy lists the registries pulls by itself",
+    { skip: onlyInLongRuns, needs: [loggedIn] },
+    async (t) => {
+      const [image, path] = [`${registryName}/listed:1`, "/etc/containers/policy.json"];
+      const original = h2.read(path);
+      const docker = { [registryName]: [{ type: "insecureAcceptAnything" }] };
+      h2.write(path, JSON.stringify({ default: [{ type: "reject" }], transports: { docker } }));
+      await run(h2, `podman login --username ci --password-stdin ${registryName}`, password);
+      await registry.publish(image, "listed");
+      t.match(await deploy("listed", serviceFile(image, on(h2))), { code: 0 });
+      t.same(await served("listed"), ["h2 listed"]);
+      await agent("service remove listed");
+      await run(h2, `podman logout ${registryName}`);
+      h2.write(path, original);
+    },
+  );
 
   const legacy = { image: `${registryName}/legacy:1`, digest: "", container: "" };
   const containerOf = (host: Host, name: string) => run(host, `podman ps --quiet --filter name=${name}`);
   const unpinned = steps.add(
     "without the registry, a host's own image runs",
-    { needs: [loggedIn] },
+    { skip: onlyInLongRuns, needs: [loggedIn] },
     async (t) => {
       legacy.digest = await registry.publish(legacy.image, "legacy");
       await run(h2, `podman pull --quiet --creds ci:${password} ${legacy.image}`);
@@ -288,7 +293,7 @@ test("images", { skip }, async (t) => {
 
   steps.add(
     "AutoUpdate= rolls out a moved tag, and tries a bad image once",
-    { needs: [loggedIn] },
+    { skip: onlyInLongRuns, needs: [loggedIn] },
     async (t) => {
       const image = `${registryName}/auto:1`;
       await registry.publish(image, "first");
@@ -320,7 +325,7 @@ test("images", { skip }, async (t) => {
 
   const pinned = steps.add(
     "a version without a digest gets one, without a restart",
-    { needs: [unpinned] },
+    { skip: onlyInLongRuns, needs: [unpinned] },
     async (t) => {
       const found = await until("legacy is pinned", async () => (await status("legacy")).imageDigest);
       t.equal(found, legacy.digest, "the image that it runs, although the tag has moved");
@@ -345,29 +350,34 @@ test("images", { skip }, async (t) => {
 
   section("See and remove images", { needs: [built] });
 
-  steps.add("cleanup removes only our unused images", { needs: [deployed, pinned, direct] }, async (t) => {
-    const prune = () => call(h1, "/argosy/v1/images/prune", { all: true });
-    const isStored = (server: Host, digest: string) =>
-      readdirSync(`${server.root}${dataDir}/images/blobs`).includes(hex(digest));
-    await run(h3, `podman tag argosy.invalid/${registryName}/app:${hex(first)} localhost/mine:1`);
-    // New content is leased for an hour, or until a cleanup finds a version that uses it.
-    await prune();
-    await agent("service remove app twin legacy web");
-    const kept = `argosy.invalid/direct:${hex(pushed)}`;
-    const left = await until("only the image of direct is left", async () => {
+  steps.add(
+    "cleanup removes only our unused images",
+    { skip: onlyInLongRuns, needs: [deployed, pinned, direct] },
+    async (t) => {
+      const prune = () => call(h1, "/argosy/v1/images/prune", { all: true });
+      const isStored = (server: Host, digest: string) =>
+        readdirSync(`${server.root}${dataDir}/images/blobs`).includes(hex(digest));
+      await run(h3, `podman tag argosy.invalid/${registryName}/app:${hex(first)} localhost/mine:1`);
+      // New content is leased for an hour, or until a cleanup finds a version that uses it.
       await prune();
-      const lists = await Promise.all(hosts.map(localImages));
-      const isOurs = (name: string) => name.startsWith("argosy.invalid/");
-      return (
-        lists
-          .flat()
-          .filter(isOurs)
-          .every((name) => name === kept) && lists
-      );
-    });
-    t.same(left, [[kept], [legacy.image], ["localhost/mine:1"]]);
-    for (const server of [h1, h2]) t.same([isStored(server, first), isStored(server, pushed)], [false, true]);
-  });
+      await agent("service remove app twin legacy web");
+      const kept = `argosy.invalid/direct:${hex(pushed)}`;
+      const left = await until("only the image of direct is left", async () => {
+        await prune();
+        const lists = await Promise.all(hosts.map(localImages));
+        const isOurs = (name: string) => name.startsWith("argosy.invalid/");
+        return (
+          lists
+            .flat()
+            .filter(isOurs)
+            .every((name) => name === kept) && lists
+        );
+      });
+      t.same(left, [[kept], [legacy.image], ["localhost/mine:1"]]);
+      for (const server of [h1, h2])
+        t.same([isStored(server, first), isStored(server, pushed)], [false, true]);
+    },
+  );
 
   steps.add("a pushed image is restored from a backup", { needs: [direct] }, async (t) => {
     await run(h1, `mkdir ${sharedPath}/backups`);
@@ -420,7 +430,7 @@ services:
 
   steps.add(
     "a manifest list in a project keeps its platforms, and loses its annotations",
-    { needs: [built] },
+    { skip: onlyInLongRuns, needs: [built] },
     async (t) => {
       const image = "localhost/shop.project/list";
       const push = `agent image push ${image} --credentials dev.credentials 2>&1`;

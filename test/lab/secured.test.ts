@@ -5,6 +5,7 @@
 
 import tap, { test } from "tap";
 import { formatToken, parseToken } from "../../src/trust/core/token.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { drills, Recovery } from "./recovery.ts";
@@ -180,36 +181,47 @@ test("a secured cluster", { skip: (await skipReason()) ?? false }, async (t) => 
     );
   });
 
-  steps.add("hosts come back after their certificates have expired", { needs: [workloads] }, async (t) => {
-    const pid = await unitPid();
-    for (const host of [h3, worker]) {
-      await run(host, "systemctl stop argosy");
-      await backdateCertificate(host, 100, h1);
-      await run(host, "systemctl start argosy");
-    }
-    const invocation = await run(worker, "systemctl show --value --property=InvocationID argosy");
-    await eventually("the worker reports the expiry", async () =>
-      (await statusOf(worker))?.problems.some((problem) => /expired at .* run agent join/.test(problem)),
-    );
-    t.equal(await run(worker, `agent join ${await newToken("worker")}`), "h4 joined the cluster as a worker");
-    await hostsAre(h3, allUp);
-    t.ok(Date.parse(certificateOf(h3).validTo) > Date.now());
-    await unitRuns(h3);
-    t.equal(await unitPid(), pid, "the unit kept running");
-    const log = await run(worker, `journalctl -o cat _SYSTEMD_INVOCATION_ID=${invocation}`);
-    const warnings = log.match(/"endpoint":.*TLS handshake/g);
-    t.equal(new Set(warnings).size, warnings?.length, "each handshake failure was logged once");
-  });
+  steps.add(
+    "hosts come back after their certificates have expired",
+    { skip: onlyInLongRuns, needs: [workloads] },
+    async (t) => {
+      const pid = await unitPid();
+      for (const host of [h3, worker]) {
+        await run(host, "systemctl stop argosy");
+        await backdateCertificate(host, 100, h1);
+        await run(host, "systemctl start argosy");
+      }
+      const invocation = await run(worker, "systemctl show --value --property=InvocationID argosy");
+      await eventually("the worker reports the expiry", async () =>
+        (await statusOf(worker))?.problems.some((problem) => /expired at .* run agent join/.test(problem)),
+      );
+      t.equal(
+        await run(worker, `agent join ${await newToken("worker")}`),
+        "h4 joined the cluster as a worker",
+      );
+      await hostsAre(h3, allUp);
+      t.ok(Date.parse(certificateOf(h3).validTo) > Date.now());
+      await unitRuns(h3);
+      t.equal(await unitPid(), pid, "the unit kept running");
+      const log = await run(worker, `journalctl -o cat _SYSTEMD_INVOCATION_ID=${invocation}`);
+      const warnings = log.match(/"endpoint":.*TLS handshake/g);
+      t.equal(new Set(warnings).size, warnings?.length, "each handshake failure was logged once");
+    },
+  );
 
-  steps.add("a reinstalled server joins again without having been removed", async (t) => {
-    await run(h3, `systemctl disable --now argosy; rm -r ${dataDir} /etc/systemd/system/argosy.service`);
-    t.equal(
-      await run(h3, `agent join ${await newToken("server")}`),
-      "h3 joined the cluster as a voting server",
-    );
-    const { members } = await hostsAre(h3, allUp);
-    t.same(members.map(({ name }) => name).sort(), ["h1", "h2", "h3"]);
-  });
+  steps.add(
+    "a reinstalled server joins again without having been removed",
+    { skip: onlyInLongRuns },
+    async (t) => {
+      await run(h3, `systemctl disable --now argosy; rm -r ${dataDir} /etc/systemd/system/argosy.service`);
+      t.equal(
+        await run(h3, `agent join ${await newToken("server")}`),
+        "h3 joined the cluster as a voting server",
+      );
+      const { members } = await hostsAre(h3, allUp);
+      t.same(members.map(({ name }) => name).sort(), ["h1", "h2", "h3"]);
+    },
+  );
 
   const rotation = steps.add("a CA rotation fails no write", { needs: [workloads] }, async (t) => {
     const issuers = () => new Set([...servers, worker].map((host) => certificateOf(host).issuer));

@@ -2,6 +2,7 @@
 import tap, { test } from "tap";
 import { installScript } from "../../src/setup/core/remote-scripts.ts";
 import { builtVersion, writeNextRelease } from "../support/next-release.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";
 import { attempt, call, dataDir, run } from "./secured-hosts.ts";
@@ -76,31 +77,39 @@ test("failed upgrades", { skip: (await skipReason()) ?? false }, async (t) => {
     },
   );
 
-  const rejoins = steps.add("so is one that never rejoins", { needs: [exits] }, async (t) => {
-    release("never-rejoins");
-    t.match(
-      (await upgrade("next --timeout 10s")).stderr,
-      /h2 returned .* did not become healthy within 10 s/,
-    );
-  });
-
-  const reboots = steps.add("and one whose host loses power", { needs: [rejoins] }, async (t) => {
-    await upgrade("--continue --timeout 10m --detach");
-    await until("the worker's executable is replaced", async () => {
-      const { code } = await worker.exec(
-        `test ${installed} -ef /usr/local/lib/argosy/.argosy-upgrade/staged`,
+  const rejoins = steps.add(
+    "so is one that never rejoins",
+    { skip: onlyInLongRuns, needs: [exits] },
+    async (t) => {
+      release("never-rejoins");
+      t.match(
+        (await upgrade("next --timeout 10s")).stderr,
+        /h2 returned .* did not become healthy within 10 s/,
       );
-      return code === 0;
-    });
-    await worker.powerOff();
-    await worker.boot();
-    t.match((await attempt(server, "agent upgrade --follow")).stderr, /h2 returned .* the host rebooted/);
-    t.match(await run(worker, `${installed} version`), `agent ${builtVersion} (`);
-  });
+    },
+  );
+
+  const reboots = steps.add(
+    "and one whose host loses power",
+    { skip: onlyInLongRuns, needs: [rejoins] },
+    async (t) => {
+      await upgrade("--continue --timeout 10m --detach");
+      await until("the worker's executable is replaced", async () => {
+        const { code } = await worker.exec(
+          `test ${installed} -ef /usr/local/lib/argosy/.argosy-upgrade/staged`,
+        );
+        return code === 0;
+      });
+      await worker.powerOff();
+      await worker.boot();
+      t.match((await attempt(server, "agent upgrade --follow")).stderr, /h2 returned .* the host rebooted/);
+      t.match(await run(worker, `${installed} version`), `agent ${builtVersion} (`);
+    },
+  );
 
   steps.add(
     "a killed leader continues, and cancelling restores the hosts",
-    { needs: [reboots] },
+    { skip: onlyInLongRuns, needs: [reboots] },
     async (t) => {
       const version = release();
       await upgrade("next --timeout 10m --detach");

@@ -4,6 +4,7 @@
  * seed, which makes this test slower until `npm run mutants -- NAME --write` updates the page.
  */
 import { test } from "tap";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { mutants } from "./mutants.ts";
 import { prove } from "./prove.ts";
 import { readTable } from "./table.ts";
@@ -29,12 +30,11 @@ const quickMutants = [
   "volume-replaced-data-deleted",
   "volume-two-writers",
 ];
-const chosen = mutants.filter(
-  ({ name, judge }) =>
-    ["core", "wal", "values", "unit", "edits", "standby"].includes(judge) || quickMutants.includes(name),
-);
+const cheapJudges = ["core", "wal", "values", "edits", "standby"];
+const cheap = mutants.filter(({ judge }) => cheapJudges.includes(judge));
+const expensive = mutants.filter(({ name, judge }) => judge === "unit" || quickMutants.includes(name));
 
-test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (t) => {
+async function areNoticed(t, chosen) {
   for (const mutant of chosen) {
     const first = known.get(mutant.name) ?? 1;
     const verdict = await prove(mutant, { first, count: mutant.seedsMax, control: false });
@@ -46,4 +46,10 @@ test(`each of ${chosen.length} of ${mutants.length} mutants is noticed`, async (
       t.fail(`${mutant.name} survived ${verdict.seeds} seeds`, { replay });
     else t.fail(`${mutant.name} could not be judged`, { replay, output: verdict.output });
   }
-});
+}
+
+test(`each of ${cheap.length} mutants is noticed by a simulation of one part`, (t) => areNoticed(t, cheap));
+
+test(`each of ${expensive.length} more is noticed`, { skip: onlyInLongRuns }, (t) =>
+  areNoticed(t, expensive),
+);

@@ -7,6 +7,7 @@ import { root } from "../../build/platform.ts";
 import { must } from "../lab/command.ts";
 import { skipReason } from "../lab/hosts.ts";
 import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { removeTestTools } from "../support/test-tools.ts";
 
 tap.setTimeout(1_200_000);
@@ -54,7 +55,7 @@ test("the packed tarball", { skip }, async (t) => {
   await assertWorks(t, await installGlobally("from-tarball", join(scratch, name)));
 });
 
-test("a git clone", { skip }, async (t) => {
+test("a git clone", { skip: skip || onlyInLongRuns }, async (t) => {
   // A new repository, so that uncommitted changes are tested too.
   const clone = join(scratch, "clone");
   for (const path of [

@@ -18,11 +18,11 @@ const usage = `
 npm test -- [GROUP | FOLDER | FILE ...] [--rest] [--changed] [--base main] [--all] [--long] [--shard I/N] [--step TEXT] [--times] [--record]
     Without arguments, run the type checker, the linter and the first tier of tests. A source folder or file
     selects the tests that depend on it. A selection is limited to two minutes, but a named test file always runs.
-    --rest       Run the tests of Argosy that are not in the first tier
+    --rest       Run the second tier
     --changed    Run the type checker, the linter and the tests that depend on changed files
     --base REF   Commit or branch that --changed compares the working tree with
-    --all        Run the whole selection, without the time limit; without a selection, run both tiers
-    --long       Use four times as many seeds; without a selection, run both tiers and the tests of etcd itself
+    --all        Run the whole selection, without the time limit; without a selection, run the first two tiers
+    --long       Use four times as many seeds, and skip no variation; without a selection, run all three tiers
     --shard I/N  Run only part I of N parts with about equal CPU time; part 1 has the type checker and the linter
     --step TEXT  In lab tests that have steps, run only the steps with TEXT in their name, and the steps that they need
     --times      List the CPU time of each group and of the slowest files

@@ -1,4 +1,4 @@
-/** Which command runs which test file. `.ci/run` runs the tiers `first` and `rest`. */
+/** Which command runs which test file. `.ci/run` runs the tiers `first` and `rest`, and `--long` adds `long`. */
 import { costOf } from "./durations.ts";
 import { groupOf, testFiles } from "./groups.ts";
 
@@ -17,17 +17,48 @@ const firstFiles = [
   "test/simulation/raft.test.ts",
 ];
 
-/** These check a suite's expectations against etcd, and do not test Argosy. */
-const etcd = ["test/compat/suite.oracle.test.ts", "test/operator/etcd.test.ts"];
+/** CI has no time for these. Each comment says what it runs instead. */
+const long = [
+  // Nothing: these check a suite's expectations against etcd, and do not test Argosy.
+  "test/compat/suite.oracle.test.ts",
+  "test/operator/etcd.test.ts",
+  // The other files of compat, and executable/drills.test.ts.
+  "test/compat/etcdctl-commands.test.ts",
+  "test/compat/tls-matrix.test.ts",
+  "test/operator/agent.test.ts",
+  // The clients for Go and Node.
+  "test/clients/java.test.ts",
+  "test/clients/python.test.ts",
+  // The npm package and the container image, for this machine's architecture.
+  "test/package/cross-build.test.ts",
+  "test/package/release.test.ts",
+  // chaos/processes.test.ts, and the simulations of the same faults and edits.
+  "test/chaos/lab.test.ts",
+  "test/lab/edits.test.ts",
+  // PostgreSQL and WordPress in failover, standby and month.
+  "test/lab/examples.test.ts",
+  "test/lab/failover-redis.test.ts",
+  "test/lab/history.test.ts",
+  // The overlay in network, the ingress address in failover, and a witness in upgrade/agent-upgrade.test.ts.
+  "test/lab/ingress-address.test.ts",
+  "test/lab/nat.test.ts",
+  "test/lab/network-backends.test.ts",
+  "test/lab/network-events.test.ts",
+  "test/lab/new-address.test.ts",
+  "test/lab/vpn.test.ts",
+  // The doctor in failover, firewalls and month, and the tools' images in ingress and volume-backups.
+  "test/lab/doctor.test.ts",
+  "test/lab/tool-images.test.ts",
+];
 
 const isShort = (file: string): boolean =>
   firstGroups.includes(groupOf(file).name) && costOf(file).cpu <= cpuSecondsMax;
 
-const product = testFiles.filter((file) => !etcd.includes(file));
-const first = [...new Set([...product.filter(isShort), ...firstFiles])];
+const inCi = testFiles.filter((file) => !long.includes(file));
+const first = [...new Set([...inCi.filter(isShort), ...firstFiles])];
 
-export const tiers: Readonly<Record<"first" | "rest" | "etcd", readonly string[]>> = {
+export const tiers: Readonly<Record<"first" | "rest" | "long", readonly string[]>> = {
   first,
-  rest: product.filter((file) => !first.includes(file)),
-  etcd,
+  rest: inCi.filter((file) => !first.includes(file)),
+  long,
 };

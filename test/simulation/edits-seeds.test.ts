@@ -1,20 +1,21 @@
-/** Further seeds of `npm run sim -- --edits`, after those of edits.test.ts. They are the same with and without `--long`. */
+/** Further seeds of `npm run sim -- --edits`, after those of edits.test.ts. */
 import { setImmediate } from "node:timers/promises";
 import tap, { test } from "tap";
+import { repetitions } from "../support/repetitions.ts";
 import { simulate } from "./edits/simulate.ts";
 
 const firstSeed: number = 401;
-const lastSeed: number = 3000;
+const seeds: number = repetitions(2600);
 /** Later seeds that have failed: a cancelled change of a host path (20049), and restores that a new leader repeats. */
 const regressionSeeds: readonly number[] = [3468, 5774, 20049, 27832, 30092, 37720];
-/** The seeds need about three minutes of CPU time. */
+/** All seeds need about three minutes of CPU time. */
 const timeoutMs: number = 3_600_000;
 
 tap.setTimeout(timeoutMs);
 
 test("random sequences", { timeout: timeoutMs }, async (t): Promise<void> => {
   const root = t.testdir();
-  const range = Array.from({ length: lastSeed - firstSeed + 1 }, (_, index) => firstSeed + index);
+  const range = Array.from({ length: seeds }, (_, index) => firstSeed + index);
   for (const seed of [...regressionSeeds, ...range]) {
     // Weak references, such as those of AbortSignal.any, are released only between event-loop iterations.
     await setImmediate();

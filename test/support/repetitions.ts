@@ -1,6 +1,12 @@
 import process from "node:process";
 
-/** The number of random cases for an expensive test: a quarter of `full` in `npm test`, and all with `--long` or without the runner. */
+/** False with `--long` and without the runner. */
+const isShortRun = process.env.TEST_SHORT === "1";
+
+/** The number of cases for an expensive test: a quarter of `full` in a short run. */
 export function repetitions(full: number): number {
-  return process.env.TEST_SHORT === "1" ? Math.ceil(full / 4) : full;
+  return isShortRun ? Math.ceil(full / 4) : full;
 }
+
+/** The `skip` option of an expensive variation of a case that every run has. */
+export const onlyInLongRuns: string | false = isShortRun && "runs with --long";

@@ -10,7 +10,6 @@ import {
   type ClusterFixture,
   clusterFixtures,
   isUpgraded,
-  onlyInLongRuns,
   rawKeys,
 } from "../fixtures/fixtures.ts";
 import { imageArchive, prepareHost, run, servedTokens, subnet } from "../fixtures/hosts.ts";
@@ -20,6 +19,7 @@ import { podmanSkipReason } from "../lab/podman.ts";
 import { call, dataDir } from "../lab/secured-hosts.ts";
 import { base64 } from "../support/built-agent.ts";
 import { poolSkipReason } from "../support/pools.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 
 tap.setTimeout(1_800_000);
 

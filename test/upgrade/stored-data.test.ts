@@ -7,7 +7,6 @@ import {
   expectedOf,
   isUpgraded,
   logFixtures,
-  onlyInLongRuns,
   rawKeys,
   storeFixtures,
   unpack,
@@ -15,6 +14,7 @@ import {
 import { must } from "../lab/command.ts";
 import { BuiltAgent, base64, notBuilt } from "../support/built-agent.ts";
 import { databaseOf } from "../support/damage.ts";
+import { onlyInLongRuns } from "../support/repetitions.ts";
 import { contents, keyspace, rootToken, storedContents } from "./contents.ts";
 
 tap.setTimeout(1_800_000);

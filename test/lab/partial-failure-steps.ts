@@ -2,16 +2,11 @@
  * A host that half fails is named and taken out, and examples/postgres-ha accepts writes again while the fault lasts.
  * test/simulation/faulty-hosts.test.ts has the other faults and roles, and test/bench/availability.ts runs them on lab hosts.
  */
-import tap, { test } from "tap";
-import { FailoverCluster, failoverSkipReason, type Role } from "./failover-cluster.ts";
-import { Lab, until } from "./hosts.ts";
-import { imagesSkipReason } from "./images.ts";
-import { faults, hostProblems, inject, labOptions, namesFault, readmit } from "./partial-failures.ts";
-import { Steps } from "./steps.ts";
+import type { FailoverCluster, Role } from "./failover-cluster.ts";
+import { type Lab, until } from "./hosts.ts";
+import { faults, hostProblems, inject, namesFault, readmit } from "./partial-failures.ts";
+import type { Steps } from "./steps.ts";
 
-tap.setTimeout(2_400_000);
-
-const skip = (await failoverSkipReason()) ?? (await imagesSkipReason("debian-13")) ?? false;
 const polling = { everyMs: 1000 };
 
 /** One fault for each way in which a host's checks can fail, and the roles of its host. */
@@ -44,17 +39,7 @@ const commandsDuring = {
   },
 };
 
-test("partial failures", { skip }, async (t) => {
-  await using lab = await Lab.up(4, labOptions);
-  const cluster = new FailoverCluster(lab);
-  const steps = new Steps();
-
-  steps.setup("the example runs behind one address", async () => {
-    await cluster.create("debian-13");
-    await cluster.deploy({ writeEveryMs: 500 });
-    await cluster.recovered();
-  });
-
+export function addPartialFailureSteps(steps: Steps, lab: Lab, cluster: FailoverCluster): void {
   for (const [name, roles] of Object.entries(cases))
     steps.add(`${name} on the ${roles.join("+")}`, async (t) => {
       const fault = faults.find((each) => each.name === name)!;
@@ -78,7 +63,4 @@ test("partial failures", { skip }, async (t) => {
       await readmit(cluster);
       t.same(await cluster.lostRows(), [], "no acknowledged row is lost");
     });
-
-  await steps.run(t);
-  if (!t.passing()) console.error(await cluster.describe());
-});
+}
