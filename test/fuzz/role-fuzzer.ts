@@ -10,12 +10,13 @@ import { connect } from "node:http2";
 import { setTimeout } from "node:timers/promises";
 import { timelineHeadKey, timelinePrefix } from "../../src/apps/timeline/core/entries.ts";
 import { prefixEnd } from "../../src/base/bytes.ts";
+import { highestFormat } from "../../src/base/format.ts";
 import { silent } from "../../src/base/ports.ts";
 import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
 import * as wire from "../../src/store/wire/messages.ts";
-import { recordsPrefix } from "../../src/units/core/registry.ts";
+import { recordsPrefix, registryKeys } from "../../src/units/core/registry.ts";
 import { until } from "../support/until.ts";
 import { clusterRpcs, keyRpcs, randomRequest } from "./grpc-requests.ts";
 
@@ -74,6 +75,8 @@ const names = [
 ];
 const everything = { key: bytesOf("\0"), range_end: bytesOf("\0") };
 const requestsPerCase = 40;
+/** The agent would write these again, in the middle of the next case. */
+const agentKeys = ["/coreos.com/network/config", registryKeys.format(), registryKeys.engineLeader()];
 
 function covers(intervals, key, end = "") {
   const high = end === "" ? `${key}\0` : end === "\0" ? last : end;
@@ -94,8 +97,11 @@ export async function roleFuzzer(t, role, cluster) {
     session.destroy();
     root.close();
   });
-  // The server completes its own record at its first check-in.
-  await until("s1 is up", async () => /"state": ?"up"/.test(await must("status -o json")));
+  // The server completes its own record at its first check-in, and then raises the format.
+  await until("s1 is up and has the highest format", async () => {
+    const { hosts, cluster } = JSON.parse(await must("status -o json"));
+    return hosts.some(({ state }) => state === "up") && cluster.format === highestFormat;
+  });
   const may = roles[role];
   const own = names.filter((name) => covers(may.read, name));
   const counts = { requests: 0, accepted: 0, changes: 0 };
@@ -180,7 +186,7 @@ async function reset(root) {
   // A lease may expire meanwhile, and an unanswered lock may take another.
   for (const { ID } of granted) await root.leaseRevoke({ ID }).catch(unless("kv.lease-not-found"));
   for (const ID of Object.values(leases)) await root.leaseGrant({ ID, TTL: 3600 });
-  const isGenerated = (key) => !covers([trust], key) && key !== "/coreos.com/network/config";
+  const isGenerated = (key) => !covers([trust], key) && !agentKeys.includes(key);
   for (const key of (await revisions(root)).keys())
     if (isGenerated(key) && !seeds.includes(key)) await root.deleteRange({ key: bytesOf(key) });
   const put = (key, at) => ({ key: bytesOf(key), value: bytesOf(`<seed ${at}>`), lease: leases[key] });
