@@ -334,7 +334,7 @@ test("HTTPS routes", { skip: await missingRequirement() }, async (t) => {
     },
   );
 
-  steps.add("short-lived certificates renew themselves", { skip: onlyInLongRuns }, async (t) => {
+  steps.add("short-lived certificates renew themselves", async (t) => {
     await agent("service remove app.p");
     await startPebble(15_000, 20);
     const serials = new Set([await serialOn(h1, "shop.example.com")]);

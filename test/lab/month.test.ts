@@ -265,7 +265,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
     await sh("agent machine remove h4 --force");
   });
 
-  steps.add("upgrade the cluster", { needs: [loss] }, async (t) => {
+  steps.add("upgrade the cluster", { skip: onlyInLongRuns, needs: [loss] }, async (t) => {
     await healthy("web.shop");
     const version = writeNextRelease(`${laptop.root}/root/next`);
     const started = () => sh("agent exec db.shop -- psql -Atc 'select pg_postmaster_start_time()'");

@@ -5,7 +5,6 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import tap, { type Test, test } from "tap";
-import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, until } from "./hosts.ts";
 import { installImage, podmanSkipReason } from "./podman.ts";
@@ -235,7 +234,7 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
     );
   });
 
-  steps.add("a failed rollout", { skip: onlyInLongRuns, needs: [rollout] }, (t) =>
+  steps.add("a failed rollout", { needs: [rollout] }, (t) =>
     withoutFailures(t, async () => {
       const broken = appFile("broken").replace("Deadline=1m", "Deadline=3s");
       t.match(await deploy({ "app.service": broken }), { code: 1, stderr: /rolled back to version 2/ });
@@ -243,7 +242,7 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
     }),
   );
 
-  steps.add("a scale-down", { skip: onlyInLongRuns }, (t) =>
+  steps.add("a scale-down", (t) =>
     withoutFailures(t, async () => {
       await agent("service scale app 2");
       t.equal((await service("app")).replicas.length, 2, "the command waits for the draining replica");
@@ -272,7 +271,7 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
     );
   }
 
-  steps.add("the agents restart one after the other", { skip: onlyInLongRuns }, (t) =>
+  steps.add("the agents restart one after the other", (t) =>
     withoutFailures(t, async () => {
       for (const host of servers) await restart(host);
       await drained("app");

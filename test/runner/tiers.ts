@@ -26,7 +26,8 @@ const long = [
   "test/compat/etcdctl-commands.test.ts",
   "test/compat/tls-matrix.test.ts",
   "test/operator/agent.test.ts",
-  // The clients for Go and Node.
+  // The clients for Go and Node, and the simulation of the Go client's retries.
+  "test/chaos/go-client.test.ts",
   "test/clients/java.test.ts",
   "test/clients/python.test.ts",
   // The npm package and the container image, for this machine's architecture.
