@@ -5,7 +5,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import tap, { test } from "tap";
 import { isSnapshotName, type Snapshot, sortedSnapshots } from "../../src/apps/replicas/core/pool-layout.ts";
-import { onlyInLongRuns } from "../support/repetitions.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, Lab, until } from "./hosts.ts";
@@ -149,7 +148,7 @@ test("a standby", { skip: await standbySkipReason() }, async (t) => {
     await cluster.check(t);
   });
 
-  steps.add("a full volume recovers, and grows without a restart", { skip: onlyInLongRuns }, async (t) => {
+  steps.add("a full volume recovers, and grows without a restart", async (t) => {
     const primary = await cluster.settled();
     const isLow = async () =>
       (await cluster.volume()).problems.some((text) => text.includes("over 90% full"));
