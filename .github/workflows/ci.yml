@@ -33,6 +33,9 @@ jobs:
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      # A release publishes these packages, and the shards leave some of their tests out.
+      - run: .ci/run package --long
+        if: matrix.shard == 1
 
   build-on-macos:
     runs-on: macos-latest
