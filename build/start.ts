@@ -26,7 +26,8 @@ if (process.argv.length === 2 && (await fetch(`${endpoint}/version`).catch(() =>
   process.exit(1);
 }
 const owner = statSync(`${root}data`, { throwIfNoEntry: false })?.uid;
-if (process.argv.length === 2 && owner !== undefined && ![0, owner].includes(process.getuid!())) {
+const usesDefaultData = process.argv.length === 2 && process.env.AGENT_DATA_DIR === undefined;
+if (usesDefaultData && owner !== undefined && ![0, owner].includes(process.getuid!())) {
   console.error('argosy: ./data belongs to another user; run sudo chown -R "$USER" data, or delete it');
   process.exit(1);
 }
