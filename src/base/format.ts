@@ -15,9 +15,11 @@ export const formats = {
   usageFiles: 4,
   /** Only slots say where data lies: the `homes` of states are empty, and volumes have no `rank`. */
   slotsOnly: 5,
+  /** Hosts know the settings and requests that keep data by default, such as the volumes for an image's VOLUME. */
+  keptData: 6,
 } as const;
 
 /** The oldest format that the service controller can work with. Every host of the previous release knows it. */
 export const lowestFormat: number = formats.usageFiles;
 
-export const highestFormat: number = formats.slotsOnly;
+export const highestFormat: number = formats.keptData;

@@ -17,6 +17,8 @@ export const migrations: readonly Migration[] = [
   // 004-usage-files.ts changes only the hosts' files.
   () => [],
   migrateToSlotsOnly,
+  // Format 6 only adds optional fields.
+  () => [],
 ];
 
 /** The next transactions on the way to the format `target`. The store's format rises only when no record of an older one is left. */
