@@ -7,6 +7,7 @@ import { Project } from "./standby/project.ts";
 import { runSequence } from "./standby/sequence.ts";
 
 const line = "Standby: 1G";
+const off = "Standby: off";
 const grant = { projects: ["shop"] };
 
 async function started(t, file = { line }) {
@@ -40,7 +41,7 @@ test("a lost primary is replaced, another standby is made, and the loss is repor
 
 test("after a failed move and a rollback, the replicas have the fence of their version", async (t) => {
   for (const [first, second, lost] of [
-    [line, "", "stop"],
+    [line, off, "stop"],
     ["", line, "wait"],
   ]) {
     const project = await started(t, { line: first });
@@ -76,22 +77,89 @@ test("adding a standby stops each service once, also with volumes on two hosts",
 
 test("removing and adding the line keep the data", async (t) => {
   const project = await started(t);
-  const arePooled = () => project.catalog.allVolumes().map(({ subvolume }) => Boolean(subvolume));
-  await project.deploy({ line: "" });
+  await project.deploy({ line: off });
   await project.pass(60_000);
-  t.same(arePooled(), [false, false]);
+  t.same(arePooled(project), [false, false]);
   const loss = (await lossOf(project)).find(({ host }) => host === project.writingHosts[0]);
   t.match(lossOutcomeText(loss), "down until the host returns");
   t.match(loss.advice, [/add x-argosy: \{ Standby/]);
   t.match(JSON.stringify(await project.deploy({ line })), "a failover can lose the last seconds of writes");
   await project.pass(60_000);
-  t.same([arePooled(), project.record.state], [[true, true], "current"]);
+  t.same([arePooled(project), project.record.state], [[true, true], "current"]);
   for (const id of ["db.shop/db", "web.shop/web"])
     t.notOk(
       project.rowsOf(id).some(({ isGivenUp }) => isGivenUp),
       id,
     );
   project.assertAllKept();
+});
+
+const arePooled = ({ catalog }: Project) =>
+  catalog.volumesIn("shop").map(({ subvolume }) => Boolean(subvolume));
+
+test("only Standby: off removes a standby", async (t) => {
+  const project = await started(t, { line: "" });
+  const { world } = project;
+  await project.deploy({ line, release: 2 });
+  await project.pass(60_000);
+  const withReplicaSet = '  db: { image: "box:2", volumes: ["db:/data"], x-argosy: { ReplicaSet: true } }\n';
+  const pinned = `  app: { image: "box:1", volumes: ["db:/data:ro"], deploy: { placement: { constraints: ["node.hostname == ${project.primary.name}"] } } }\n`;
+  const refusals = [
+    [() => project.deploy({ line: "" }), /keep it with x-argosy: \{ Standby: 1G \}, or .* Standby: off/],
+    [
+      () => project.command("back", () => world.projects.rollbackProject("shop", false)),
+      /would remove the standby/,
+    ],
+    [() => project.command("back", () => world.services.rollback("db.shop")), /would remove the standby/],
+    [
+      () => project.deploy({ line, services: ["web"], volumes: ["db"], more: withReplicaSet }),
+      /out of the standby/,
+    ],
+    [() => project.deploy({ line, more: pinned }), /leave no host for the standby/],
+  ] as const;
+  for (const [send, refusal] of refusals) t.match(await send(), refusal);
+  await project.deploy({ line: off, release: "broken" });
+  await project.pass(120_000);
+  t.same(
+    [arePooled(project), project.record.isOff],
+    [[true, true], undefined],
+    "a failed deploy removes nothing",
+  );
+});
+
+test("the standby outlasts the last service that uses it", async (t) => {
+  const project = await started(t);
+  project.isWriting = false;
+  const more = '  kv: { image: "box:1", volumes: ["kv:/data"], x-argosy: { ReplicaSet: true } }\n';
+  const rest = { services: [], volumes: ["kv"], more };
+  const pooled = () => arePooled(project).filter(Boolean).length;
+  t.notMatch(JSON.stringify(await project.deploy({ line, ...rest })), "standby");
+  await project.pass(60_000);
+  t.same([project.catalog.inProject("shop"), pooled(), project.record.state], [["kv.shop"], 2, "current"]);
+  t.match(await project.deploy({ line: "", ...rest }), "has no Standby line");
+  await project.deploy({ line: off, ...rest });
+  await project.pass(60_000);
+  t.same([pooled(), project.record.standby], [0, null]);
+});
+
+test("a standby of many volumes fails over, and a deploy of too many is refused", async (t) => {
+  const fileWith = (serviceCount: number, each: number) => {
+    const lists = Array.from({ length: serviceCount }, (_, service) =>
+      Array.from({ length: each }, (_, index) => `v${service}-${index}`),
+    );
+    const blocks = lists.map(
+      (list, index) =>
+        `  s${index}: { image: "box:1", volumes: [${list.map((name) => `"${name}:/${name}"`)}] }\n`,
+    );
+    return { line, services: [], volumes: lists.flat(), more: blocks.join("") };
+  };
+  const project = await started(t, fileWith(2, 33));
+  t.match(await project.deploy(fileWith(5, 60)), /failover of shop would be impossible: 300 volumes/);
+  t.match(await project.deploy(fileWith(65, 1)), /the volumes of 65 services/);
+  const { standby } = project;
+  await fault(project, "power loss", project.primary);
+  await project.pass(40_000);
+  t.same(project.writingHosts, [standby.name]);
 });
 
 test("an idle standby writes nothing to the store, and a drain leaves no copy", async (t) => {
@@ -244,7 +312,7 @@ test("neither a deployer nor an earlier client changes a standby", async (t) => 
     await project.command("roll back", () =>
       project.world.projects.confined(grant, "rollbackProject", ["shop", false]),
     ),
-    "needs the operator role",
+    "would remove the standby",
   );
   await project.deploy({ line, release: 2 }, { isOldClient: true });
   await project.pass(20_000);

@@ -90,7 +90,7 @@ export async function readServiceFiles(
     directory: basename(dirname(first)).replace(/\p{Cc}/gu, ""),
     path: oneLine(models.length > 0 ? first : dirname(first)),
     profiles: [...new Set(models.flatMap(({ profiles }) => profiles))].slice(0, 32).map(oneLine),
-    readsStandby: true,
+    ...standbyStatement(models, specs),
     services: [...new Set([...drafts.map(({ name }) => name), ...models.flatMap(({ defined }) => defined)])],
     sharedNetworks: [...new Set(drafts.flatMap(({ sharedNetworks }) => sharedNetworks))],
     expectedData: drafts.flatMap(({ name, expectedData }) =>
@@ -126,7 +126,8 @@ function specsOf(
 ): ServiceSpec[] {
   try {
     let specs = checkedSpecs(drafts.map((draft) => draft.toJson()));
-    for (const { standby, drafts: own } of models.filter((model) => model.standby)) {
+    for (const { standby, drafts: own } of models) {
+      if (standby === undefined || standby === "off") continue;
       const marked = withStandby(specs, standby);
       const next = specs.map((spec, index) => (own.includes(drafts[index]!) ? marked[index]! : spec));
       if (!next.some((spec) => spec.standby))
@@ -144,6 +145,16 @@ function specsOf(
       ]);
     throw error;
   }
+}
+
+/** A size that applies to no service leaves the project's standby as it is. */
+function standbyStatement(
+  models: readonly ComposeServices[],
+  specs: readonly ServiceSpec[],
+): Pick<Application, "readsStandby" | "removesStandby"> {
+  if (models.some(({ standby }) => standby === "off")) return { readsStandby: true, removesStandby: true };
+  const hasNoEffect = models.some(({ standby }) => standby) && !specs.some(({ standby }) => standby);
+  return { readsStandby: !hasNoEffect };
 }
 
 function hasProxyLabels(draft: Draft): boolean {

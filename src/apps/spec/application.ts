@@ -44,7 +44,8 @@ const application = object({
   profiles: list(line, 32).optional().describe("The active profiles"),
   readsStandby: flag
     .optional()
-    .describe("A spec without `standby` should lose its standby. Otherwise it keeps the one that it has."),
+    .describe("A spec without `standby` is meant to have none. Otherwise it keeps the one that it has."),
+  removesStandby: flag.optional().describe("The file has Standby: off, without which no standby is removed"),
   services: list(serviceName, listMax).describe("All that the files define, also in inactive profiles"),
   sharedNetworks: list(networkName, listMax).describe("Networks that do not get the project's prefix"),
   expectedData: list(object({ service: serviceName, target: absolutePath, path: line }), listMax).describe(

@@ -122,6 +122,8 @@ export interface StandbyRecord {
   readonly sizeBytes: number;
   /** The last setting of `Failover`, which outlasts the services. */
   readonly mode: "automatic" | "manual";
+  /** A deploy has said Standby: off, so the volumes that no service mounts leave the pool too. */
+  readonly isOff?: true | undefined;
   readonly state: (typeof standbyStates)[number];
   readonly problem: string | null;
   /** The machines whose pool is short of space. */
@@ -192,6 +194,18 @@ export function overlaps(one: VolumeName, other: VolumeName): boolean {
 
 export function isRunning(task: Task | null): task is Task {
   return task !== null && task.phase !== "done" && task.phase !== "failed";
+}
+
+/** A task changes its volumes in one transaction, which is limited in bytes, and compares and writes one record for each owner. */
+const taskLimits = { volumes: 256, owners: 64 } as const;
+
+/** Why one task cannot change all these volumes; null if it can. */
+export function taskSizeProblem(volumes: readonly VolumeName[]): string | null {
+  if (volumes.length > taskLimits.volumes)
+    return `${volumes.length} volumes belong together, and one task can change at most ${taskLimits.volumes}`;
+  const owners = new Set(volumes.map(({ owner }) => owner)).size;
+  if (owners <= taskLimits.owners) return null;
+  return `the volumes of ${owners} services belong together, and one task can change those of at most ${taskLimits.owners}`;
 }
 
 export function isHeld({ task }: Volume): boolean {

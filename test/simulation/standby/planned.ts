@@ -39,7 +39,7 @@ export async function doPlannedWork(project: Project, random): Promise<void> {
     () => project.deploy({ ...file, release: "broken" }),
     () => project.command("move", () => world.volumes.move("db.shop/db", {})),
     async () => {
-      await deploy({ line: "" });
+      await deploy({ line: "Standby: off" });
       await watch(60_000);
       await deploy({ line: "Standby: 2G" });
     },

@@ -19,6 +19,8 @@ export interface File {
   readonly release?: number | "broken";
   /** Each has a volume of its own name. */
   readonly services?: readonly string[];
+  /** More named volumes. */
+  readonly volumes?: readonly string[];
   /** More lines below `services`. */
   readonly more?: string;
   readonly project?: string;
@@ -118,13 +120,13 @@ export class Project {
       (name) =>
         `  ${name}: { image: "box:${release}", volumes: ["${name}:/data"]${(file.isRouted && routed[name]) || ""} }\n`,
     );
-    const text = `name: ${project}\nx-argosy: { ${isOldClient ? "" : line} }\nvolumes: { ${services.join(", ")} }\nservices:\n${blocks.join("")}${more}`;
+    const text = `name: ${project}\nx-argosy: { ${isOldClient ? "" : line} }\nvolumes: { ${[...services, ...(file.volumes ?? [])].join(", ")} }\nservices:\n${blocks.join("")}${more}`;
     mkdirSync(`${this.#root}/${project}`, { recursive: true });
     writeFileSync(`${this.#root}/${project}/compose.yaml`, text);
     const { specs, application } = await readServiceFiles([`${this.#root}/${project}/compose.yaml`], {
       environment: {},
     });
-    const sent = { ...application, prune: true, readsStandby: !isOldClient };
+    const sent = { ...application, prune: true, ...(isOldClient && { readsStandby: false }) };
     return this.command(`deploy ${JSON.stringify(file)}${isOldClient ? " without readsStandby" : ""}`, () =>
       operations().deploy(specs, false, {}, sent),
     );

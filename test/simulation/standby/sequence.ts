@@ -5,7 +5,14 @@ import { Violation } from "../edits/events.ts";
 import { doPlannedWork } from "./planned.ts";
 import { type File, Project } from "./project.ts";
 
-const lines = ["Standby: 1G", "Standby: 1G", "Standby: 2G", "Standby: 1G, Failover: manual", ""];
+const lines = [
+  "Standby: 1G",
+  "Standby: 1G",
+  "Standby: 2G",
+  "Standby: 1G, Failover: manual",
+  "Standby: off",
+  "",
+];
 const settleMs = 120_000;
 
 /** Rejects with Violation, whose message ends with the steps. */

@@ -31,7 +31,7 @@ export interface ComposeServices {
   readonly profiles: readonly string[];
   /** Those that have a profile. */
   readonly optional: readonly string[];
-  readonly standby: StandbySetting | undefined;
+  readonly standby: StandbySetting | "off" | undefined;
 }
 
 /** Without -f, files that have no service in common stand alone, each with its own directory and .env. */
@@ -133,7 +133,7 @@ function readModel(
 }
 
 /** Files keep anchors in this block, so only a key that resembles a setting is an error. */
-function standbyOf(block: ComposeValue): StandbySetting | undefined {
+function standbyOf(block: ComposeValue): ComposeServices["standby"] {
   const namesIt = (value: ComposeValue): boolean =>
     value.kind === "list"
       ? value.items().some(namesIt)
@@ -147,17 +147,22 @@ function standbyOf(block: ComposeValue): StandbySetting | undefined {
     const meant = suggestion(key, projectSettings);
     if (meant && !projectSettings.includes(key)) value.attempt(() => reject(`unknown key${meant}`));
   }
-  let setting: StandbySetting | undefined;
+  let setting: ComposeServices["standby"];
   entries.get("Standby")?.attempt((value) => {
+    // Tools that read YAML 1.1 write off back as false.
+    if (/^(off|false)$/i.test(value.text().trim())) {
+      setting = "off";
+      return;
+    }
     const sizeBytes = /^\s*\d/.test(value.text()) ? Math.ceil(bytes(value.text()) / 2 ** 20) * 2 ** 20 : 0;
     if (sizeBytes < standbyBytes.min || sizeBytes > standbyBytes.max)
-      reject("expected a size from 1G to 16T, about twice that of the data");
+      reject("expected a size from 1G to 16T, about twice that of the data, or off");
     setting = { sizeBytes, failover: "automatic" };
   });
   entries.get("Failover")?.attempt((value) => {
     const failover = choice("automatic", "manual")(value.text());
     if (!entries.has("Standby")) reject("it needs Standby, such as Standby: 20G");
-    setting &&= { ...setting, failover };
+    if (typeof setting === "object") setting = { ...setting, failover };
   });
   return setting;
 }

@@ -231,6 +231,10 @@ function standbyChanges(before: readonly ServiceSpec[], after: readonly ServiceS
   const [old, next] = [before, after].map((specs) => specs.find(({ standby }) => standby)?.standby);
   if (JSON.stringify(old) === JSON.stringify(next)) return [];
   if (!next) {
+    // The standby outlasts the services that use it.
+    const hadStandby = ({ name }: ServiceSpec): boolean =>
+      before.some((each) => each.name === name && each.standby);
+    if (!after.some((spec) => hadStandby(spec) && spec.volumes.length > 0)) return [];
     const text =
       "REMOVES the standby and its snapshots: the data will no longer survive the loss of its host";
     return [{ kind: "standby", text, isLoss: true }];

@@ -35,6 +35,7 @@ import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
 import { recordImports } from "./slots/imported-paths.ts";
 import { Placement } from "./slots/placement.ts";
+import { assertStandbyKept } from "./standby-removal.ts";
 import { assertIdleOrFailing, startingPoint } from "./takeover.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
@@ -155,6 +156,7 @@ export function decideRollback(
   const spec = { ...version.spec, replicas };
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
   assertVolumeHostsFit(version, placement.hostsOf(spec), cluster);
+  assertStandbyKept([spec], true, cluster.catalog);
   recordImports(spec, { placement, specs: [spec] });
   if (placement.records.changed.size > 0)
     throw conflict(`version ${version.version} of ${name} must copy a host path; deploy its file instead`);

@@ -12,6 +12,7 @@ import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
 import type { Cluster } from "./observe.ts";
 import { type ProjectDeploy, planProject } from "./projects.ts";
 import { settingOf, standbyNotes, withPresentStandby } from "./standby.ts";
+import { assertNoStandby } from "./standby-removal.ts";
 import type { DeployRequest } from "./views.ts";
 
 /** A deploy as the client has sent it, with its user. */
@@ -97,13 +98,19 @@ function addLabelRoutes(deploy: ProjectDeploy, context: DeployContext, cluster: 
   return withLabelRoutes(deploy, deploy.application, cluster, context);
 }
 
-/** A standby reserves disk space on two hosts, so a deployer cannot change it. A request that does not set `readsStandby` keeps the present one. */
+/**
+ * A Compose file must say whether the project keeps its standby. Unit files and other requests cannot, so they keep the present one. So
+ * does a deployer, because a standby reserves disk space on two hosts.
+ */
 function keepStandby(deploy: ProjectDeploy, context: DeployContext, { catalog }: Cluster): ReturnType<Step> {
+  const { readsStandby, compose, removesStandby } = deploy.application;
   const stated = settingOf(deploy.specs);
-  const isStated = deploy.application.readsStandby === true || stated !== undefined;
-  const specs =
-    isStated && !context.grant ? deploy.specs : withPresentStandby(deploy.specs, deploy.orphans, catalog);
-  const notes = standbyNotes(specs, context.serverNames().length, catalog);
+  const isStated = stated !== undefined || removesStandby === true;
+  if (!isStated && readsStandby && compose && !context.grant) assertNoStandby(deploy.project, catalog);
+  const mayChange = !context.grant && (isStated || (readsStandby && compose));
+  const specs = mayChange ? deploy.specs : withPresentStandby(deploy.specs, deploy.orphans, catalog);
+  const isOff = mayChange === true && removesStandby === true;
+  const notes = standbyNotes(specs, { servers: context.serverNames().length, isOff }, catalog);
   const kept = settingOf(specs);
   if (isStated && (stated?.sizeBytes !== kept?.sizeBytes || stated?.failover !== kept?.failover))
     notes.push("the file's Standby setting is ignored, because only an operator can change it");

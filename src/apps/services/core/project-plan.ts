@@ -46,6 +46,7 @@ import { expiringWith } from "./slots/image-data.ts";
 import { recordImports } from "./slots/imported-paths.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertStandbyPossible } from "./standby.ts";
+import { decideStandbyRemoval } from "./standby-removal.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
 import { stopsFirst } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
@@ -94,10 +95,18 @@ interface Proposal extends PlanFacts {
 
 const checks: readonly ((proposal: Proposal, cluster: Cluster) => void)[] = [
   ({ specs, pruned }, { catalog }) => assertStandbyPossible(specs, pruned, catalog),
+  checkStandbyRemoval,
   assertNamesFree,
   ({ changed, grant }, cluster) => grant && assertWithinBudget(changed.map(goalOfDraft), grant, cluster),
   assertCanRollOut,
 ];
+
+function checkStandbyRemoval(proposal: Proposal, { catalog }: Cluster): void {
+  const { specs, pruned, application, grant, isRollback = false, placement } = proposal;
+  const isOff = application?.removesStandby === true && !grant;
+  const staying = specs.filter(({ name }) => !pruned.includes(name));
+  decideStandbyRemoval(staying, { isOff, isRollback }, placement.records, catalog);
+}
 
 function assertNamesFree(proposal: Proposal, { catalog }: Cluster): void {
   const { changed, versions, specs, pruned, claims, application } = proposal;

@@ -5,7 +5,7 @@ import { dataMountsOf, keepsData } from "../../spec/mounts.ts";
 import { defaultProject, externalOwner, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
-import { isHostPath, isSameName, type Volume, volumeId } from "../../spec/volumes.ts";
+import { isHostPath, isSameName, taskSizeProblem, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
@@ -25,18 +25,17 @@ export function settingOf(specs: readonly ServiceSpec[]): StandbySetting | undef
   };
 }
 
-/** True if the project's services keep data and none has a standby. One without such services has not said what it wants. */
-export function declinesStandby(specs: readonly ServiceSpec[]): boolean {
-  return !settingOf(specs) && specs.some(keepsData);
-}
-
-/** A volume that no service mounts stays where it is, unless the project's other data has left the pool. */
+/** A volume that no service mounts keeps its data in the pool, and so its snapshots, until a deploy says Standby: off. */
 export function belongsInPool(volume: Volume, catalog: Catalog): boolean {
   if (isHostPath(volume) || volume.slot !== 1) return false;
   const specs = latestSpecsOf(projectOf(volume.owner), catalog);
   const users = specs.filter((spec) => dataMountsOf(spec).some((mount) => isSameName(mount, volume)));
   if (users.length > 0) return settingOf(users) !== undefined;
-  return volume.subvolume !== undefined && !declinesStandby(specs);
+  if (volume.subvolume === undefined) return false;
+  if (settingOf(specs)) return true;
+  if (catalog.standby(projectOf(volume.owner))?.isOff) return false;
+  // Without data, it is left from a failed deploy that would have added the standby.
+  return volume.hasData || !specs.some(keepsData);
 }
 
 /** Volumes on live hosts that belong in the pool and are not, or the reverse. */
@@ -62,7 +61,7 @@ export function withPresentStandby(
   const [record, all] = [catalog.standby(project), latestSpecsOf(project, catalog)];
   // The pool outlasts the services.
   const left =
-    record?.standby && !all.some(keepsData)
+    record?.standby && !record.isOff && !all.some(keepsData)
       ? { sizeBytes: record.sizeBytes, failover: record.mode }
       : undefined;
   return withStandby(specs, settingOf(all.filter(({ name }) => names.includes(name))) ?? left);
@@ -107,6 +106,7 @@ export function assertStandbyPossible(
     ...specs,
     ...[...projects].flatMap((project) => latestSpecsOf(project, catalog)).filter(stays),
   ];
+  assertFitsOneTask(specs, all, catalog);
   for (const spec of all.filter(({ standby }) => standby)) {
     const [field, problem] = (specs.includes(spec) && standbyProblem(spec, specs)) || [];
     if (field) throw invalid(spec, field, `${spec.name}: ${problem}`);
@@ -141,17 +141,44 @@ export function assertStandbyPossible(
   }
 }
 
+/** A failover changes all volumes of the pool in one task. `all` are the specs of the project after the command. */
+function assertFitsOneTask(
+  specs: readonly ServiceSpec[],
+  all: readonly ServiceSpec[],
+  catalog: Catalog,
+): void {
+  const first = specs.find(({ standby }) => standby);
+  if (!first) return;
+  const project = projectOf(first.name);
+  const pooled = catalog.volumesIn(project).filter(({ subvolume }) => subvolume);
+  const wanted = all
+    .filter(({ name, standby }) => standby && projectOf(name) === project)
+    .flatMap(dataMountsOf);
+  const volumes = [...new Map([...pooled, ...wanted].map((each) => [volumeId(each), each])).values()];
+  const problem = volumes.length > pooled.length ? taskSizeProblem(volumes) : null;
+  if (problem !== null)
+    throw invalid(
+      first,
+      "standby",
+      `a failover of ${project} would be impossible: ${problem}; split the project, or delete unused volumes with agent volume remove ID`,
+    );
+}
+
 /** What a deploy tells the user about the standby that it adds, changes or removes. */
-export function standbyNotes(specs: readonly ServiceSpec[], servers: number, catalog: Catalog): string[] {
+export function standbyNotes(
+  specs: readonly ServiceSpec[],
+  { servers, isOff }: { readonly servers: number; readonly isOff: boolean },
+  catalog: Catalog,
+): string[] {
   const project = projectOf(specs[0]?.name ?? "");
   const [before, after] = [
     settingOf(specs.flatMap(({ name }) => latestSpec(name, catalog) ?? [])),
     settingOf(specs),
   ];
   if (!after)
-    return before
+    return before && isOff
       ? [
-          "the standby and its snapshots are removed; the services stop briefly while their volumes leave the pool",
+          "Standby: off removes the standby and its snapshots; the services stop briefly while their volumes leave the pool",
         ]
       : [];
   const notes = [

@@ -28,6 +28,7 @@ import {
   type Task,
   type TaskKind,
   type TaskPhase,
+  taskSizeProblem,
   type Volume,
   type VolumeName,
   volumeId,
@@ -38,7 +39,6 @@ import { mounts, usersOfAll } from "./groups.ts";
 export const volumeLimits = {
   copies: 20,
   copiesAtFailover: 100,
-  volumesPerTask: 64,
   runningTasks: 100,
 } as const;
 
@@ -77,10 +77,8 @@ export function assertNoTask(volumes: readonly Volume[], kind: TaskKind): void {
         `${id} has ${volume.copies.length} kept copies; delete some with agent volume remove ${id} --copy N`,
       );
   }
-  if (volumes.length > volumeLimits.volumesPerTask)
-    throw conflict(
-      `${volumes.length} volumes belong together; one task can change at most ${volumeLimits.volumesPerTask}`,
-    );
+  const problem = taskSizeProblem(volumes);
+  if (problem !== null) throw conflict(problem);
 }
 
 /** A paused rollout creates no replicas, so those that a task stops would not return. */

@@ -6,7 +6,9 @@ import type { HostRequest } from "../api/host-routes.ts";
 import type { RemoteVolumeHosts } from "../shell/remote-hosts.ts";
 import { defaultTiming, type Timing } from "./frames.ts";
 import { isOperation } from "./requests.ts";
-import { respond } from "./respond.ts";
+import { type Call, respond } from "./respond.ts";
+
+const requestBytesMax = 2 ** 20;
 
 export function serveOperation(
   { operation, query, body }: HostRequest,
@@ -22,6 +24,19 @@ export function serveOperation(
     throw conflict("its client URL leads to another host; set --advertise-client-urls on it");
   if (!isOperation(operation))
     throw new ServiceError("services.not-found", "unknown operation; upgrade this host");
-  const request: unknown = jsonOrNull(String(query.request));
-  return respond(reply, (call) => hosts.serve(operation, request, call), { body, timing });
+  const serve = async (call: Call): Promise<unknown> => {
+    const json = query.request === undefined ? await readRequest(call) : String(query.request);
+    return hosts.serve(operation, jsonOrNull(json), call);
+  };
+  return respond(reply, serve, { body, timing });
+}
+
+/** A request that is too long for the URL is the call's input. */
+async function readRequest({ input }: Call): Promise<string> {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of input ?? []) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length > requestBytesMax) throw new ServiceError("services.invalid", "the request is too long");
+  }
+  return bytes.toString();
 }

@@ -1,6 +1,6 @@
 /** VolumeHosts over the agents' client ports. Workers accept calls only from servers, so a server relays the data between two of them. */
 import { once } from "node:events";
-import { PassThrough, type Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
 import { type VolumeName, volumeId } from "../../spec/volumes.ts";
 import { malformed } from "../host/frames.ts";
@@ -26,6 +26,8 @@ export interface RemoteHostsModules {
 type Write = (bytes: Buffer) => Promise<void>;
 
 const exportBufferBytes = 256 * 1024;
+/** Node allows 16 KiB for the request line and all headers. */
+const queryLengthMax = 12_000;
 
 export class RemoteVolumeHosts implements VolumeHosts {
   readonly #options: { readonly machineId: string; readonly name: string };
@@ -243,8 +245,16 @@ export class RemoteVolumeHosts implements VolumeHosts {
     call: Call,
   ): Promise<ResultOf<Name>> {
     if (machine !== this.#options.machineId) {
-      const path = `/argosy/v1/host-volumes/${name}?request=${encodeURIComponent(JSON.stringify(request))}`;
-      return checkedResult(name, await this.#modules.calls.run(machine, path, undefined, call));
+      const { calls } = this.#modules;
+      const path = `/argosy/v1/host-volumes/${name}`;
+      const json = JSON.stringify(request);
+      const query = encodeURIComponent(json);
+      // Only the lists of a pool's volumes get this long, and their operations have no other input.
+      const response =
+        query.length > queryLengthMax
+          ? calls.run(machine, path, undefined, { ...call, input: Readable.from([Buffer.from(json)]) })
+          : calls.run(machine, `${path}?request=${query}`, undefined, call);
+      return checkedResult(name, await response);
     }
     try {
       return (await this.serve(name, request, call)) as ResultOf<Name>;

@@ -53,7 +53,7 @@ export type Change =
 export type UrgentStep = Change | { readonly type: "wait"; readonly problem: string };
 
 export type RoutineStep =
-  | { readonly type: "choose-primary" | "forget" }
+  | { readonly type: "choose-primary" | "forget" | "stay-on" }
   /** With `isNeeded`, a host that can only hold the copy is better than none. */
   | { readonly type: "choose-standby"; readonly isNeeded: boolean }
   | { readonly type: "drop-standby"; readonly isUnused: boolean }
@@ -184,10 +184,18 @@ export function copyObstacle(report: PoolReport, volumes: readonly Volume[], fen
     : null;
 }
 
-/** `troubledMs`: for how long the standby has been drained or has had no successful round. `unfitMs`: for how long it has failed its admission. */
+interface Conditions {
+  /** For how long the standby has been drained or has had no successful round. */
+  readonly troubledMs: number;
+  /** For how long it has failed its admission. */
+  readonly unfitMs: number;
+  /** An operation on the project is running, and may still remove services. */
+  readonly isChanging: boolean;
+}
+
 export function* routineSteps(
   project: string,
-  { troubledMs, unfitMs }: Readonly<Record<"troubledMs" | "unfitMs", number>>,
+  { troubledMs, unfitMs, isChanging }: Conditions,
   cluster: Cluster,
 ): Generator<RoutineStep> {
   const { catalog, table } = cluster;
@@ -204,6 +212,8 @@ export function* routineSteps(
     yield { type: "choose-primary" };
   if (!record) return;
   const { primary, standby } = record;
+  // The deploy with Standby: off has failed, or has left out some of the services.
+  if (record.isOff && setting && !isChanging && isIdle(project, cluster)) yield { type: "stay-on" };
   const isUnused = !setting && pooled.length === 0;
   if (!isUnused && !isSound(primary, project, cluster)) return;
   if (setting && (setting.sizeBytes > record.sizeBytes || setting.failover !== record.mode))

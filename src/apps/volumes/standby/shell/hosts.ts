@@ -3,13 +3,13 @@ import { AgentError } from "../../../../base/errors.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
 import { sleep } from "../../../../base/sleep.ts";
 import { invalid } from "../../../services/core/guards.ts";
-import { hostName } from "../../../services/core/observe.ts";
+import { type Cluster, hostName } from "../../../services/core/observe.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { settingOf } from "../../../services/core/standby.ts";
 import { dataMountsOf } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isSameName, type Volume } from "../../../spec/volumes.ts";
+import { isSameName, type StandbyRecord, type Volume } from "../../../spec/volumes.ts";
 import { isLive, obstacleOn, poolObstacleOn } from "../../core/groups.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import { survey } from "../../shell/maintenance.ts";
@@ -62,6 +62,7 @@ export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: 
   const { cluster } = leader;
   const record = cluster.catalog.standby(project);
   const isInUse = cluster.catalog.volumesIn(project).some(({ subvolume }) => subvolume);
+  if (own[0] && isInUse) assertSecondHostFits(own, record!, cluster);
   if (!own[0] || (isInUse && sizeBytes <= record!.sizeBytes)) return;
   const hosts = isInUse
     ? // One that is down grows its pool when it returns.
@@ -92,6 +93,25 @@ export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: 
       "standby",
       `the volumes hold ${binarySizeText(dataBytes)}, which does not fit into Standby: ${size}; choose about twice their size`,
     );
+}
+
+/** The leader drops a standby that the placement constraints exclude, so another host must be able to take the role. */
+function assertSecondHostFits(
+  specs: readonly ServiceSpec[],
+  { primary, standby }: StandbyRecord,
+  cluster: Cluster,
+): void {
+  const excludes = (machine: string): ServiceSpec | undefined =>
+    specs.find((spec) => fits(spec, machine, cluster) === false);
+  const spec = standby === null ? undefined : excludes(standby);
+  const isSuitable = (machine: string): boolean =>
+    machine !== primary && !excludes(machine) && poolObstacleOn(machine, cluster) === null;
+  if (!spec || [...cluster.table.machines.keys()].some(isSuitable)) return;
+  throw invalid(
+    spec,
+    "standby",
+    `the placement constraints of ${spec.name} leave no host for the standby; allow a second host, or deploy with Standby: off`,
+  );
 }
 
 /** Volumes that cannot be measured in time count with their last known size. */

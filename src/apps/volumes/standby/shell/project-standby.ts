@@ -4,6 +4,7 @@ import { backoffMs } from "../../../../base/backoff.ts";
 import { unlessAgentError } from "../../../../base/errors.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { hostName } from "../../../services/core/observe.ts";
+import { projectKinds } from "../../../services/core/project-operations.ts";
 import { goalOf } from "../../../services/core/records.ts";
 import { belongsInPool, latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { conflict } from "../../../spec/errors.ts";
@@ -247,7 +248,10 @@ export class ProjectStandby {
     if (cluster.catalog.volumesIn(this.#project).some(({ task }) => isRunning(task))) return routineMs;
     const troubledMs = cluster.now - this.#copier.observe().usableAt;
     const unfitMs = cluster.now - (this.#unfitSince ?? cluster.now);
-    const steps = [...routineSteps(this.#project, { troubledMs, unfitMs }, cluster)];
+    const isChanging = this.#leader.controller.operations
+      .active(...projectKinds)
+      .some(({ project }) => project === this.#project);
+    const steps = [...routineSteps(this.#project, { troubledMs, unfitMs, isChanging }, cluster)];
     for (const type of this.#attempts.keys())
       if (!steps.some((step) => step.type === type)) this.#attempts.delete(type);
     const step = steps.find(({ type }) => cluster.now >= (this.#attempts.get(type)?.notBefore ?? 0));
@@ -269,6 +273,8 @@ export class ProjectStandby {
         // The snapshots of removed volumes must not wait for a standby that is down. After a failure, "forget" tries again.
         if (step.isUnused) await unlessAgentError(this.#deletePool(record!.primary));
         return this.#replace(record, withRoles(record!, { standby: null }));
+      case "stay-on":
+        return this.#replace(record, { ...record!, isOff: undefined });
       case "configure":
         return this.#replace(record, { ...record!, ...step.setting });
       case "delete-copy": {
