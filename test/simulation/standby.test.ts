@@ -162,6 +162,29 @@ test("a standby of many volumes fails over, and a deploy of too many is refused"
   t.same(project.writingHosts, [standby.name]);
 });
 
+test("an imported path must fit the pool, and goes straight into it", async (t) => {
+  const file = { services: [], more: '  db: { image: "box:1", volumes: ["/srv/shop/db:/data"] }\n' };
+  const project = await Project.start(t.testdir());
+  project.isWriting = false;
+  await project.deploy({ ...file, line: "" });
+  await project.pass(15_000);
+  const { machine } = project.catalog.allVolumes()[0];
+  const importing = { ...file, line: `${line}, ImportPaths: /srv/shop` };
+  const { pathSizes } = project.world.disks;
+  pathSizes.set(`${machine} /srv/shop/db`, 2 ** 30);
+  t.match(await project.deploy(importing), "imported paths hold 1 GiB, which does not fit");
+  t.equal(project.record, undefined);
+  pathSizes.set(`${machine} /srv/shop/db`, 2 ** 20);
+  await project.deploy(importing);
+  await project.pass(60_000);
+  const volume = project.catalog.allVolumes().find(({ imported }) => imported);
+  t.match(volume, { machine, subvolume: project.record.subvolume, copies: { length: 0 } });
+  t.match(
+    [project.record.state, project.catalog.unitsOf("db.shop")],
+    ["current", [{ name: "db.shop@2.service" }]],
+  );
+});
+
 test("an idle standby writes nothing to the store, and a drain leaves no copy", async (t) => {
   const project = await started(t);
   // The volumes' sizes are recorded once.

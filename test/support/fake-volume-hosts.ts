@@ -28,6 +28,8 @@ const failure = (message: string) => new ServiceError("services.unavailable", me
 export class FakeDisks {
   readonly #disks = new Map<string, Disk>();
   readonly #ports: FakeVolumePorts;
+  /** By "MACHINE PATH". */
+  readonly pathSizes = new Map<string, number>();
 
   constructor(ports: FakeVolumePorts) {
     this.#ports = ports;
@@ -131,6 +133,7 @@ export class FakeDisks {
         return on(machine, () => (this.disk(machine, { owner, name }).active?.rows.length ?? 0) > 0);
       },
       saveImageData: (machine) => on(machine, () => this.saveImageData(machine)),
+      measurePath: (machine, path) => on(machine, () => this.pathSizes.get(`${machine} ${path}`) ?? null),
       checkTarget: async () => {},
       pullImage: (machine) => on(machine, () => {}),
       awaitUnused: async (machine, name) => {

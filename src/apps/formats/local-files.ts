@@ -1,4 +1,5 @@
 /** Reads the files and directories that a service mounts by a relative path, and decides whether each is configuration or data. */
+
 import {
   lstatSync,
   readdirSync,
@@ -12,6 +13,7 @@ import { basename, join, posix, relative, resolve, sep } from "node:path";
 import { gzipSync } from "node:zlib";
 import { errnoOf } from "../../base/errors.ts";
 import { type ArchiveEntry, fileLimits } from "../spec/application.ts";
+import { configFile, dataFile } from "../spec/imported-paths.ts";
 import type { VolumeSpec } from "../spec/spec.ts";
 import type { Draft, LocalMount } from "./draft.ts";
 import { volumeName } from "./mounts.ts";
@@ -23,10 +25,6 @@ type Use = LocalMount & { readonly draft: Draft };
 const mountsMax = 256;
 const limitText = `${fileLimits.storedBytes / 2 ** 20} MiB compressed, ${fileLimits.bytes / 2 ** 20} MiB uncompressed or ${fileLimits.entries} files`;
 const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
-export const dataFile: RegExp =
-  /(^|[\\/])(PG_VERSION|ibdata1|WiredTiger|acme\.json)$|\.(db|sqlite3?|rdb|aof|mdb|wal)$/;
-export const configFile: RegExp =
-  /\.(conf|config|cfg|cnf|ini|ya?ml|json|toml|xml|env|sh|sql|pem|crt|key|properties|template|js|py|php|html|txt)$|[\\/]Caddyfile$/;
 const configTarget =
   /^\/(etc\/(?!letsencrypt|pihole|gitlab|wireguard)|docker-entrypoint)|\/(conf\.d|provisioning|dashboards)(\/|$)/;
 const dataTarget = /^\/(var\/(lib|log|opt|spool|mail)|config$|bitnami|etc\/)/;

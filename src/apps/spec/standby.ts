@@ -1,7 +1,8 @@
 /** A project's standby: the name of its record, and which services the setting applies to. See docs/internals/format-volumes.md. */
-import { isBelow, isData, isReplicated, mayHoldData, sharingOf } from "./mounts.ts";
+import { importAdvice } from "./imported-paths.ts";
+import { isData, isReplicated, mayHoldData, sharingOf } from "./mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "./spec.ts";
-import { nameOfMount, volumeId } from "./volumes.ts";
+import { nameOfMount, type StandbyRecord, volumeId } from "./volumes.ts";
 
 export type StandbySetting = NonNullable<ServiceSpec["standby"]>;
 
@@ -26,6 +27,26 @@ export function standbyOwner(project: string): string {
 
 export function projectOfStandbyOwner(owner: string): string | null {
   return owner.startsWith(ownerPrefix) ? owner.slice(ownerPrefix.length) : null;
+}
+
+/** The record of a pool that has no copy yet. */
+export function firstStandbyRecord(
+  setting: StandbySetting,
+  primary: string,
+  subvolume: number,
+): StandbyRecord {
+  return {
+    primary,
+    subvolume,
+    standby: null,
+    former: [],
+    sizeBytes: setting.sizeBytes,
+    mode: setting.failover,
+    state: "missing",
+    problem: null,
+    lowSpace: [],
+    failover: null,
+  };
 }
 
 /** Gives `setting` to those of a file's specs that keep data on one host. A database that replicates itself stays outside, with its readers. */
@@ -56,15 +77,16 @@ export function standbyProblem(
   const isDataPath = (each: ServiceSpec, mount: VolumeSpec): boolean =>
     !isNamedVolume(mount) && (isData(each, mount) || (!mount.readOnly && mayHoldData(each, mount)));
   const path = spec.volumes.findIndex((mount) => isDataPath(spec, mount));
-  const paths = file.flatMap((each) => each.volumes.filter((mount) => isDataPath(each, mount)));
-  let directory = paths[0]?.source ?? "/";
-  while (!paths.every(({ source }) => isBelow(source, directory)))
-    directory = directory.slice(0, directory.lastIndexOf("/")) || "/";
-  if (path >= 0)
-    return [
-      `volumes.${path}`,
-      `Standby cannot copy the host path ${spec.volumes[path]!.source}; add "ImportPaths: ${directory}" beside Standby to turn the directories there into volumes with their data, or mount it read-only if it is a file`,
-    ];
+  if (path >= 0) {
+    const paths = file.flatMap((each) =>
+      each.standby ? each.volumes.filter((mount) => isDataPath(each, mount)) : [],
+    );
+    const advice = importAdvice(
+      paths.map(({ source }) => source),
+      file,
+    );
+    return [`volumes.${path}`, `Standby cannot copy the host path ${spec.volumes[path]!.source}; ${advice}`];
+  }
   const own = spec.volumes.findIndex((mount) => isNamedVolume(mount) && sharingOf(mount) !== "shared");
   if (own < 0 || spec.replicas <= 1) return null;
   return [

@@ -72,6 +72,8 @@ export class HostVolumes {
       this.#modules.replicas.awaitUnused(volume, signal).then(() => undefined),
     "check-target": (volume) => this.#modules.directories.assertRenamable(volume).then(() => undefined),
     "has-files": async ({ path, orEmpty }) => (orEmpty ? existsSync(path) : hasFiles(path)),
+    "measure-path": async ({ path }, { signal }, modules) =>
+      (await hasFiles(path)) ? sizeOf(path, signal, modules) : null,
     "save-image-data": async ({ revision }, { signal }, { reached, replicas }) => {
       await unlessAborted(reached(revision).then(replicas.saveImageData), signal);
       return undefined;

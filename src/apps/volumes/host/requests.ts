@@ -106,6 +106,8 @@ const operations = {
     fields({ path: matching(/^\/\P{Cc}{0,1023}$/u), orEmpty: oneOf(true, false, undefined) }),
     flag,
   ],
+  /** The space that a host path takes; null if it has no files. */
+  "measure-path": [fields({ path: matching(/^\/\P{Cc}{0,1023}$/u) }), orNull(count)],
   /** Responds when the host has seen `revision`, and has saved the data in an image's VOLUME that no replica can inherit. */
   "save-image-data": [fields({ revision: count }), nothing],
   settle: [fields({ volume: nameOrPath, revision: count }), nothing],

@@ -48,6 +48,8 @@ export interface VolumeHosts {
   pullImage(machine: string, image: RequestOf<"pull">, signal: AbortSignal): Promise<void>;
   /** Whether a host path is a file, or a directory that is not empty. With `orEmpty`, whether it exists. */
   hasFiles(machine: string, path: string, signal: AbortSignal, orEmpty?: boolean): Promise<boolean>;
+  /** The space that a host path takes; null if it has no files. */
+  measurePath(machine: string, path: string, signal: AbortSignal): Promise<number | null>;
   /** Resolves when the host has saved the data in an image's VOLUME that no replica can inherit as of `revision`. */
   saveImageData(machine: string, revision: number, signal: AbortSignal): Promise<void>;
   /** Resolves when no process of a replica uses the volume on that host. Also for a host path. */

@@ -79,6 +79,10 @@ export class RemoteVolumeHosts implements VolumeHosts {
     return this.#call(machine, "has-files", { path, orEmpty }, { signal });
   }
 
+  measurePath(machine: string, path: string, signal: AbortSignal): Promise<number | null> {
+    return this.#call(machine, "measure-path", { path }, { signal });
+  }
+
   async saveImageData(machine: string, revision: number, signal: AbortSignal): Promise<void> {
     await this.#call(machine, "save-image-data", { revision }, { signal });
   }

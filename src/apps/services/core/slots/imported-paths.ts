@@ -1,14 +1,23 @@
 /** Decides when a volume starts as a copy of a host path (ImportPaths), and on which host. replicas/host/mounts.ts makes the copy. */
+import { formats } from "../../../../base/format.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isRunning, nameOfMount, relocated, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { firstStandbyRecord, poolFeature, standbyOwner } from "../../../spec/standby.ts";
+import {
+  isRunning,
+  nameOfMount,
+  relocated,
+  type Volume,
+  type VolumeName,
+  volumeId,
+} from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
-import { hostName, replicasOf } from "../observe.ts";
+import { type Cluster, hostName, replicasOf } from "../observe.ts";
 import { latestSpecsOf } from "../standby.ts";
 import type { Command } from "./comparison.ts";
 import { writesTo } from "./handover.ts";
-import { fits } from "./placement.ts";
+import { fits, type Placement } from "./placement.ts";
 
 /** For a service that the command changes. Throws ServiceError. */
 export function recordImports(spec: ServiceSpec, { placement, specs, paths, application }: Command): void {
@@ -29,12 +38,7 @@ export function recordImports(spec: ServiceSpec, { placement, specs, paths, appl
       continue;
     // Another service of this command has recorded it.
     if (old && !cluster.catalog.volumes(name.owner)?.volumes.includes(old)) continue;
-    const inUse = writers
-      .flatMap((each) => [
-        placement.hostOf(each, 1),
-        ...replicasOf(each.name, cluster).map((one) => one.machine),
-      ])
-      .flatMap((id) => id ?? []);
+    const inUse = hostsWritingTo(path, placement);
     const found = [...new Set(inUse.length > 0 ? inUse : paths?.filled.get(path.name))];
     const [machine, second] = found.filter((id) => fits(spec, id, cluster) !== false);
     const hosts = found.map((id) => hostName(id, cluster)).join(" and ");
@@ -44,10 +48,50 @@ export function recordImports(spec: ServiceSpec, { placement, specs, paths, appl
       throw refusal("not all hosts could be searched for it; wait until they are up, or pass --start-empty");
     if (!machine) continue;
     const generation = records.newGeneration([name.owner], cluster.wallMs);
-    const place = { machine, host: hostName(machine, cluster), generation, createdAt: cluster.wallMs };
+    const subvolume = subvolumeOn(machine, spec, placement);
+    const host = hostName(machine, cluster);
+    const place = { machine, host, generation, createdAt: cluster.wallMs, ...(subvolume && { subvolume }) };
     const volume = old ? relocated(old, place, "import", cluster.wallMs) : records.add(name, place);
     records.put({ ...volume, imported: { path: path.name, machine }, hasData: false, task: null });
   }
+}
+
+/** The hosts on which the project of `path.owner` uses that host path now. */
+export function hostsWritingTo(path: VolumeName, placement: Placement): string[] {
+  const { cluster } = placement;
+  return latestSpecsOf(projectOf(path.owner), cluster.catalog)
+    .filter((each) => writesTo(each, path))
+    .flatMap((each) => [
+      placement.hostOf(each, 1),
+      ...replicasOf(each.name, cluster).map((one) => one.machine),
+    ])
+    .flatMap((id) => id ?? []);
+}
+
+/**
+ * The subvolume for a copy that can go straight into the project's pool, which saves a second stop and a second copy. A new pool is made
+ * on the host of the files. If the pool is elsewhere, or that host has no btrfs, the volume moves there afterwards.
+ */
+function subvolumeOn(
+  machine: string,
+  spec: ServiceSpec,
+  { cluster, records }: Placement,
+): number | undefined {
+  if (!spec.standby || !importsIntoPool(machine, cluster)) return undefined;
+  const project = projectOf(spec.name);
+  const record =
+    records.standby(project) ??
+    firstStandbyRecord(spec.standby, machine, records.newGeneration([standbyOwner(project)], cluster.wallMs));
+  if (record.primary !== machine) return undefined;
+  // A failover that was decided without this volume then fails its comparison.
+  records.putStandby(project, record);
+  return record.subvolume;
+}
+
+/** Only hosts of this format can measure a path before it is copied. */
+export function importsIntoPool(machine: string, { table, catalog }: Cluster): boolean {
+  const features = table.machines.get(machine)?.report.machine.offer?.features ?? [];
+  return catalog.registry.format >= formats.keptData && features.includes(poolFeature);
 }
 
 function assertNotOutdated(spec: ServiceSpec, present: readonly ServiceSpec[], catalog: Catalog): void {

@@ -1,15 +1,18 @@
 /** Asks hosts whether they can hold a project's pool. */
-import { AgentError } from "../../../../base/errors.ts";
+import { AgentError, unlessAgentError } from "../../../../base/errors.ts";
+import { formats } from "../../../../base/format.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
 import { sleep } from "../../../../base/sleep.ts";
 import { invalid } from "../../../services/core/guards.ts";
 import { type Cluster, hostName } from "../../../services/core/observe.ts";
-import { fits } from "../../../services/core/slots/placement.ts";
+import { hostsWritingTo, importsIntoPool } from "../../../services/core/slots/imported-paths.ts";
+import { fits, Placement } from "../../../services/core/slots/placement.ts";
 import { settingOf } from "../../../services/core/standby.ts";
+import { VolumeRecords } from "../../../services/core/volume-records.ts";
 import { dataMountsOf } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isSameName, type StandbyRecord, type Volume } from "../../../spec/volumes.ts";
+import { isSameName, nameOfMount, type StandbyRecord, type Volume } from "../../../spec/volumes.ts";
 import { isLive, obstacleOn, poolObstacleOn } from "../../core/groups.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import { survey } from "../../shell/maintenance.ts";
@@ -17,12 +20,19 @@ import { poolObstacle } from "../core/plan.ts";
 
 const inspectMs = 4000;
 const measureMs = 5000;
+const measurePathMs = 10_000;
 /** A move stops when less than this share of the pool is free (host/disk-reserve.ts). */
 const usableShare = 0.8;
 
 interface Candidate {
   readonly machine: string;
   readonly obstacle: string | null;
+}
+
+interface Import {
+  readonly machine: string;
+  readonly path: string;
+  readonly bytes: number;
 }
 
 /** The message of an operating error. Throws any other. */
@@ -54,16 +64,81 @@ export async function suitableHosts(
   return { machines, obstacles: obstacles.slice(0, 4).join("; ") || "no other host is up" };
 }
 
-/** For a deploy that adds a standby or enlarges it. Rejects with ServiceError. */
+/** For a deploy that adds a standby, enlarges it, or imports host paths into it. Rejects with ServiceError. */
 export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: VolumeLeader): Promise<void> {
   const own = specs.filter(({ standby }) => standby);
-  const { sizeBytes = 0 } = settingOf(own) ?? {};
-  const project = projectOf(own[0]?.name ?? "");
+  if (!own[0]) return;
   const { cluster } = leader;
+  const project = projectOf(own[0].name);
   const record = cluster.catalog.standby(project);
   const isInUse = cluster.catalog.volumesIn(project).some(({ subvolume }) => subvolume);
-  if (own[0] && isInUse) assertSecondHostFits(own, record!, cluster);
-  if (!own[0] || (isInUse && sizeBytes <= record!.sizeBytes)) return;
+  const { sizeBytes } = settingOf(own)!;
+  if (isInUse) assertSecondHostFits(own, record!, cluster);
+  if (!isInUse || sizeBytes > record!.sizeBytes) await assertSpaceOnHosts(own, isInUse, leader);
+  const imports = await measureImports(own, leader);
+  if (isInUse && imports.length === 0) return;
+  const importedBytes = imports.reduce((sum, { bytes }) => sum + bytes, 0);
+  const dataBytes = importedBytes + (await measure(own, leader));
+  const poolBytes = Math.max(sizeBytes, record?.sizeBytes ?? 0);
+  if (dataBytes > poolBytes * usableShare)
+    throw invalid(
+      own[0],
+      "standby",
+      `the volumes${imports.length > 0 ? " and imported paths" : ""} hold ${binarySizeText(dataBytes)}, which does not fit into Standby: ${binarySizeText(poolBytes)}; choose about twice their size`,
+    );
+  // The first import makes its host the primary.
+  const first = record ? undefined : imports[0];
+  if (!first || !importsIntoPool(first.machine, cluster)) return;
+  const candidates = [{ machine: first.machine, obstacle: null }];
+  const { machines, obstacles } = await suitableHosts(project, candidates, { count: 1, sizeBytes }, leader);
+  if (machines.length === 0)
+    throw invalid(
+      own[0],
+      "standby",
+      `the host of ${first.path} cannot hold the pool (${obstacles}); nothing was changed`,
+    );
+}
+
+/** The host paths that the deploy would copy. One that cannot be measured in time is left out: its copy stops before the pool is full. */
+async function measureImports(specs: readonly ServiceSpec[], leader: VolumeLeader): Promise<Import[]> {
+  const { cluster, modules } = leader;
+  if (cluster.catalog.registry.format < formats.keptData) return [];
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
+  const searches = new Map<string, readonly string[]>();
+  for (const spec of specs)
+    for (const mount of spec.volumes) {
+      if (!mount.importFrom) continue;
+      const name = nameOfMount(spec.name, mount);
+      const inUse = hostsWritingTo({ ...name, name: mount.importFrom }, placement);
+      if (inUse.length === 0 && placement.records.inSlot(1, name)?.hasData) continue;
+      const hosts = new Set(inUse.length > 0 ? inUse : cluster.table.machines.keys());
+      searches.set(
+        mount.importFrom,
+        [...hosts].filter((id) => isLive(id, cluster) && fits(spec, id, cluster) !== false),
+      );
+    }
+  const measureOn = async (machine: string, path: string): Promise<Import[]> => {
+    const bytes = await unlessAgentError(
+      leader.briefly(machine, measurePathMs, (signal) => modules.hosts.measurePath(machine, path, signal)),
+    );
+    return typeof bytes === "number" ? [{ machine, path, bytes }] : [];
+  };
+  const found = await Promise.all(
+    [...searches].flatMap(([path, hosts]) => hosts.map((id) => measureOn(id, path))),
+  );
+  // The plan refuses a path that several hosts have.
+  return [...new Map(found.flat().map((each) => [each.path, each])).values()];
+}
+
+async function assertSpaceOnHosts(
+  own: readonly ServiceSpec[],
+  isInUse: boolean,
+  leader: VolumeLeader,
+): Promise<void> {
+  const { cluster } = leader;
+  const project = projectOf(own[0]!.name);
+  const record = cluster.catalog.standby(project);
+  const { sizeBytes } = settingOf(own)!;
   const hosts = isInUse
     ? // One that is down grows its pool when it returns.
       [record!.primary, record!.standby ?? []].flat().filter((machine) => isLive(machine, cluster))
@@ -82,16 +157,9 @@ export async function assertHostsSuffice(specs: readonly ServiceSpec[], leader: 
   const size = binarySizeText(sizeBytes);
   if (machines.length < count)
     throw invalid(
-      own[0],
+      own[0]!,
       "standby",
       `Standby needs ${size} on ${isInUse ? "its" : "two"} hosts, and ${machines.length} of them can provide that (${obstacles}); nothing was changed`,
-    );
-  const dataBytes = isInUse ? 0 : await measure(own, leader);
-  if (dataBytes > sizeBytes * usableShare)
-    throw invalid(
-      own[0],
-      "standby",
-      `the volumes hold ${binarySizeText(dataBytes)}, which does not fit into Standby: ${size}; choose about twice their size`,
     );
 }
 

@@ -9,7 +9,7 @@ import { goalOf } from "../../../services/core/records.ts";
 import { belongsInPool, latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
 import { conflict } from "../../../spec/errors.ts";
 import type { FailoverObstacle } from "../../../spec/standby.ts";
-import { standbyOwner } from "../../../spec/standby.ts";
+import { firstStandbyRecord, standbyOwner } from "../../../spec/standby.ts";
 import { isRunning, type StandbyRecord, volumeId } from "../../../spec/volumes.ts";
 import { directoryAt, idsOf } from "../../core/tasks.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
@@ -318,14 +318,7 @@ export class ProjectStandby {
         return;
       const subvolume = records.newGeneration([standbyOwner(this.#project)], cluster.wallMs);
       const roles = { primary, subvolume, standby: null };
-      const first = {
-        ...roles,
-        former: [],
-        state: "missing",
-        problem: null,
-        lowSpace: [],
-        failover: null,
-      } as const;
+      const first = firstStandbyRecord({ sizeBytes, failover: mode }, primary, subvolume);
       records.putStandby(this.#project, withRoles({ ...first, ...record, sizeBytes, mode }, roles));
     });
   }

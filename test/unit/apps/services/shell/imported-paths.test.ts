@@ -16,7 +16,9 @@ test("the mounts that become volumes", async (t) => {
     ["volumes: [/srv/app2:/a, /srv/app/b:/b:ro, /srv/app/c.yml:/c]", /^\/srv\/app2 \S+b \S+yml.*no effect/s],
     [`${db}, x-argosy: {SharedPaths: /srv/app}`, /^\/srv\/app\/db/],
     [[db, "volumes: [/srv/app/db/logs:/logs]"], /overlap; mount only the outer/],
-    [[db, "volumes: [/srv:/all:ro]"], /\/srv will not show later changes to \/srv\/app\/db/],
+    [[db, "volumes: [/srv:/all:ro]"], /^path-srv.app.db \/srv$/],
+    [[db, "volumes: [/srv/app:/all:ro]"], /b would read outdated files.*"SharedPaths: \/srv\/app"/],
+    [[db, "volumes: [/srv/app:/all:ro], x-argosy: {SharedPaths: /srv/app}"], /^path-srv.app.db \/srv\/app$/],
     [`${db}, scale: 2`, /add the mount option sharing=shared/],
     ["volumes: [/srv/app/db:/data:sharing=shared], scale: 2", /^path-srv.app.db$/],
     ["volumes: [/:/host, /run/a:/a]", /^\/ \/run\/a/, "ImportPaths: /"],
@@ -29,6 +31,37 @@ test("the mounts that become volumes", async (t) => {
     const { specs = [], said } = await file(t, services, settings);
     const sources = specs.flatMap(({ volumes }) => volumes.map(({ source }) => source));
     t.match([...sources, said].join(" ").trim(), wanted);
+  }
+});
+
+test("the advice of a refused standby works, and names no directory of the whole host", async (t) => {
+  const mounts = (...paths: string[]) => paths.map((path) => `volumes: ["${path}:/data"]`);
+  const advised: [services: string[], value: string, more?: string][] = [
+    [mounts("/srv/app/db"), "/srv/app/db"],
+    [mounts("/data"), "/data"],
+    [mounts("/srv/db", "/srv/files"), "[/srv/db, /srv/files]"],
+    [mounts("/var/lib/mysql", "/var/lib/my files"), "[/var/lib/mysql, '/var/lib/my files']"],
+    [mounts("/home/ann/db", "/home/ann/files", "/etc/app"), "[/home/ann/db, /home/ann/files, /etc/app]"],
+    [
+      [...mounts("/srv/app/a", "/srv/app/b"), `${mounts("/srv/app/c")}, deploy: {mode: global}`],
+      "[/srv/app/a, /srv/app/b]",
+    ],
+    [mounts("/srv/app/db", "/opt/files"), "[/srv/app/db, /opt/files]", `, ${key}`],
+  ];
+  for (const [services, value, more = ""] of advised) {
+    t.match((await file(t, services, `Standby: 1G${more}`)).said, `"ImportPaths: ${value}"`);
+    t.ok((await file(t, services, `Standby: 1G, ImportPaths: ${value}`)).specs?.[0].standby, value);
+  }
+  const impossible: [services: string[], reason: RegExp][] = [
+    [mounts("/srv/app/backups", "/srv/app"), /overlap; mount only the outer/],
+    [mounts("/srv/app/db", "/var/log"), /\/var\/log belongs to the whole host/],
+    [mounts("/"), /belongs to the whole host/],
+    [mounts("/srv/app/app.db"), /named like a file/],
+  ];
+  for (const [services, reason] of impossible) {
+    const { said } = await file(t, services, "Standby: 1G");
+    t.match(said, reason);
+    t.notMatch(said, "ImportPaths:");
   }
 });
 
