@@ -82,6 +82,14 @@ export const forceOption: Readonly<Record<string, Option>> = {
   force: explicitSwitch("Stop healthy members of a clustered database although another member is down"),
 };
 
+export const startEmptyOption: Readonly<Record<string, Option>> = {
+  "start-empty": explicitSwitch("Go on without data that is no longer mounted, or has not been imported"),
+};
+
+export const leaveDataOption: Readonly<Record<string, Option>> = {
+  "leave-data": explicitSwitch("Go on although data stays behind that no other replica or host has"),
+};
+
 /** For commands that start a rollout. */
 export const rolloutOptions: Readonly<Record<string, Option>> = {
   detach: {

@@ -38,6 +38,8 @@ export interface ResetOptions {
   readonly dataDir: string;
   /** Cleans the host even if it cannot be removed from the cluster. */
   readonly isForced: boolean;
+  /** Goes on although the host has the only copy of a volume. */
+  readonly leavesData?: boolean;
   /** The admin socket of `ResetPorts.agent`. */
   readonly socket: string;
 }
@@ -73,7 +75,7 @@ export async function resetHost(
     );
   const membership = await membershipOf(files, local?.status ?? null);
   if (membership.type === "blocked" && !isForced) throw failure(membership.problem);
-  if (membership.type === "member" && !isForced) await assertRemovable(membership.server, files);
+  if (membership.type === "member" && !isForced) await assertRemovable(membership.server, reset);
 
   progress.working("Removing this host from the cluster");
   // The agent keeps running after the handover, because the cluster may need its vote to remove it.
@@ -149,10 +151,10 @@ function isMemberOpen({ dataDir }: HostFiles): Promise<boolean> {
 }
 
 /** It must precede the handover, after which the servers no longer copy from this host. */
-async function assertRemovable(server: string, files: HostFiles): Promise<void> {
+async function assertRemovable(server: string, { files, leavesData }: Reset): Promise<void> {
   await callHost(server, {
     method: "GET",
-    path: "/self?removable",
+    path: leavesData ? "/self?removable&leaveData" : "/self?removable",
     tls: files.dialing(silent),
     timeoutMs: handoverMs + 20_000,
   });

@@ -147,9 +147,9 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     return state.credentials.some(({ sshKey }) => sshKey) ? 60_000 : Number.POSITIVE_INFINITY;
   };
   const removalChecks: RemovalCheck[] = [];
-  const assertRemovable = async (host: string): Promise<void> => {
+  const assertRemovable = async (host: string, leavesData: boolean): Promise<void> => {
     for (const check of removalChecks) {
-      const problem = await check(host);
+      const problem = await check(host, leavesData);
       if (problem !== null) throw new TrustError("trust.conflict", problem);
     }
   };

@@ -40,7 +40,7 @@ export interface HostAddress {
 }
 
 /** Returns why the removal of a host would lose data, or null. A forced removal skips it. */
-export type RemovalCheck = (host: string) => Promise<string | null>;
+export type RemovalCheck = (host: string, leavesData: boolean) => Promise<string | null>;
 
 export interface Security {
   /** Null on a worker. */

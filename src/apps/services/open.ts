@@ -9,6 +9,7 @@ import { networkConfigKey } from "../../network/api/network-config.ts";
 import { callerOf } from "../../trust/api/respond.ts";
 import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
+import { ServiceError } from "../spec/errors.ts";
 import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
@@ -92,6 +93,14 @@ export function openServices(context: Context): DeployExtensions & Services {
       config.network.mode !== "off" && (await kv.range({ key, count_only: true })).count > 0,
   });
   runtime.controller.provide((engine) => services.startController(engine));
+  security?.onRemoval?.(async (host, leavesData) => {
+    const machine = (await security.hostAddresses()).find(({ name }) => name === host)?.machineId;
+    if (leavesData || !machine || units.view.registry.records.size === 0) return null;
+    return services.call("removalProblem", host, machine).catch((error: unknown) => {
+      if (!(error instanceof ServiceError)) throw error;
+      return `cannot tell whether ${host} has the only copy of a volume: ${error.message}; try again, or pass --leave-data`;
+    });
+  });
   workloadMetrics(context.metrics, { cluster: () => services.cluster, checks: runtime.checks, clock });
   const events = new EventFeed(units.view, context.timeline, clock);
   context.beforeDrain(() => events.release());

@@ -59,7 +59,9 @@ const application = object({
     .optional()
     .describe("From Traefik and Caddy labels. They are left out, with a note, where the ingress cannot run."),
   replace: flag.optional().describe("Updates services that may belong to another application"),
-  startEmpty: flag.optional().describe("Creates the volumes of `expectedData`"),
+  startEmpty: flag
+    .optional()
+    .describe("Creates the volumes of `expectedData`, and lets data that is in use stay unmounted"),
   only: list(serviceName, listMax)
     .optional()
     .describe("Changes only these services, and their dependencies that are not deployed"),

@@ -6,6 +6,7 @@ import {
   explicitValue,
   forceOption,
   rolloutOptions,
+  startEmptyOption,
   verboseOption,
 } from "../common-options.ts";
 import { engineOption } from "../image/index.ts";
@@ -31,7 +32,7 @@ export const deploy: Action = {
     ),
     prune: explicitSwitch("Remove the services that the files no longer define"),
     replace: explicitSwitch("Take over services of the same name from another application"),
-    "start-empty": explicitSwitch("Create volumes whose data has not been imported"),
+    ...startEmptyOption,
     "share-hosts": explicitSwitch(
       "Add a route although a deployer's service in another project would receive a part of its requests",
     ),

@@ -5,6 +5,7 @@ import {
   explicitSwitch,
   explicitValue,
   forceOption,
+  leaveDataOption,
   outputOption,
 } from "../common-options.ts";
 import { installOptions, networkCheckOption } from "../setup/index.ts";
@@ -164,8 +165,9 @@ export const machine: Group = {
         force: {
           type: "boolean",
           describe:
-            "Remove it even if it has the only copy of a pushed image, do not ask about its volumes, and fail over without the last writes in place of a handover",
+            "Remove it even if it has the only copy of a pushed image or a volume, and fail over without the last writes in place of a handover",
         },
+        ...leaveDataOption,
         reset: explicitSwitch("Also run agent reset on it over ssh"),
         host: explicitValue("ssh destination for --reset", "the one that added it, or its address"),
         "ssh-option": installOptions["ssh-option"],

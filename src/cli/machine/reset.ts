@@ -42,6 +42,7 @@ export async function resetOverSsh(name: string, { client, given, terminal }: Co
     "--output=json",
     `--data-dir=${dataDir}`,
     ...(force ? ["--force"] : []),
+    ...(given.flag("leave-data") ? ["--leave-data"] : []),
   ];
   // With its output held back, the reset finishes even if the connection drops.
   const script = `said=$(${words.map(quoted).join(" ")} 2>&1 >/dev/null); code=$?; printf %s "$said" >&2; exit $code`;

@@ -58,6 +58,7 @@ export const handleRollback: Handler = async (given, terminal) => {
   const body = {
     force: given.flag("force"),
     ...secrets,
+    ...(given.flag("start-empty") && { startEmpty: true }),
     ...(to !== undefined && { to, keepSecrets: !given.flag("old-secrets") }),
   };
   const response = await client.call("POST /argosy/v1/projects/:name/releases/rollback", { params, body });

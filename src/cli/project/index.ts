@@ -8,6 +8,7 @@ import {
   outputOption,
   rollbackSecretOptions,
   rolloutOptions,
+  startEmptyOption,
   verboseOption,
 } from "../common-options.ts";
 
@@ -89,6 +90,7 @@ export const project: Group = {
           "undo the last deploy that changed something, unless one has just failed",
         ),
         ...rollbackSecretOptions,
+        ...startEmptyOption,
         ...forceOption,
         ...verboseOption,
         ...rolloutOptions,

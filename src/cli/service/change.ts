@@ -25,7 +25,8 @@ export const handleScale: Handler = async (given, terminal) => {
   const text = given.text("replicas");
   if (!/^\d+$/.test(text)) throw usageError(`"${text}" is not a number of replicas`);
   const client = await connect(given, terminal);
-  const input = { ...ofService(serviceOf(given)), body: { replicas: Number(text) } };
+  const body = { replicas: Number(text), ...(given.flag("leave-data") && { leaveData: true }) };
+  const input = { ...ofService(serviceOf(given)), body };
   const { changes } = await client.call("POST /argosy/v1/services/:name/scale", input);
   return followChanges(changes, { client, given, terminal });
 };
@@ -47,8 +48,13 @@ export const handleRollback: Handler = async (given, terminal) => {
   const [service, query] = [ofService(serviceOf(given)), text === undefined ? {} : { version: Number(text) }];
   const preview = () => client.call("GET /argosy/v1/services/:name/rollback", { ...service, query });
   const secrets = await chooseSecrets(preview, given, terminal);
-  const input = { ...service, body: { ...query, ...secrets, ...(given.flag("force") && { force: true }) } };
-  const { changes } = await client.call("POST /argosy/v1/services/:name/rollback", input);
+  const body = {
+    ...query,
+    ...secrets,
+    ...(given.flag("force") && { force: true }),
+    ...(given.flag("start-empty") && { startEmpty: true }),
+  };
+  const { changes } = await client.call("POST /argosy/v1/services/:name/rollback", { ...service, body });
   return followChanges(changes, { client, given, terminal });
 };
 

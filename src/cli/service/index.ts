@@ -3,9 +3,11 @@ import type { Action, Group } from "../command.ts";
 import {
   connectionOptions,
   forceOption,
+  leaveDataOption,
   outputOption,
   rollbackSecretOptions,
   rolloutOptions,
+  startEmptyOption,
 } from "../common-options.ts";
 import { serviceRun } from "../exec/index.ts";
 import { projectOption } from "../project/index.ts";
@@ -53,7 +55,7 @@ export const service: Group = {
       name: "scale",
       positionals: "<service> <replicas>",
       summary: "Change the number of replicas",
-      options: changeOptions,
+      options: { ...leaveDataOption, ...changeOptions },
       examples: [
         ["service scale web 5", "Run five replicas"],
         ["service scale web 0", "Stop all replicas and keep the service"],
@@ -86,7 +88,7 @@ export const service: Group = {
       name: "rollback",
       positionals: "<service> [version]",
       summary: "Abort a rollout, or return to an earlier version",
-      options: { ...rollbackSecretOptions, ...forceOption, ...changeOptions },
+      options: { ...rollbackSecretOptions, ...startEmptyOption, ...forceOption, ...changeOptions },
       examples: [
         ["service rollback web", "Return to the previous version"],
         ["service rollback web 3", "Deploy version 3 again"],

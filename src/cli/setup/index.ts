@@ -3,7 +3,7 @@
 import type { Options } from "yargs";
 import { atOption, repositoryOptions } from "../backup/index.ts";
 import type { Action, Option } from "../command.ts";
-import { explicitValue, outputOption } from "../common-options.ts";
+import { explicitValue, leaveDataOption, outputOption } from "../common-options.ts";
 import { sshOption } from "../context/index.ts";
 import { variableOf } from "../environment.ts";
 import { usageError } from "../errors.ts";
@@ -165,8 +165,9 @@ export const reset: Action = {
     force: {
       type: "boolean",
       describe:
-        "Clean the host even if the cluster is unreachable, this is its last server, or it has the only copy of a pushed image",
+        "Clean the host even if the cluster is unreachable, this is its last server, or it has the only copy of a pushed image or a volume",
     },
+    ...leaveDataOption,
     ...dataDirOption,
     ...outputOption,
   },

@@ -12,7 +12,12 @@ export const handleReset: Handler = async (given, terminal) => {
   const socket = terminal.environment.AGENT_ADMIN_SOCKET || defaultAdminSocket;
   const volumes = await ownVolumes(localClient(socket));
   const { dataDir, changed } = await resetHost(
-    { dataDir: given.text("data-dir"), isForced: given.flag("force"), socket },
+    {
+      dataDir: given.text("data-dir"),
+      isForced: given.flag("force"),
+      leavesData: given.flag("leave-data"),
+      socket,
+    },
     { ...setupPorts(steps, socket), report: (line) => steps.out(`${line}\n`) },
   );
   return show(given, terminal, { dataDir, changed }, () => {

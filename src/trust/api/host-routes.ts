@@ -26,7 +26,7 @@ interface Modules {
   readonly listHosts: () => Promise<HostView[]>;
   readonly removeHost: (name: string, force: boolean) => Promise<void>;
   /** Rejects if the cluster would lose data. */
-  readonly assertRemovable: (name: string) => Promise<void>;
+  readonly assertRemovable: (name: string, leavesData: boolean) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -69,15 +69,16 @@ export const hostRoutes = {
         force: optional(
           flag(
             false,
-            "Remove it even if it has the only copy of a pushed image, or writes that a standby lacks",
+            "Remove it even if it has the only copy of a pushed image or a volume, or writes that a standby lacks",
           ),
         ),
+        leaveData: optional(flag(false, "Remove it even if it has the only copy of a volume")),
       },
       event: ({ params }) => `host ${params.name} removed`,
       async handle({ params, query }, { assertRemovable, removeHost }) {
         const name = checkedName(params.name);
         const force = query.force === "true";
-        if (!force) await assertRemovable(name);
+        if (!force) await assertRemovable(name, query.leaveData === "true");
         await removeHost(name, force);
         return {};
       },
@@ -87,7 +88,7 @@ export const hostRoutes = {
       ...betweenHosts,
       async handle(request, { hosts, assertRemovable }) {
         const { name, role, address, joining } = await hosts.find(ownName(request), "linearizable");
-        if ("removable" in request.query) await assertRemovable(name);
+        if ("removable" in request.query) await assertRemovable(name, "leaveData" in request.query);
         // The host sees for itself whether the connections arrive, so the response does not reveal what is at its address.
         const hasTried = "connect" in request.query && joining !== undefined;
         if (hasTried) await Promise.all(portsOf(role).map((port) => tryConnecting(address, port)));

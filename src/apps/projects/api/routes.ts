@@ -29,6 +29,7 @@ import {
   name,
   rollbackPreview,
   serviceSummary,
+  startEmpty,
 } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.ts";
@@ -151,13 +152,13 @@ export const projectRoutes = {
       summary: "Cancel a project's rollouts, or undo its last deploy",
       description: "Unlike the rollback of releases, it also goes back right after a failed release.",
       ...changing,
-      body: closed({ force, keepSecrets }, {}),
+      body: closed({ force, keepSecrets, startEmpty }, {}),
       event: ({ params }) => ({ project: params.name, message: "project rolled back" }),
       handle(request, { leader, userOf }) {
         const { name: project } = request.params;
-        const { force = false, keepSecrets } = request.body;
+        const { force = false, keepSecrets, startEmpty } = request.body;
         const command = keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject";
-        return leader.call(command, project, force, userOf(request));
+        return leader.call(command, project, force, userOf(request), startEmpty);
       },
     }),
     route("POST /argosy/v1/projects/:name/releases/rollback", {
@@ -166,15 +167,18 @@ export const projectRoutes = {
         "Without `to`, it undoes the last deploy that changed something, unless a release has just failed.",
       ...changing,
       dashboard: { fields: ["to", "keepSecrets"] },
-      body: closed({ to: optional(integer(13, "The number of a release")), force, keepSecrets }, {}),
+      body: closed(
+        { to: optional(integer(13, "The number of a release")), force, keepSecrets, startEmpty },
+        {},
+      ),
       event: ({ params }, { changes }) =>
         changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
       handle(request, { leader, userOf }) {
-        const { to, force = false, keepSecrets = false } = request.body;
+        const { to, force = false, keepSecrets = false, startEmpty } = request.body;
         return leader.call(
           "rollbackRelease",
           request.params.name,
-          { to, force, keepsSecrets: keepSecrets },
+          { to, force, keepsSecrets: keepSecrets, leavesData: startEmpty },
           userOf(request),
         );
       },

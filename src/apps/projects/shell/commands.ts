@@ -80,12 +80,22 @@ export class ProjectCommands {
     return this.#projects.switch(project, stops, userName(user));
   }
 
-  rollbackProject(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { force, keepsSecrets: false }, userName(user));
+  rollbackProject(
+    project: string,
+    force: boolean,
+    user?: unknown,
+    leavesData?: boolean,
+  ): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: false, leavesData }, userName(user));
   }
 
-  rollbackProjectWithSecrets(project: string, force: boolean, user?: unknown): Promise<DeployResponse> {
-    return this.#projects.rollback(project, { force, keepsSecrets: true }, userName(user));
+  rollbackProjectWithSecrets(
+    project: string,
+    force: boolean,
+    user?: unknown,
+    leavesData?: boolean,
+  ): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { force, keepsSecrets: true, leavesData }, userName(user));
   }
 
   rollbackRelease(project: string, options: RollbackOptions, user?: unknown): Promise<DeployResponse> {

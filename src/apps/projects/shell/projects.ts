@@ -87,6 +87,7 @@ export interface RemovalOptions {
 export interface RollbackOptions {
   readonly force: boolean;
   readonly keepsSecrets: boolean;
+  readonly leavesData?: boolean | undefined;
   /** The number of a release. */
   readonly to?: number | undefined;
   /** Right after a failed release, the rollback changes nothing. */
@@ -180,7 +181,7 @@ export class Projects {
 
   async rollback(
     project: string,
-    { force, keepsSecrets, to, staysAfterFailure }: RollbackOptions,
+    { force, keepsSecrets, leavesData, to, staysAfterFailure }: RollbackOptions,
     user: string | undefined,
   ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
@@ -218,6 +219,7 @@ export class Projects {
         orphans,
         agentPorts,
         skipsDownMembers: force,
+        leavesData,
       };
       const outcome = planRollout(drafts.map(withSecrets), facts, cluster);
       const intent = { cause: "rollback", user, grant, pruned: orphans, project, wayBack };

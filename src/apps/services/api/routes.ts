@@ -187,11 +187,13 @@ export const serviceRoutes = {
             maximum: serviceLimits.replicas,
             "x-error": `the number of replicas must be a whole number from 0 to ${serviceLimits.replicas}`,
           }),
+          leaveData: optional(flag(false, "Go on although the volumes of the removed replicas have data")),
         },
         { replicas: 3 },
       ),
       event: ({ body }, response) => serviceNotes(response, () => `scaled to ${body.replicas}`),
-      handle: ({ params, body }, { leader }) => leader.call("scale", params.name, body.replicas),
+      handle: ({ params, body }, { leader }) =>
+        leader.call("scale", params.name, body.replicas, body.leaveData),
     }),
     route("POST /argosy/v1/services/:name/restart", {
       summary: "Replace all replicas in a rollout",
@@ -239,6 +241,7 @@ export const serviceRoutes = {
           abort: optional(version),
           force,
           keepSecrets: schemas.keepSecrets,
+          startEmpty: schemas.startEmpty,
         },
         { version: 1 },
       ),
@@ -251,6 +254,7 @@ export const serviceRoutes = {
               params.name,
               body.version,
               body.force,
+              body.startEmpty,
             )
           : leader.call("abort", params.name, body.abort),
     }),

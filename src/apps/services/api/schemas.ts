@@ -217,6 +217,8 @@ export const keepSecrets = optional(
   flag(false, "Use the current values of secrets, and not those of the earlier version"),
 );
 
+export const startEmpty = optional(flag(false, "Go on although data is then no longer mounted where it was"));
+
 export const rollbackPreview = object({
   oldSecrets: list(text("db-password.shop"), "The secrets that would return to an earlier value"),
 });

@@ -1,5 +1,6 @@
 /** Decides what scale, rollback and remove change. */
 
+import { isGone } from "../../../units/core/host-state.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
@@ -34,6 +35,7 @@ import { skippedMembers } from "./replica-set.ts";
 import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
 import { recordImports } from "./slots/imported-paths.ts";
+import { assertNoLoss, lossesOf, lossesText } from "./slots/losses.ts";
 import { Placement } from "./slots/placement.ts";
 import { assertStandbyKept } from "./standby-removal.ts";
 import { assertIdleOrFailing, startingPoint } from "./takeover.ts";
@@ -63,7 +65,7 @@ export function deployedSpec(name: string, cluster: Cluster): ServiceSpec {
 }
 
 /** Scaling is not a rollout: replicas that do not fit stay pending, and nothing rolls back. */
-export function decideScale(name: string, replicas: unknown, cluster: Cluster): Outcome {
+export function decideScale(name: string, replicas: unknown, cluster: Cluster, leavesData = false): Outcome {
   if (
     typeof replicas !== "number" ||
     !Number.isInteger(replicas) ||
@@ -83,7 +85,10 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster): 
       `${name} ${what} and cannot be scaled; change its file and deploy it`,
     );
   }
-  return planCounts([scaleDraft(before, replicas, cluster)], cluster);
+  const outcome = planCounts([scaleDraft(before, replicas, cluster)], cluster);
+  const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
+  if (!leavesData) assertNoLoss({ specs: [{ ...spec, replicas }] }, placement, "pass --leave-data to go on");
+  return outcome;
 }
 
 /** Cancels a rollout that has not finished, with the others of its deploy. Null if there is none. */
@@ -137,12 +142,18 @@ export function rollbackVersion(name: string, wanted: unknown, catalog: Catalog)
   );
 }
 
+interface RollbackChoices {
+  readonly force?: boolean;
+  readonly leavesData?: boolean;
+  /** The secrets whose old values return. */
+  readonly oldSecrets?: readonly string[];
+}
+
 /** A rollout to the old version itself, so that replicas which still run it are kept. The number of replicas stays. */
 export function decideRollback(
   version: Version,
   cluster: Cluster,
-  force = false,
-  oldSecrets: readonly string[] = [],
+  { force = false, leavesData = false, oldSecrets = [] }: RollbackChoices = {},
 ): Outcome {
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
@@ -162,8 +173,16 @@ export function decideRollback(
     throw conflict(`version ${version.version} of ${name} must copy a host path; deploy its file instead`);
   const data = compareData(
     { ...version, spec },
-    { placement, specs: [spec], isRollback: true, stoppedFrom: before.stoppedFrom, skipsDownMembers: force },
+    {
+      placement,
+      specs: [spec],
+      isRollback: true,
+      stoppedFrom: before.stoppedFrom,
+      skipsDownMembers: force,
+      leavesData,
+    },
   );
+  if (!leavesData) assertNoLoss({ specs: [spec] }, placement, "pass --start-empty to go on without it");
   const report = {
     ...data,
     warnings: [
@@ -212,6 +231,16 @@ export function decidePin(name: string, number: number, image: ImagePin, catalog
   const ofUnits = catalog.version(name, version.unitsOf);
   const unitVersion = ofUnits && { ...ofUnits, image: ofUnits.image ?? image };
   return [{ state, version: { ...version, image }, ...(unitVersion && { unitVersion }), event }];
+}
+
+/** Why the host cannot leave the cluster without the user's word; null if it has no data of its own. */
+export function removalProblem(host: string, machine: string, cluster: Cluster): string | null {
+  const losses = lossesOf({ machine }, new Placement(cluster, new VolumeRecords(cluster.catalog)));
+  if (losses.length === 0) return null;
+  const advice = isGone(machine, cluster)
+    ? "wait until it is up, or restore each volume on another host with agent volume restore"
+    : `move its volumes with agent machine drain ${host} --move-volumes`;
+  return `${host} has data that no other host has: ${lossesText(losses)}; ${advice}, or pass --leave-data to go on without it`;
 }
 
 export function decideRemove(name: string, catalog: Catalog): Edit {

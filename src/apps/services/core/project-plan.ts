@@ -44,6 +44,7 @@ import { recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
 import { expiringWith } from "./slots/image-data.ts";
 import { recordImports } from "./slots/imported-paths.ts";
+import { assertNoLoss, type Change, startEmptyAdvice } from "./slots/losses.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertStandbyPossible } from "./standby.ts";
 import { decideStandbyRemoval } from "./standby-removal.ts";
@@ -183,6 +184,8 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     ...compared(draft, { ...facts, placement, specs, onlyScales: draft.action === "none" }),
     placement: placements?.get(draft) ?? [],
   }));
+  if (!facts.leavesData && !facts.application?.startEmpty)
+    assertNoLoss(changeOf(wanted, facts, cluster), placement, startEmptyAdvice);
   const transitions: Transition[] = [
     ...drafts.flatMap((draft, index) =>
       draft.action === "none" || pruned.includes(changes[index]!.name)
@@ -221,6 +224,21 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     volumes: placement.records,
     plan,
   };
+}
+
+/** Without --prune, only the file that has deployed an orphan replaces it. A rollback removes its orphans unasked. */
+function changeOf(
+  drafts: readonly Draft[],
+  { application, isRollback, orphans = [] }: PlanFacts,
+  { catalog }: Cluster,
+): Change {
+  const specs = drafts.map(({ version, replicas, stoppedFrom }) => ({
+    ...version.spec,
+    replicas: replicas || (stoppedFrom ?? 0),
+  }));
+  if (isRollback) return { specs, removed: orphans };
+  const isOwn = (name: string): boolean => catalog.state(name)?.provenance?.source === application?.source;
+  return { specs, orphans: application?.prune ? orphans : orphans.filter(isOwn) };
 }
 
 function deployedAs(name: string, { catalog }: Cluster): Version | undefined {

@@ -60,6 +60,7 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
     "history",
     "explain",
     "replicasOn",
+    "removalProblem",
     "usersOfSecret",
     "checkSecret",
     "watch",

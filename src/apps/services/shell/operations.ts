@@ -22,6 +22,7 @@ import {
   decideRollback,
   decideScale,
   deployedSpec,
+  removalProblem,
   rollbackVersion,
   stateOf,
 } from "../core/commands.ts";
@@ -179,6 +180,10 @@ export class Operations {
     return { replicas: replicasOn(machine, this.#controller.cluster) };
   }
 
+  async removalProblem(host: string, machine: string): Promise<string | null> {
+    return removalProblem(host, machine, this.#controller.cluster);
+  }
+
   deploy(
     ...[services, dryRun, pull, application, user, force, digests]: ForwardedDeploy
   ): Promise<DeployResponse> {
@@ -208,20 +213,29 @@ export class Operations {
     });
   }
 
-  async scale(name: string, replicas: unknown): Promise<DeployResponse> {
+  async scale(name: string, replicas: unknown, leavesData?: unknown): Promise<DeployResponse> {
     const { changes } = await this.#change(
-      (cluster) => decideScale(this.#resolve(name), replicas, cluster),
+      (cluster) => decideScale(this.#resolve(name), replicas, cluster, leavesData === true),
       freesSpace,
     );
     return { changes };
   }
 
-  rollback(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
-    return this.#rollback(given, wanted, force, false);
+  rollback(given: string, wanted: unknown, force?: unknown, leavesData?: unknown): Promise<DeployResponse> {
+    return this.#rollback(given, wanted, { force: force === true, leavesData: leavesData === true });
   }
 
-  rollbackWithSecrets(given: string, wanted: unknown, force?: unknown): Promise<DeployResponse> {
-    return this.#rollback(given, wanted, force, true);
+  rollbackWithSecrets(
+    given: string,
+    wanted: unknown,
+    force?: unknown,
+    leavesData?: unknown,
+  ): Promise<DeployResponse> {
+    return this.#rollback(given, wanted, {
+      force: force === true,
+      leavesData: leavesData === true,
+      keepsSecrets: true,
+    });
   }
 
   async previewRollback(given: string, wanted: unknown): Promise<{ oldSecrets: string[] }> {
@@ -238,8 +252,7 @@ export class Operations {
   async #rollback(
     given: string,
     wanted: unknown,
-    force: unknown,
-    keepsSecrets: boolean,
+    { keepsSecrets, ...choices }: { force: boolean; leavesData: boolean; keepsSecrets?: boolean },
   ): Promise<DeployResponse> {
     const name = this.#resolve(given);
     if (wanted === undefined || wanted === null) {
@@ -264,7 +277,10 @@ export class Operations {
       const claims = claimTableOf(cluster.catalog);
       if (this.#grant) assertClaimsFree(version.spec, this.#grant, claims);
       assertPortsFree([version], this.#ports.agentPorts, claims);
-      return decideRollback(version, cluster, force === true, oldSecretsOf(version, running, current));
+      return decideRollback(version, cluster, {
+        ...choices,
+        oldSecrets: oldSecretsOf(version, running, current),
+      });
     }, freesSpace);
     return { changes };
   }

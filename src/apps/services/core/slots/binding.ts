@@ -21,6 +21,7 @@ import { hasSource } from "../records.ts";
 import { hostPortsOf } from "../template.ts";
 
 import { areKeptApart, fits, latestSpec } from "./placement.ts";
+import { assertSharingStated } from "./sharing.ts";
 
 /** What is known of the files of a deploy. A plain API call has neither. */
 export interface Files {
@@ -72,7 +73,20 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
     const theirs = bound.get(lenderOf(use)?.mount) ?? presentMount(owner, source, catalog);
     bound.set(use.mount, { ...use.mount, owner: theirs?.owner ?? owner });
   }
-  return copies.map((spec) => ({ ...spec, volumes: spec.volumes.map((mount) => bound.get(mount) ?? mount) }));
+  const stated = new Set(
+    bindings
+      .filter((binding) => binding.uses.some(({ mount }) => mount.sharing))
+      .flatMap((binding) => binding.uses.map(({ mount }) => mount)),
+  );
+  return copies.map((given) => {
+    const spec = { ...given, volumes: given.volumes.map((mount) => bound.get(mount) ?? mount) };
+    const isStated = (mount: VolumeSpec): boolean => {
+      const inFile = given.volumes[spec.volumes.indexOf(mount)]!;
+      return stated.has(inFile) || inFile.sharing !== undefined || isBorrowed({ spec: given, mount: inFile });
+    };
+    assertSharingStated(spec, isStated, catalog);
+    return spec;
+  });
 }
 
 /** The reader makes scratch space of an anonymous volume with several replicas. One that exists stays a volume. */

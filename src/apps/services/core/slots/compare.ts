@@ -1,4 +1,4 @@
-/** Compares the directory behind each mount before and after a command. Every warning and refusal about data starts here. */
+/** Compares the directory behind each mount before and after a command. It reports the result, and refuses what would harm data. */
 import { dataMountsOf, podMountPoint } from "../../../spec/mounts.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { isHostPath, volumeId } from "../../../spec/volumes.ts";
@@ -9,9 +9,9 @@ import type { Command, Entry } from "./comparison.ts";
 import { hostOfImageData, pathOf } from "./first-hosts.ts";
 import { imageDataWarnings } from "./image-data.ts";
 import { memberWarnings } from "./members.ts";
+import { notesOf } from "./notes.ts";
 import { slotsUpTo } from "./placement.ts";
 import { assertSafe } from "./refusals.ts";
-import { warningsOf } from "./warnings.ts";
 
 export interface DataReport {
   readonly data?: readonly DataChange[];
@@ -41,7 +41,7 @@ export function compareData(version: Version, command: Command): DataReport {
     return { volume: id, target, slots, host, outcome: isSeeded ? "seeded" : outcome };
   });
   const warnings = [
-    ...warningsOf(comparison, command),
+    ...notesOf(comparison, command),
     ...memberWarnings(comparison, command),
     ...imageDataWarnings(version, command),
   ];

@@ -20,6 +20,8 @@ export interface Command extends Files {
   readonly stoppedFrom?: ServiceSpec["replicas"] | undefined;
   /** The user's --force: healthy members of a replica set may stop although others are down. */
   readonly skipsDownMembers?: boolean;
+  /** The user's word that data may stay unused (losses.ts). A deploy has it in `application.startEmpty`. */
+  readonly leavesData?: boolean | undefined;
   readonly dryRun?: boolean;
   /** It replaces no replica. */
   readonly onlyScales?: boolean;

@@ -2,7 +2,6 @@
 import { conflict } from "../../../spec/errors.ts";
 import { isReplicated, keepsData, sharesVolume, sharingOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
-import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { invalid } from "../guards.ts";
 import { replicasOf } from "../observe.ts";
@@ -12,7 +11,6 @@ import type { Version } from "../records.ts";
 import { areSiblings } from "../replica-set.ts";
 import { commonDirectoryError } from "./binding.ts";
 import type { Command, Comparison } from "./comparison.ts";
-import { writesTo } from "./handover.ts";
 import { slotsUpTo } from "./placement.ts";
 
 /** The slot outlasts a stop, after which no replica can say which of them has the latest data. */
@@ -126,19 +124,8 @@ function commonPlainPath(spec: ServiceSpec): VolumeSpec | undefined {
 
 export function* memberWarnings(comparison: Comparison, command: Command): Generator<string> {
   const { after } = comparison;
-  const { specs, placement, application, onlyScales } = command;
-  const dropped = droppedPrimary(comparison, placement.cluster.catalog);
-  if (dropped && !after.primary)
-    yield `the primary is in slot ${dropped}, whose volume is kept but no longer used; the remaining replicas may lack its last writes`;
+  const { specs, application, onlyScales } = command;
   const others = specs.filter(({ name }) => name !== after.name);
-  for (const mount of impliedCommonMounts(comparison, command)) {
-    const volume = nameOfMount(after.name, mount);
-    const reader = others.find((spec) =>
-      spec.volumes.some((each) => isSameName(nameOfMount(spec.name, each), volume)),
-    );
-    if (reader && !others.some((spec) => writesTo(spec, volume)))
-      yield `its replicas all write to one directory of ${mount.source}, which ${reader.name} reads; if they are members of a database, add the mount option sharing=per-replica`;
-  }
   const isGuessed = application && !onlyScales && !after.replicaSet;
   const siblings = isGuessed ? others.filter((spec) => areSiblings(after, spec)).map(({ name }) => name) : [];
   if (siblings.length > 0)

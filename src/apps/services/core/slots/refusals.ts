@@ -4,23 +4,18 @@ import { isGone } from "../../../../units/core/host-state.ts";
 import { conflict, type ServiceError } from "../../../spec/errors.ts";
 import { dataMountsOf, mayHoldData, sharingProblem, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
-import { isNamedVolume, type ServiceSpec } from "../../../spec/spec.ts";
-import {
-  isHostPath,
-  isRunning,
-  nameOfMount,
-  overlaps,
-  type Volume,
-  volumeId,
-} from "../../../spec/volumes.ts";
+import type { ServiceSpec } from "../../../spec/spec.ts";
+import { isHostPath, isRunning, overlaps, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { invalid } from "../guards.ts";
 import { hostName } from "../observe.ts";
 import { hasSource, type Version } from "../records.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { hostOfImageData } from "./first-hosts.ts";
 import { conflictsOf, isCopiedIn, otherWritersOf, writesTo } from "./handover.ts";
+import { assertFilesFound, assertPathsFollowed } from "./host-paths.ts";
 import { assertMembersApart, assertPrimaryKept } from "./members.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
+import { assertSharingStated, isStatedInVersion } from "./sharing.ts";
 
 export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
   const { before, after } = comparison;
@@ -37,8 +32,12 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
     assertOneHost(after, slot, command);
   if (after.replicas !== 0) assertOneWriter(version, comparison, command);
   if (command.isRollback && !command.orphans?.includes(after.name)) assertPathsKept(comparison);
-  if (!command.application?.replace) assertNotHidden(comparison, command);
-  if (!command.application?.startEmpty) assertNotEmpty(comparison, command);
+  if (command.onlyScales || command.isRollback)
+    assertSharingStated(version.spec, isStatedInVersion, command.placement.cluster.catalog);
+  else assertPathsFollowed(comparison, command);
+  if (command.application?.startEmpty || command.leavesData) return;
+  assertNotEmpty(comparison, command);
+  assertFilesFound(comparison, command);
 }
 
 function assertNoTask(spec: ServiceSpec, { placement: { records } }: Command): void {
@@ -147,29 +146,6 @@ function assertPathsKept({ after, entries }: Comparison): void {
   }
 }
 
-function assertNotHidden({ before, after }: Comparison, { application, placement }: Command): void {
-  if (!application) return;
-  const isFromEarlierRelease = !placement.cluster.catalog.state(after.name)?.provenance;
-  // In old deploys, a .volume file with a device is a plain named volume.
-  const devices = application.compose
-    ? []
-    : [
-        ...(after.container?.remoteVolumes ?? []).map(({ target }) => target),
-        ...(after.container?.tmpfs ?? []).map((mount) => mount.split(":")[0]),
-        ...(isFromEarlierRelease ? after.volumes.map(({ target }) => target) : []),
-      ];
-  const covered = [...(after.files ?? []).map(({ target }) => target), ...devices].filter(
-    (target) => !after.volumes.some((mount) => isNamedVolume(mount) && mount.target === target),
-  );
-  const hidden = before?.volumes.find((mount) => isNamedVolume(mount) && covered.includes(mount.target));
-  if (hidden)
-    throw invalid(
-      after,
-      "files",
-      `${after.name} has the volume ${volumeId(nameOfMount(after.name, hidden))} at ${hidden.target}, which this deploy would hide with local files or a device; to keep using it, mount it by its name, or else copy it with agent volume export ID PATH and pass --replace`,
-    );
-}
-
 /** A new volume must not stand in for data that is known to be elsewhere. */
 function assertNotEmpty({ after, entries }: Comparison, command: Command): void {
   const { application } = command;
@@ -182,6 +158,13 @@ function assertNotEmpty({ after, entries }: Comparison, command: Command): void 
       );
     const problem = !command.onlyScales && imageDataProblem(after.name, entry, command);
     if (problem) throw refusal(problem);
+    const found = command.placement.records
+      .instances(entry)
+      .find(({ copies }) => copies.some(({ cause }) => cause === "found"));
+    if (found)
+      throw refusal(
+        `a host has data of ${entry.name} that the store did not know; restore one of the copies in agent volume status ${volumeId(found)}`,
+      );
     const { path } =
       application?.expectedData.find(
         ({ service, target }) => service === localName(after.name) && target === entry.target,

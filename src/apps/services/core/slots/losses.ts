@@ -1,0 +1,269 @@
+/**
+ * For each directory that has data today, where is that data after a command? It is lost to the application if the answer is "on a host
+ * that has left the cluster", or "no longer mounted where it was". Such a command needs the user's word.
+ *
+ * 1. A service keeps each directory that it writes to, in the same slot and at the same path.
+ * 2. A reader may drop a directory that another service still mounts.
+ * 3. A service that leaves hands its directories to a successor. With --prune it may also leave them, unless empty ones take their place.
+ * 4. The members of a database have each other's data, so some of them may go. A stop loses nothing.
+ */
+import { posix } from "node:path";
+import { isGone } from "../../../../units/core/host-state.ts";
+import { conflict } from "../../../spec/errors.ts";
+import { dataMountsOf, isBelow, isReplicated, podMountPoint, slotPathsOf } from "../../../spec/mounts.ts";
+import { projectOf } from "../../../spec/names.ts";
+import type { ServiceSpec } from "../../../spec/spec.ts";
+import {
+  asPrefix,
+  isHostPath,
+  isSameName,
+  nameOfMount,
+  type Volume,
+  volumeId,
+} from "../../../spec/volumes.ts";
+import type { Catalog } from "../catalog.ts";
+import { hostName } from "../observe.ts";
+import { latestSpec, type Placement, slotsUpTo } from "./placement.ts";
+
+/** What a command changes. */
+export interface Change {
+  /** The services of the command, as it leaves them. */
+  readonly specs?: readonly ServiceSpec[];
+  /** The services that its files no longer define. */
+  readonly orphans?: readonly string[];
+  /** The services that it removes, although the user has not asked for their removal. */
+  readonly removed?: readonly string[];
+  /** The machine that leaves the cluster. */
+  readonly machine?: string;
+}
+
+export interface Loss {
+  /** The ID of a volume, or a path. */
+  readonly id: string;
+  readonly host: string;
+  /** Absent for a volume that no service mounts. */
+  readonly service?: string;
+  readonly target?: string;
+}
+
+/** One slot's mount of a directory. A host path that is no volume has no `volume`. */
+interface Use {
+  readonly service: string;
+  readonly slot: number;
+  readonly source: string;
+  readonly target: string;
+  readonly readOnly: boolean;
+  readonly volume: Volume | undefined;
+  /** The machine on which it has data, if it has any. */
+  readonly machine: string | undefined;
+}
+
+export const startEmptyAdvice = "mount it as before, or pass --start-empty to go on without it";
+
+const listedMax = 5;
+
+export function lossesOf(change: Change, placement: Placement): Loss[] {
+  const { specs = [], orphans = [], removed = [], machine } = change;
+  const losses = [
+    ...specs.flatMap((spec) => lossesOfService(spec, change, placement)),
+    ...[...new Set([...orphans, ...removed])].flatMap((name) => lossesOfOrphan(name, change, placement)),
+    ...(machine === undefined ? [] : lossesOfHost(machine, placement)),
+  ];
+  return [...new Map(losses.map((loss) => [`${loss.id} ${loss.host}`, loss])).values()];
+}
+
+/** Throws ServiceError. `advice` names the flag that goes on. */
+export function assertNoLoss(change: Change, placement: Placement, advice: string): void {
+  const losses = lossesOf(change, placement);
+  if (losses.length > 0) throw conflict(`this would leave data unused: ${lossesText(losses)}; ${advice}`);
+}
+
+export function lossesText(losses: readonly Loss[]): string {
+  const texts = losses.slice(0, listedMax).map(({ id, host, service, target }) => {
+    const user = target === undefined ? "" : ` (${target} in ${service})`;
+    return `${id} on ${host}${user}`;
+  });
+  return texts.join(", ") + (losses.length > listedMax ? ` and ${losses.length - listedMax} more` : "");
+}
+
+/** Rules 1, 2 and 4. */
+function lossesOfService(after: ServiceSpec, change: Change, placement: Placement): Loss[] {
+  const { catalog } = placement.cluster;
+  if (!catalog.state(after.name)?.stable) return lossesOfReturn(after, change, placement);
+  const present = presentUses(after.name, placement);
+  const isKept = (use: Use): boolean => {
+    const slot = successorOf(use, after);
+    if (slot === null) return false;
+    const next = usesIn(after, slot, placement);
+    if (use.readOnly && isMounted(use, change, placement)) return true;
+    if (slot !== use.slot) return next.some(({ source }) => source === use.source);
+    const kept = next.find((each) => hasDataOf(each, use, after, placement));
+    return kept !== undefined && !next.some((each) => hides(each, use, present));
+  };
+  return present.filter((use) => !isKept(use)).map((use) => lossOf(use, placement));
+}
+
+/** The slot that must have the data afterwards. Null if the service has no such slot. */
+function successorOf({ slot, volume }: Use, after: ServiceSpec): number | null {
+  const { replicas } = after;
+  if (replicas === "all" || replicas === 0 || slot <= replicas) return slot;
+  const isCopy = isReplicated(after) || (volume !== undefined && volume.slot !== slot);
+  return isCopy ? 1 : null;
+}
+
+/** True if `next` shows the files of `use` at the path where they were. */
+function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement): boolean {
+  if (!isBelow(use.target, next.target)) return false;
+  const inner = posix.relative(next.target, use.target);
+  if (!use.source.startsWith("/")) return inner === "" && isSameVolume(next.volume, use.volume);
+  const path = next.volume?.imported?.path ?? next.source;
+  const machine = placement.hostOf(after, use.slot) ?? use.machine;
+  return asPrefix(posix.join(path, inner)) === asPrefix(use.source) && machine === use.machine;
+}
+
+/** True if `next` is a new, empty directory that covers a part of `use`. */
+function hides(next: Use, use: Use, present: readonly Use[]): boolean {
+  const isInside = isBelow(next.target, use.target) && asPrefix(next.target) !== asPrefix(use.target);
+  const isNew = !present.some(({ target }) => asPrefix(target) === asPrefix(next.target));
+  return isInside && isNew && !next.readOnly && !next.source.startsWith("/") && next.machine === undefined;
+}
+
+/** A service that returns after its removal must not get an empty volume while its earlier one stays unused. */
+function lossesOfReturn(after: ServiceSpec, change: Change, placement: Placement): Loss[] {
+  if (usesIn(after, 1, placement).every(({ machine }) => machine !== undefined)) return [];
+  return placement.cluster.catalog
+    .volumesIn(projectOf(after.name))
+    .filter(({ hasData, slot, services }) => hasData && slot === 1 && services.at(-1) === after.name)
+    .filter((volume) => !isMounted({ service: after.name, volume }, change, placement))
+    .map((volume) => ({ id: volumeId(volume), host: volume.host }));
+}
+
+/** Rule 3. */
+function lossesOfOrphan(name: string, change: Change, placement: Placement): Loss[] {
+  const { specs = [], removed = [] } = change;
+  const before = specs.flatMap((spec) => presentUses(spec.name, placement));
+  const gained = specs
+    .flatMap((spec) => usesOf(spec, placement))
+    .filter((use) => !before.some((each) => each.service === use.service && each.target === use.target));
+  const isLost = (use: Use): boolean => {
+    const isSame = ({ volume, source }: Use): boolean =>
+      use.volume ? isSameVolume(volume, use.volume) : source === use.source;
+    const isThere = ({ target }: Use): boolean => asPrefix(target) === asPrefix(use.target);
+    const successors = gained.filter(isSame);
+    if (successors.some(isThere) || before.some(isSame)) return false;
+    const isReplaced = successors.length > 0 || gained.some((each) => isThere(each) && !each.machine);
+    return isReplaced || (removed.includes(name) && !isMounted(use, change, placement));
+  };
+  return presentUses(name, placement)
+    .filter((use) => !use.readOnly && isLost(use))
+    .map((use) => lossOf(use, placement));
+}
+
+/** All data on the host, unless a standby or another member of a database has it too. */
+function lossesOfHost(machine: string, placement: Placement): Loss[] {
+  const { cluster, records } = placement;
+  const { catalog } = cluster;
+  const host = hostName(machine, cluster);
+  const isCopied = (volume: Volume): boolean => {
+    // A live host hands its pool over first, or its removal is refused.
+    if (volume.subvolume)
+      return !isGone(machine, cluster) || Boolean(catalog.standby(projectOf(volume.owner))?.standby);
+    return volume.services.some((name) => {
+      const spec = latestSpec(name, catalog);
+      const isOfMember = (other: Volume): boolean =>
+        other.hasData && other.slot <= Number(spec?.replicas) && !cluster.table.isRemoved(other.machine);
+      const others = records.instances(volume).filter((other) => other.machine !== machine);
+      return spec !== undefined && isReplicated(spec) && others.some(isOfMember);
+    });
+  };
+  const anchors = catalog
+    .states()
+    .flatMap((state) => catalog.specsInUse(state).flatMap(dataMountsOf))
+    .filter(({ target }) => target === podMountPoint);
+  const volumes = catalog
+    .allVolumes()
+    .filter((volume) => volume.machine === machine && volume.hasData && !isCopied(volume))
+    .filter((volume) => !anchors.some((anchor) => isSameName(anchor, volume)));
+  const paths = catalog
+    .states()
+    .flatMap(({ name }) => presentUses(name, placement))
+    .filter((use) => use.machine === machine && !use.volume);
+  const inImages = catalog
+    .states()
+    .flatMap(({ name, imageData = [] }) =>
+      imageData
+        .filter((data) => data.machine === machine)
+        .flatMap((data) => data.paths.map((target) => ({ id: `${name}'s ${target}`, host }))),
+    );
+  return [
+    ...volumes.map((volume) => ({ id: volumeId(volume), host })),
+    ...paths.map((use) => lossOf(use, placement)),
+    ...inImages,
+  ];
+}
+
+/** The mounts of the service that have data. A stopped service counts with the replicas that a start gives it. */
+function presentUses(name: string, placement: Placement): Use[] {
+  const { catalog } = placement.cluster;
+  const state = catalog.state(name);
+  if (!state?.stable || state.removing) return [];
+  return catalog
+    .specsInUse(state)
+    .flatMap((spec) => usesOf({ ...spec, replicas: spec.replicas || (state.stoppedFrom ?? 0) }, placement))
+    .filter(({ machine }) => machine !== undefined);
+}
+
+function usesOf(spec: ServiceSpec, placement: Placement): Use[] {
+  const slots =
+    spec.replicas === "all"
+      ? dataMountsOf(spec).flatMap((mount) => placement.records.instances(mount).map(({ slot }) => slot))
+      : slotsUpTo(spec.replicas || 1);
+  return spec.volumes.length === 0
+    ? []
+    : [...new Set(slots)].flatMap((slot) => usesIn(spec, slot, placement));
+}
+
+function usesIn(spec: ServiceSpec, slot: number, placement: Placement): Use[] {
+  const mounts = placement.mountsOf(spec, slot);
+  const pathHost = pathHostsOf(spec.name, placement.cluster.catalog)[slot];
+  const paths = slotPathsOf(spec);
+  return spec.volumes
+    .filter(({ target }) => target !== podMountPoint)
+    .map((mount) => {
+      const { source, target, readOnly } = mount;
+      const volume = mounts.find((each) => isSameName(each, nameOfMount(spec.name, mount)))?.directory;
+      const use = { service: spec.name, slot, source, target, readOnly, volume };
+      if (volume) return { ...use, machine: volume.hasData ? volume.machine : undefined };
+      return { ...use, machine: paths.includes(mount) ? pathHost : undefined };
+    });
+}
+
+function pathHostsOf(service: string, catalog: Catalog): Readonly<Record<number, string>> {
+  return (catalog.state(service) ?? catalog.remains(service))?.pathHosts ?? {};
+}
+
+/** True if some service of the project mounts the volume after the command. */
+function isMounted(
+  { service, volume }: Pick<Use, "service" | "volume">,
+  { specs = [], orphans = [], removed = [] }: Change,
+  placement: Placement,
+): boolean {
+  const { catalog } = placement.cluster;
+  const changed = [...specs.map(({ name }) => name), ...orphans, ...removed];
+  const others = [...catalog.inProject(projectOf(service)), ...(volume?.services ?? [])]
+    .filter((name) => !changed.includes(name))
+    .flatMap((name) => latestSpec(name, catalog) ?? []);
+  const isThatVolume = (use: Use): boolean =>
+    isSameVolume(use.volume, volume) ||
+    (volume !== undefined && isHostPath(volume) && use.volume?.imported?.path === volume.name);
+  return [...specs, ...others].some((spec) => usesOf(spec, placement).some(isThatVolume));
+}
+
+function isSameVolume(one: Volume | undefined, other: Volume | undefined): boolean {
+  return one !== undefined && other !== undefined && volumeId(one) === volumeId(other);
+}
+
+function lossOf({ service, source, target, volume, machine }: Use, { cluster }: Placement): Loss {
+  const id = volume ? volumeId(volume) : source;
+  return { id, host: volume?.host ?? hostName(machine!, cluster), service, target };
+}

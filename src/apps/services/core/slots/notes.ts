@@ -1,0 +1,52 @@
+/** What the user should know about a service's directories after a command. None of it is a loss, which losses.ts refuses. */
+import { isGone } from "../../../../units/core/host-state.ts";
+import { savedPathOf } from "../../../spec/image-data.ts";
+import { writtenPathsOf } from "../../../spec/mounts.ts";
+import { localName } from "../../../spec/names.ts";
+import type { ServiceSpec } from "../../../spec/spec.ts";
+import { isHostPath, waysOut } from "../../../spec/volumes.ts";
+import type { Command, Comparison, Entry } from "./comparison.ts";
+import { otherWritersOf, writesTo } from "./handover.ts";
+import { areKeptApart } from "./placement.ts";
+
+export function* notesOf({ after, entries }: Comparison, command: Command): Generator<string> {
+  for (const entry of entries) {
+    if (entry.outcome === "imported")
+      yield `${entry.directory!.imported!.path} on ${entry.directory!.host} is copied to ${entry.id}, so first stop any program outside this project that writes there; if the deploy fails, writes after the copy stay in the volume only`;
+    else if (entry.isGained && entry.outcome !== "new") yield* aboutGained(entry, after, command);
+    if (entry.isGained) yield* aboutOtherWriters(entry, after, command);
+  }
+  const [written] = command.onlyScales || after.replicas === 0 ? [] : writtenPathsOf(after);
+  if (written && after.rollout.order === "start-first")
+    yield `it stops first, because it writes to ${written.source}; if every host has the same ${written.source}, add it to SharedPaths=`;
+}
+
+function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Command): Generator<string> {
+  const { directory } = entry;
+  if (!directory) return;
+  if (directory.imported) yield `it uses ${entry.id}, and ${directory.imported.path} is not copied again`;
+  if (isGone(directory.machine, placement.cluster))
+    yield `it waits for ${directory.host}, which is down and has ${entry.id}; if that host will not return, turn it off and ${waysOut(directory)}`;
+  if (directory.hasData && directory.services.length === 0 && !directory.task && !savedPathOf(directory))
+    yield `it uses ${entry.id}, which was found on ${directory.host} without a record; check agent volume list`;
+  const former = directory.services.findLast((name) =>
+    specs.some((spec) => spec.name === name && spec.replicas === 0),
+  );
+  const hasNewName = after.container && !after.container.hostName && !directory.services.includes(after.name);
+  if (former && hasNewName && !isHostPath(entry))
+    yield `its host name is no longer ${localName(former)}; if the program files its data under that name, as RabbitMQ does, set the old one with hostname`;
+}
+
+/** Another application may write to a host path, and a service of an inactive profile to a volume. */
+function* aboutOtherWriters(entry: Entry, after: ServiceSpec, command: Command): Generator<string> {
+  const { cluster } = command.placement;
+  if (!writesTo(after, entry)) return;
+  for (const { spec } of otherWritersOf(after, cluster.catalog)) {
+    const isOutside = spec.replicas !== 0 && !command.specs.some(({ name }) => name === spec.name);
+    if (!isOutside || !writesTo(spec, entry)) continue;
+    if (isHostPath(entry) && !areKeptApart([spec, after], cluster))
+      yield `${spec.name} also writes to ${entry.name}; a database cannot share its directory`;
+    else if (!isHostPath(entry) && command.application?.compose && spec.mode === "service")
+      yield `${spec.name} is not part of this deploy, and still writes to ${entry.id}; if they cannot share it, run agent service scale ${spec.name} 0`;
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Several replicas that write to a volume have one directory in Compose, and one each in Swarm. A wrong guess either hides half of the
+ * uploads or corrupts a database, so the file has to say which it means.
+ */
+import { failsOver, isReplicated, mayHoldData } from "../../../spec/mounts.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
+import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
+import type { Catalog } from "../catalog.ts";
+import { invalid } from "../guards.ts";
+
+/** `spec` has bound mounts. `isStated` tells for each of them whether the file names its sharing. Throws ServiceError. */
+export function assertSharingStated(
+  spec: ServiceSpec,
+  isStated: (mount: VolumeSpec) => boolean,
+  catalog: Catalog,
+): void {
+  const index = spec.volumes.findIndex(
+    (mount) => isAmbiguous(spec, mount) && !isStated(mount) && !isDeployedSo(spec, mount, catalog),
+  );
+  const mount = spec.volumes[index];
+  if (!mount) return;
+  const choices = isNamedVolume(mount)
+    ? 'give the volume "x-argosy: {Sharing: shared}" for one directory on one host, as in Compose, or "x-argosy: {Sharing: per-replica}" for one each, as in Swarm (as mount options: sharing=shared and sharing=per-replica)'
+    : `add the mount option sharing=shared for one directory on one host, sharing=per-replica for one each, or ro; if every host has the same ${mount.source}, add it to SharedPaths`;
+  throw invalid(
+    spec,
+    `volumes.${index}`,
+    `${spec.replicas} replicas of ${spec.name} would write to ${mount.source}, and its file does not say whether they share it; ${choices}`,
+  );
+}
+
+/**
+ * For a stored spec. The leader also writes the sharing into a mount where the owner would imply another, which is no statement of the
+ * file: per-replica for a volume that has changed hands, and shared for a host path of several services.
+ */
+export function isStatedInVersion(mount: VolumeSpec): boolean {
+  if (isNamedVolume(mount))
+    return mount.sharing === "shared" || (mount.sharing !== undefined && !mount.owner);
+  return mount.sharing !== undefined;
+}
+
+function isAmbiguous(spec: ServiceSpec, mount: VolumeSpec): boolean {
+  if (!(Number(spec.replicas) > 1) || mount.readOnly || isReplicated(spec)) return false;
+  return isNamedVolume(mount) || (mayHoldData(spec, mount) && !failsOver(spec));
+}
+
+/** The sharing that a volume already has with several replicas counts as stated. */
+function isDeployedSo({ name }: ServiceSpec, mount: VolumeSpec, catalog: Catalog): boolean {
+  const volume = nameOfMount(name, mount);
+  const directories = catalog.volumes(volume.owner)?.volumes.filter((each) => isSameName(each, volume)) ?? [];
+  if (directories.length > 1) return true;
+  const writesThere = (spec: ServiceSpec): boolean =>
+    spec.volumes.some((each) => each.source === mount.source && !each.readOnly);
+  return [name, ...directories.flatMap(({ services }) => services)].some((service) => {
+    const state = catalog.state(service);
+    const deployed = catalog.version(service, state?.stable?.version)?.spec;
+    const counts = [deployed?.replicas, state?.stable?.replicas, state?.stoppedFrom];
+    return deployed !== undefined && writesThere(deployed) && counts.some((count) => Number(count) > 1);
+  });
+}
