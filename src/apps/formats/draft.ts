@@ -1,5 +1,5 @@
 /** A spec under construction. It records where each field was written, so that validation errors can name the file and line. */
-import type { ArchiveEntry } from "../spec/application.ts";
+import type { Application, ArchiveEntry } from "../spec/application.ts";
 import type { PullPolicy } from "../spec/image.ts";
 import type { ServiceSpec, VolumeSpec } from "../spec/spec.ts";
 import { fileError, type Origin, type Position, type Problems, reject } from "./problems.ts";
@@ -108,6 +108,7 @@ export class Draft {
   /** The rest is what relations.ts and local-files.ts turn into fields, once all services are read. */
   readonly localMounts: LocalMount[] = [];
   readonly anonymousVolumes: Omit<LocalMount, "path">[] = [];
+  readonly tmpfsVolumes: { name: string; volume: VolumeSpec; options: string[]; origin: Origin }[] = [];
   /** Swarm gives each service its own, because their names contain that of the service. */
   readonly perServiceVolumes: Set<string> = new Set();
   readonly volumesFrom: { name: string; readOnly: boolean; origin: Origin }[] = [];
@@ -129,6 +130,7 @@ export class Draft {
   volumeScope = "";
   /** These become part of the deploy's `application`. */
   readonly expectedData: { target: string; path: string }[] = [];
+  readonly unsetValues: Omit<NonNullable<Application["unsetValues"]>[number], "service">[] = [];
   readonly secretValues = new Map<string, string>();
   readonly sharedNetworks: string[] = [];
   readonly #values = new Map<string, unknown>();

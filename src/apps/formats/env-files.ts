@@ -66,7 +66,11 @@ export function readComposeEnvFile(
         const value =
           template === undefined
             ? (singleQuoted?.replaceAll("\\'", "'") ?? outer(name))
-            : interpolate(template, variables, (unset) => notes.unset(unset));
+            : interpolate(template, variables, (unset, hasDefault) => {
+                if (!hasDefault) notes.unset(unset);
+                notes.incomplete.set(name, unset);
+              });
+        if (value === undefined) notes.incomplete.set(name, name);
         if (value !== undefined) found.set(name, value);
       });
     }

@@ -6,13 +6,10 @@ export type Variables = (name: string) => string | undefined;
 
 const depthMax = 16;
 
-/** A variable that is not set is empty, and is passed to `unset`. */
-export function interpolate(
-  text: string,
-  variables: Variables,
-  unset: (name: string) => void,
-  depth = 0,
-): string {
+/** Is told of each variable that is empty because it is not set. `${NAME:-}` has a default, which is empty too. */
+type Unset = (name: string, hasDefault: boolean) => void;
+
+export function interpolate(text: string, variables: Variables, unset: Unset, depth = 0): string {
   if (depth > depthMax) reject(`variables are nested more than ${depthMax} deep`);
   const reference = /\$(?:\$|\{|[A-Za-z_]\w*)/g;
   let result = "";
@@ -41,12 +38,7 @@ function closingBrace(text: string, from: number): number {
   reject("a variable has no closing brace; write $$ for a dollar sign");
 }
 
-function expand(
-  expression: string,
-  variables: Variables,
-  unset: (name: string) => void,
-  depth: number,
-): string {
+function expand(expression: string, variables: Variables, unset: Unset, depth: number): string {
   const [, name, colon, operator, word = ""] = /^([A-Za-z_]\w*)(?:(:?)([-?+])(.*))?$/s.exec(expression) ?? [];
   if (name === undefined)
     reject(`\${${expression.slice(0, 80)}} is not a variable; write $$ for a dollar sign`);
@@ -54,8 +46,9 @@ function expand(
   const operand = (): string => interpolate(word, variables, unset, depth + 1);
   if (operator === "+") return value === undefined ? "" : operand();
   if (value !== undefined) return value;
+  if (operator === "-" && word === "" && variables(name) === undefined) unset(name, true);
   if (operator === "-") return operand();
   if (operator === "?") reject(`the variable ${name} is required${word && `: ${operand()}`}`);
-  unset(name);
+  unset(name, false);
   return "";
 }

@@ -3,7 +3,6 @@
 import { hash } from "node:crypto";
 import { posix, resolve } from "node:path";
 import type { SecretUse, VolumeSpec } from "../spec/spec.ts";
-import { readTmpfs } from "./container-options.ts";
 import type { SpecWriter } from "./draft.ts";
 import { reject } from "./problems.ts";
 import { namesSlot } from "./templates.ts";
@@ -107,7 +106,7 @@ function addNamedVolume(
 ): void {
   const volume = { ...mount, ...agreedSharing(mount.sharing, sharing) };
   const { target, readOnly } = volume;
-  if (type && !isBind({ type, options }) && volume.sharing === (type === "tmpfs" ? "shared" : "per-replica"))
+  if (type && type !== "tmpfs" && !isBind({ type, options }) && volume.sharing === "per-replica")
     reject(
       `the ${type} volume ${name} cannot be ${volume.sharing}; remove that setting, or the volume's type`,
     );
@@ -119,7 +118,8 @@ function addNamedVolume(
     spec.add("volumes", { ...volume, source: volumeName(name), owner: "external.default" });
     spec.draft.expectedData.push({ target, path: "DIRECTORY" });
   } else if (!type && !device && !options) spec.add("volumes", { ...volume, source: volumeName(name) });
-  else if (type === "tmpfs") readTmpfs(`${target}:${allOptions}`, spec);
+  else if (type === "tmpfs")
+    spec.draft.tmpfsVolumes.push({ name, volume, options: allOptions, origin: spec.origin });
   else if (device && isBind({ type, options }))
     addMount(
       {

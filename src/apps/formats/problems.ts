@@ -73,6 +73,8 @@ export class Problems {
   readonly #spent = new Map<string, number>();
   /** By the name of the variable. */
   readonly #passwords = new Map<string, string>();
+  /** For a variable that an env file builds from one that is not set, the name of that one. */
+  readonly incomplete: Map<string, string> = new Map();
   /** The key that asks for an encrypted network. It is a problem unless the cluster's overlay is encrypted. */
   needsEncryption: Origin | undefined;
 

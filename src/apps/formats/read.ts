@@ -81,6 +81,9 @@ export async function readServiceFiles(
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
   if (names.length > 1) problems.note("the files have different names, so they go to the default project");
   const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
+  const unsetValues = drafts.flatMap(({ name, unsetValues }) =>
+    unsetValues.map((each) => ({ service: name, ...each })),
+  );
   const application: Application = {
     ...(names.length > 1
       ? { otherNames: names.flatMap((name) => name ?? []) }
@@ -101,6 +104,7 @@ export async function readServiceFiles(
       value,
     })),
     contents,
+    ...(unsetValues.length > 0 && { unsetValues }),
     ...(options.only?.length && { only: options.only }),
     ...(labelRoutes.length > 0 && { labelRoutes }),
   };

@@ -13,10 +13,14 @@ import type { Draft } from "./draft.ts";
 import { volumeName } from "./mounts.ts";
 import { reject } from "./problems.ts";
 import { completeTemplates } from "./templates.ts";
+import { addTmpfsVolumes } from "./tmpfs-volumes.ts";
 
 export function relate(drafts: readonly Draft[]): void {
   for (const draft of drafts) joinPod(draft, drafts);
-  for (const group of Map.groupBy(drafts, ({ volumeScope }) => volumeScope).values()) shareVolumes(group);
+  for (const group of Map.groupBy(drafts, ({ volumeScope }) => volumeScope).values()) {
+    shareVolumes(group);
+    addTmpfsVolumes(group);
+  }
   for (const draft of drafts) addAnonymousVolumes(draft);
   for (const draft of drafts) addVolumesFrom(draft, drafts);
   for (const draft of drafts) {

@@ -1,6 +1,6 @@
 /** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
 import { absolutePath } from "./container.ts";
-import { flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
+import { choice, flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { isProjectName, secretName } from "./names.ts";
 import { route, routeLimits } from "./route.ts";
 import { networkName, type ServiceSpec, serviceName } from "./spec.ts";
@@ -16,6 +16,7 @@ export const fileLimits = {
 
 export const lifetimeMsMax: number = 365 * 86_400_000;
 const listMax = 1000;
+const unsetValuesMax = 20_000;
 const base64 = text(/^[A-Za-z0-9+/=]*$/, "base64", "czNjcmV0");
 const releaseText = text(/^[^\p{Cc}]{0,200}$/u, "one line of at most 200 characters", "Add invoices");
 const line = text(/^[^\p{Cc}]{0,1024}$/u, "one line", "shop");
@@ -51,6 +52,19 @@ const application = object({
   expectedData: list(object({ service: serviceName, target: absolutePath, path: line }), listMax).describe(
     "Volumes that must exist already, each with the client's directory that has its data",
   ),
+  unsetValues: list(
+    object({
+      service: serviceName,
+      field: choice("environment", "command", "entrypoint"),
+      name: line.optional(),
+      variable: line,
+    }),
+    unsetValuesMax,
+  )
+    .optional()
+    .describe(
+      "The values that lack a variable which is not set. The deploy is refused if a live one would change.",
+    ),
   secrets: list(object({ name: secretName, value: base64 }), listMax).describe(
     "Created or updated by the deploy",
   ),

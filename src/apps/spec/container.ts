@@ -38,7 +38,7 @@ const idMaps = texts(/^\d{1,10}:\d{1,10}:\d{1,10}$/, "a mapping", "0:100000:6553
 const pairs = texts(/^[^=\p{Cc}]+=[^\0]*$/u, "NAME=VALUE", "tier=web", wordsMax);
 
 const remoteVolume = object({
-  type: choice("nfs", "nfs4", "cifs"),
+  type: choice("nfs", "nfs4", "cifs", "tmpfs"),
   device: text(/^[^\p{Cc}-][^\p{Cc}]{0,1023}$/u, "a share such as nas:/export", "nas:/export"),
   options: text(/^[^\p{Cc}]{0,1024}$/u, "mount options", "nfsvers=4").default(""),
   target: absolutePath,

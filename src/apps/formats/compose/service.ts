@@ -58,8 +58,8 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
     image: scalar(sets("container.image", qualifiedImage)),
     build: (value) => readBuild(value, draft, project),
     pull_policy: scalar(readPullPolicy),
-    entrypoint: (value) => draft.at(value.origin).set("container.entrypoint", wordsOf(value)),
-    command: (value) => draft.at(value.origin).set("container.command", wordsOf(value)),
+    entrypoint: (value) => readWords(value, "entrypoint", draft),
+    command: (value) => readWords(value, "command", draft),
     user: scalar(sets("container.user", verbatim)),
     label_file: (files) => {
       for (const [name, value] of readEnvFiles(files, new Map()))
@@ -242,7 +242,9 @@ function readEnvironment(
     }),
   );
   files?.attempt(() => {
-    for (const [name, value] of readEnvFiles(files, own, draft.missingEnvFiles))
+    for (const [name, value] of readEnvFiles(files, own, draft.missingEnvFiles)) {
+      const variable = files.problems.incomplete.get(name);
+      if (variable && !own.has(name)) draft.unsetValues.push({ field: "environment", name, variable });
       if (!own.has(name) || own.get(name)!.value !== undefined)
         draft.at(files.origin).setVariable(name, value);
       else
@@ -250,9 +252,21 @@ function readEnvironment(
           own.get(name)!.item.origin,
           `as in Compose, ${name} without a value unsets that of env_file`,
         );
+    }
   });
-  for (const [name, { value, item }] of own)
+  for (const [name, { value, item }] of own) {
+    const variable = value === undefined ? name : item.unsetVariable;
+    if (variable) draft.unsetValues.push({ field: "environment", name, variable });
     if (value !== undefined) draft.at(item.origin).setVariable(name, value);
+  }
+}
+
+function readWords(value: ComposeValue, field: "command" | "entrypoint", draft: Draft): void {
+  draft.at(value.origin).set(`container.${field}`, wordsOf(value));
+  const variable = [value, ...(value.kind === "list" ? value.items() : [])]
+    .map((each) => each.unsetVariable)
+    .find(Boolean);
+  if (variable) draft.unsetValues.push({ field, variable });
 }
 
 function readHealthcheck(healthcheck: ComposeValue, draft: Draft): void {

@@ -30,9 +30,12 @@ export class ComposeValue {
   readonly node: YamlNode;
   readonly origin: Origin;
   readonly problems: Problems;
+  /** A variable that was not set when this value was read. */
+  unsetVariable: string | undefined;
   /** The key with `*` for each name. */
   readonly #pattern: string;
   #entries: ReadonlyMap<string, ComposeValue> | undefined;
+  #items: ComposeValue[] | undefined;
 
   /** `key` is the path from the top of the file, such as `services.web.ports`. */
   constructor(node: YamlNode, problems: Problems, key = "", pattern = "") {
@@ -49,6 +52,7 @@ export class ComposeValue {
     return (name) => {
       const value = this.node.source.variables(name);
       this.problems.noteVariable(name, value);
+      this.unsetVariable ??= this.problems.incomplete.get(name);
       this.problems.spend(this.origin, "characters", value?.length ?? 0);
       return value;
     };
@@ -82,7 +86,10 @@ export class ComposeValue {
   items(): ComposeValue[] {
     const items = this.node.value ?? [];
     if (!Array.isArray(items)) this.#expected("a list");
-    return items.map((item) => new ComposeValue(item, this.problems, this.origin.key, this.#pattern));
+    this.#items ??= items.map(
+      (item) => new ComposeValue(item, this.problems, this.origin.key, this.#pattern),
+    );
+    return this.#items;
   }
 
   oneOrMore(): ComposeValue[] {
@@ -197,7 +204,10 @@ export class ComposeValue {
 
   #interpolate(text: string): string {
     this.problems.spend(this.origin, "characters", text.length);
-    return interpolate(text, this.variables, (name) => this.problems.unset(name));
+    return interpolate(text, this.variables, (name, hasDefault) => {
+      if (!hasDefault) this.problems.unset(name);
+      this.unsetVariable ??= name;
+    });
   }
 
   #expected(description: string): never {

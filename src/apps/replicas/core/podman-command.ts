@@ -1,5 +1,7 @@
 /** The podman commands in the unit of a container. */
+
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
+import { projectOf } from "../../spec/names.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type ContainerSpec, isNamedVolume, type SecretUse } from "../../spec/spec.ts";
 import { argument } from "./quoting.ts";
@@ -113,7 +115,7 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
     : "";
   const sysctls = (enter && container.sysctls?.filter(isNetworkSysctl)) || [];
   const preparations = [
-    ...(container.remoteVolumes ?? []).map(ensureRemoteVolume),
+    ...(container.remoteVolumes ?? []).map((volume) => ensureRemoteVolume(volume, unit.settings.service)),
     ...hostTmpfsMounts(unit).map(({ source, options }) => shell(mountTmpfs, source, options.join())),
     ...(sysctls.length > 0 ? [enter + shell(setSysctls, "sysctl", ...sysctls)] : []),
   ];
@@ -316,7 +318,7 @@ function mountArguments(
     ),
     ...(settings.files ?? []).map(({ target }, index) => mount(`${files.stored}/${index}`, target, "ro,z")),
     ...(container.remoteVolumes ?? []).map((volume) =>
-      mount(remoteVolumeName(volume), volume.target, volume.readOnly ? "ro" : "rw"),
+      mount(remoteVolumeName(volume, settings.service), volume.target, volume.readOnly ? "ro" : "rw"),
     ),
     ...mountedVolumes(settings).map((volume) => {
       // Relabeling for SELinux can lock the host's programs out, so a host path has to ask for it.
@@ -337,15 +339,17 @@ function mountArguments(
 
 type RemoteVolume = NonNullable<ContainerSpec["remoteVolumes"]>[number];
 
-function remoteVolumeName({ type, device, options }: RemoteVolume): string {
-  return `argosy-${type}-${hashOfUnitText(`${device}\n${options}`).slice(0, 20)}`;
+/** The device of a tmpfs is only a name, which another project may use too. */
+function remoteVolumeName({ type, device, options }: RemoteVolume, service: string): string {
+  const source = type === "tmpfs" ? `${projectOf(service)}/${device}` : device;
+  return `argosy-${type}-${hashOfUnitText(`${source}\n${options}`).slice(0, 20)}`;
 }
 
 /** podman mounts the share while a container uses it. It would create an empty local volume in place of a missing one. */
-function ensureRemoteVolume(volume: RemoteVolume): string {
+function ensureRemoteVolume(volume: RemoteVolume, service: string): string {
   const { type, device, options } = volume;
   const [name, flags] = [
-    remoteVolumeName(volume),
+    remoteVolumeName(volume, service),
     [`--opt=type=${type}`, `--opt=device=${device}`, `--opt=o=${options || "rw"}`],
   ];
   const ensure =

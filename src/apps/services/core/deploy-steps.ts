@@ -13,6 +13,7 @@ import type { Cluster } from "./observe.ts";
 import { type ProjectDeploy, planProject } from "./projects.ts";
 import { settingOf, standbyNotes, withPresentStandby } from "./standby.ts";
 import { assertNoStandby } from "./standby-removal.ts";
+import { assertNothingBlanked } from "./unset-values.ts";
 import type { DeployRequest } from "./views.ts";
 
 /** A deploy as the client has sent it, with its user. */
@@ -41,7 +42,7 @@ export interface DeployContext {
 type Step = (deploy: ProjectDeploy, context: DeployContext, cluster: Cluster) => Partial<ProjectDeploy>;
 
 /** The grant comes first, because the errors and notes of the others name the services of other projects. */
-const steps: readonly Step[] = [checkGrant, addLabelRoutes, keepStandby, renewLifetime];
+const steps: readonly Step[] = [checkGrant, checkUnsetValues, addLabelRoutes, keepStandby, renewLifetime];
 
 /** Throws ServiceError. A deployer's project is always isolated, as with -p. */
 export function checkDeploy(
@@ -91,6 +92,15 @@ export function completeDeploy(
 
 function checkGrant(deploy: ProjectDeploy, { grant }: DeployContext, { catalog }: Cluster): ReturnType<Step> {
   if (grant) assertDeployAllowed(deploy, grant, catalog);
+  return {};
+}
+
+function checkUnsetValues(
+  deploy: ProjectDeploy,
+  _context: DeployContext,
+  { catalog }: Cluster,
+): ReturnType<Step> {
+  assertNothingBlanked(deploy, catalog);
   return {};
 }
 

@@ -282,7 +282,7 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
       beside.find(mayJoin)?.owner ??
       (inherited.find((each) => isFree(each) && usersOf(each, catalog).length > 0) ?? inherited.find(isFree))
         ?.owner ??
-      (isData(spec, mount) ? spec.name : undefined);
+      (isData(spec, mount) || (spec.mode === "job" && !mount.readOnly) ? spec.name : undefined);
     const binding = beside.find((each) => each.owner === owner);
     if (binding) binding.uses.push(use);
     else if (owner) bindings.push({ uses: [use], owner });

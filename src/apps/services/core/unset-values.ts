@@ -1,0 +1,31 @@
+/** A variable that is not set, as with a missing .env file, must not blank a value that is live. Setting it to nothing does. */
+import type { Application } from "../../spec/application.ts";
+import { fullName } from "../../spec/names.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import type { Catalog } from "./catalog.ts";
+import { invalid } from "./guards.ts";
+import type { ProjectDeploy } from "./projects.ts";
+
+type UnsetValue = NonNullable<Application["unsetValues"]>[number];
+
+/** Throws ServiceError. */
+export function assertNothingBlanked(deploy: ProjectDeploy, catalog: Catalog): void {
+  for (const unset of deploy.application.unsetValues ?? []) {
+    const name = fullName(unset.service, deploy.project);
+    const spec = deploy.specs.find((each) => each.name === name);
+    const live = catalog.stableVersion(name)?.spec;
+    if (!spec || !live || deploy.selection?.has(name) === false) continue;
+    const present = valueIn(live, unset);
+    if (present === "" || present === valueIn(spec, unset)) continue;
+    throw invalid(
+      spec,
+      "container",
+      `the variable ${unset.variable} is not set, which would blank a part of the live ${unset.name ?? unset.field} of ${name}; set it, or write ${unset.variable}= in .env if it should be empty`,
+    );
+  }
+}
+
+function valueIn({ container }: ServiceSpec, { field, name }: UnsetValue): string {
+  if (field === "environment") return container?.environment.find((each) => each.name === name)?.value ?? "";
+  return container?.[field]?.join("\0") ?? "";
+}
