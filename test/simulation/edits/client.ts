@@ -153,14 +153,21 @@ async function request(command: Command, files, world: World): Promise<Partial<D
   const { services, projects, volumes, backups } = world;
   switch (command.type) {
     case "deploy":
-      return services.deploy(files.specs, false, {}, { ...files.application, prune: command.prune });
+      return services.deploy(
+        files.specs,
+        false,
+        {},
+        { ...files.application, prune: command.prune, startEmpty: command.leavesData },
+      );
     case "scale":
-      return services.scale(exact(command.service), command.replicas);
+      return services.scale(exact(command.service), command.replicas, command.leavesData);
     case "rollback":
     case "restart":
       return services[command.keepsSecrets ? "rollbackWithSecrets" : command.type](
         exact(command.service),
         undefined,
+        false,
+        command.leavesData,
       );
     case "secret update":
       world.secretVersion++;
@@ -177,6 +184,8 @@ async function request(command: Command, files, world: World): Promise<Partial<D
       return projects[command.keepsSecrets ? "rollbackProjectWithSecrets" : "rollbackProject"](
         command.project,
         false,
+        undefined,
+        command.leavesData,
       );
     case "project remove":
       return projects.removeProject(command.project, {

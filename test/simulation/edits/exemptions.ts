@@ -6,7 +6,15 @@
  * and the model checks the `warning` of such an exemption. A warning excuses nothing outside these cases.
  */
 import type { Start } from "./events.ts";
-import { type Command, type ComposeFile, isPath, type Service, scales, writes } from "./steps.ts";
+import {
+  type Command,
+  type ComposeFile,
+  isPath,
+  type Service,
+  type Sharing,
+  scales,
+  writes,
+} from "./steps.ts";
 
 interface Exemption {
   /** By page, relative to docs/. */
@@ -25,10 +33,6 @@ const onlySlot1 = "If you scale any other service up, only slot 1 stays with the
 const lostHost =
   "In place, the replica's other volumes stay as they are. If their host is lost, they start empty.";
 
-/** The warnings that say that a host path, their first group, may lack the data of another replica. */
-export const pathWarning =
-  /(?:its|its files in|stays with the data in) (\/[\w/]+)(?: may be empty| behind|, and the others)/;
-
 /** A single replica, or the members of a database. */
 function keepsPaths({ isJob, replicas, hasPrimary }: Service): boolean {
   return !isJob && (replicas === 1 || (replicas > 1 && hasPrimary === true));
@@ -38,8 +42,10 @@ export const exemptions = {
   /** These services do not make the host path a volume. Until others do, it may have any contents and any writers. */
   plainPath: {
     quotes: { [reference]: [pathIsVolume] },
-    applies: (source: string, services: readonly Service[]) =>
-      isPath(source) && !services.some((each) => keepsPaths(each) && writes(each, source)),
+    applies: (source: string, services: readonly Service[], stated?: Sharing) =>
+      isPath(source) &&
+      !stated &&
+      !services.some((each) => (each.isJob || keepsPaths(each)) && writes(each, source)),
   },
   /** A service that was deployed before its host path became a volume may find other contents, until it is deployed again. */
   earlierFile: {
@@ -107,27 +113,6 @@ export const exemptions = {
   foreignData: {
     quotes: { [reference]: ["Two applications can write to one host path"] },
     applies: isPath,
-  },
-  /** A slot may leave a host path that is no volume if the user has drained its host or moved a volume, or after a fault. */
-  plainPathHost: {
-    warning: /leaves its files in (\S+) behind/,
-    quotes: { [reference]: ["It leaves those files behind only if that host cannot take it"] },
-    applies: ({ wasDrained, hadMove, hadFault }: Record<"wasDrained" | "hadMove" | "hadFault", boolean>) =>
-      wasDrained || hadMove || hadFault,
-  },
-  /** A slot may leave a host path because a deploy gives it a volume on another host. */
-  joinedPath: {
-    warning: /what it wrote to (\S+) on .* stays there/,
-    quotes: { [reference]: ["or if it gets a volume on another host"] },
-    applies: ({ slot, host }: Start, warnings: readonly string[]) =>
-      warnings.some((text) => text.startsWith(`slot ${slot} `) && text.includes(`on ${host} stays`)),
-  },
-  /** A later slot may leave its directory at a host path because a deploy makes that path shared. */
-  droppedDirectory: {
-    warning: /no longer mounts [^:\s]+:(\S+)@\d+ at/,
-    quotes: { [reference]: ["When a volume becomes shared, it takes the directory of slot 1"] },
-    applies: ({ slot }: Start, warnings: readonly string[]) =>
-      warnings.some((text) => text.includes(`@${slot} at`)),
   },
   /** Different slots may write to a shared volume together. */
   sharedVolume: {

@@ -202,7 +202,7 @@ function swapMounts({ file, service, random }: Draft): ComposeFile {
 }
 
 function setSharing({ file, mount, random }: Draft): ComposeFile | undefined {
-  if (!mount || isPath(mount.source)) return undefined;
+  if (!mount) return undefined;
   const { [mount.source]: _before, ...others } = file.sharing;
   const kind = random.pick(["shared", "shared", "per-replica", null] as const);
   return { ...file, sharing: kind ? { ...others, [mount.source]: kind } : others };

@@ -4,11 +4,12 @@
  * when it stops. All exceptions to the promises are in exemptions.ts.
  */
 import { type ProcessEvent, type Result, type SecretStatus, type Start, Violation } from "./events.ts";
-import { exemptions, pathWarning } from "./exemptions.ts";
+import { exemptions } from "./exemptions.ts";
 import { ImageModel } from "./image-model.ts";
-import { type PathLoss, PathModel } from "./path-model.ts";
+import { PathModel } from "./path-model.ts";
 import { ProjectModel } from "./project-model.ts";
 import { SecretModel } from "./secret-model.ts";
+import { ServedModel } from "./served-model.ts";
 import {
   activePart,
   type Command,
@@ -44,10 +45,6 @@ interface Volume {
   readonly directories: Map<number, Directory>;
   /** The groups of services that a deployed file has made its writers. */
   readonly writers: string[][];
-  /** Its empty start needs a warning, because it takes the place of a volume with data. */
-  replacesData: boolean;
-  /** The number of slots that may start empty, because a command said so or there was no data. */
-  announced: number;
   /** The services that mount this host path, but need not run on the host that has its data. */
   readonly unbound: Set<string>;
   /** The services whose later slots cannot run on the host of this path. */
@@ -81,12 +78,11 @@ export class Model {
   /** By the mounts of a version. A rollback undoes a change of Sharing, and an orphan does not get it. */
   readonly #kindsWhenDeployed = new Map<Service["mounts"], (readonly [Volume, Sharing])[]>();
   #hadFault = false;
-  #hadMove = false;
   readonly #images = new ImageModel();
   readonly #paths = new PathModel();
+  readonly #served = new ServedModel();
   /** Each service's warnings so far. A command prints them before it changes any replica. */
   readonly #warnings = new Map<string, string[]>();
-  readonly #drainedHosts = new Set<string>();
   readonly #versions = new Map<string, number>();
   readonly #volumes = new Map<string, Volume>();
   readonly #running = new Map<string, Start & { readonly outputs: string[][] }>();
@@ -102,8 +98,6 @@ export class Model {
         kinds: new Set(),
         directories: new Map(),
         writers: [],
-        replacesData: false,
-        announced: 0,
         unbound: new Set(),
         spread: new Set(),
       });
@@ -114,8 +108,10 @@ export class Model {
   apply(command: Command, result: Result, events: readonly ProcessEvent[], hasFault = false): void {
     if (command.type === "restore") this.#checkRestore(command, result.volumes ?? [], hasFault);
     this.#hadFault ||= hasFault;
-    this.#hadMove ||= command.type === "move";
-    if (command.type === "drain") this.#drainedHosts.add(command.host);
+    if (command.leavesData && result.outcome !== "refused") {
+      this.#served.forget(() => true);
+      this.#paths.forget(() => true);
+    }
     for (const { name, warnings = [] } of result.changes ?? [])
       this.#warnings.set(name, [...(this.#warnings.get(name) ?? []), ...warnings]);
     const removed = this.#removedBy(command, result);
@@ -127,6 +123,7 @@ export class Model {
       for (const map of [this.services, this.previous, this.#versions]) map.delete(name);
       this.projects.recordRemoval(name, command.type === "deploy");
       this.#images.forget(({ service }) => service === name);
+      this.#served.forget(({ service }) => service === name);
     }
     if (command.type === "project remove" && command.deletesVolumes)
       this.#deleteVolumes(command.project, result);
@@ -212,7 +209,8 @@ export class Model {
     );
     for (const event of events) {
       if (event.type === "start") {
-        this.#paths.observe(event, (loss) => this.#mayLeavePath(loss));
+        this.#paths.observe(event);
+        this.#served.observe(event);
         const outputs = event.mounts.flatMap((mount) => {
           if (!mount.readOnly) this.#checkOneWriter(event, mount);
           const tokens = this.#checkData(event, mount, events);
@@ -229,25 +227,6 @@ export class Model {
     }
     // The replicas of a failed version have stopped by now.
     for (const start of hasFault ? [] : this.#running.values()) this.#images.observe(start);
-  }
-
-  /** The warnings of the service that match `pattern`, and name `source` in its first group. */
-  #warningsOf(service: string, source: string, pattern: RegExp): string[] {
-    return (this.#warnings.get(service) ?? []).filter((text) => pattern.exec(text)?.[1] === source);
-  }
-
-  #mayLeavePath({ source, last }: PathLoss): boolean {
-    const { plainPathHost, joinedPath, droppedDirectory } = exemptions;
-    for (const { applies, warning } of [joinedPath, droppedDirectory])
-      if (applies(last, this.#warningsOf(last.service, source, warning))) return true;
-    return (
-      this.#warningsOf(last.service, source, plainPathHost.warning).length > 0 &&
-      plainPathHost.applies({
-        wasDrained: this.#drainedHosts.has(last.host),
-        hadMove: this.#hadMove,
-        hadFault: this.#hadFault,
-      })
-    );
   }
 
   /** `tokens` are those in all directories of all hosts. */
@@ -285,6 +264,9 @@ export class Model {
         "wrong replicas",
         `wanted ${wanted.sort().join(", ")}; found ${running.sort().join(", ")}`,
       );
+    const isShared = (service: string, source: string): boolean =>
+      this.volume(service, source).kinds.has("shared");
+    this.#served.check([...this.#running.values()], this.services, isShared);
   }
 
   /** Returns what to record once the command's events are checked. */
@@ -339,32 +321,9 @@ export class Model {
 
   /** Scaling is never rolled back. */
   #change(name: string, service: Service, result: Result, isFinal = false): void {
-    const { changes = [], notes = [] } = result;
-    const warnings = [...changes.flatMap((change) => change.warnings ?? []), ...notes].filter((text) =>
-      text.includes("empty"),
-    );
+    const { changes = [] } = result;
     const change = changes.find((each) => each.name === name);
     const before = this.services.get(name);
-    const inFile = this.file?.services.find((each) => each.name === service.name);
-    const twins = [...this.services].filter(
-      ([other, each]) => other === name || (!before && inFile && each.name === service.name),
-    );
-    for (const { source, target } of service.mounts) {
-      const volume = this.volume(name, source);
-      if (!hasData(volume) && service.replicas > 0 && !before?.mounts.some((each) => each.source === source))
-        volume.replacesData = twins.some(([other, { mounts }]) =>
-          mounts.some(
-            (old) =>
-              old.target === target &&
-              hasData(this.volume(other, old.source)) &&
-              (other === name
-                ? !service.mounts.some((each) => each.source === old.source)
-                : old.source === source),
-          ),
-        );
-      if (warnings.some((text) => text.includes(source)) || !(hasData(volume) || volume.replacesData))
-        volume.announced = Math.max(volume.announced, service.replicas);
-    }
     const isPerReplica = (source: string): boolean => this.volume(name, source).kinds.has("per-replica");
     for (const { source } of service.mounts)
       if (exemptions.spreadReplicas.applies(source, service, isPerReplica))
@@ -525,6 +484,8 @@ export class Model {
   #replace(id: string, command: Command): void {
     const { owner, source, slot } = parseId(id);
     this.#paths.forget((loss) => loss.source === source && projectOf(loss.last.service) === projectOf(owner));
+    if (command.type === "restore")
+      this.#served.forget(({ mounts }) => mounts.some((each) => each.source === source));
     const directory = this.#directory(this.volume(owner, source), slot);
     if (command.type === "restore") directory.isExact = command.copy === "backup" && !this.#hadFault;
     directory.copies.push(...(directory.restored ?? [[...directory.tokens], directory.tokens]));
@@ -561,14 +522,6 @@ export class Model {
     }
   }
 
-  /** A service that does not follow the volume at a host path must have been warned of that before it misses the data. */
-  #checkWarned({ id, service, slot }: Start, source: string, found: readonly string[]): void {
-    const { directories } = this.volume(service, source);
-    const hasData = directories.get(1)?.tokens.every((token) => found.includes(token)) ?? true;
-    if (slot === 1 && !hasData && this.#warningsOf(service, source, pathWarning).length === 0)
-      throw new Violation("silent other contents", `${id} lacks the data in ${source} without a warning`);
-  }
-
   /** Returns the tokens of the directory that the process should have. */
   #checkData(
     start: Start,
@@ -578,10 +531,7 @@ export class Model {
     const { id, service, slot, host } = start;
     const volume = this.volume(service, source);
     if (volume.kinds.size === 0) return [];
-    if (volume.unbound.has(service)) {
-      this.#checkWarned(start, source, found);
-      return [];
-    }
+    if (volume.unbound.has(service)) return [];
     const numbers = [...volume.kinds].map((kind) => (kind === "shared" ? 1 : slot)).sort();
     if (volume.spread.has(service) && !numbers.includes(slot)) numbers.push(slot);
     // Two empty directories look alike, but only replicas on one host can share one.
@@ -611,16 +561,10 @@ export class Model {
       ) {
         directory.restored = null;
         directory.tokens = [...found];
-        volume.announced = Math.max(volume.announced, number);
       }
       const { tokens } = directory;
       if (!tokens.every((token) => found.includes(token))) continue;
       if (found.length !== tokens.length && !exemptions.foreignData.applies(source)) continue;
-      if (found.length === 0 && volume.announced < number)
-        throw new Violation(
-          "silent empty start",
-          `${id} in slot ${slot} got an empty ${source} on ${host} without a warning`,
-        );
       return exemptions.laterSlot.applies(source, number, start) ? [] : tokens;
     }
     const { tokens } = this.#directory(volume, numbers[0]!);
@@ -634,6 +578,6 @@ export class Model {
 /** The kind that a volume gets if this file creates it. Null for a host path in which no service keeps data. */
 export function kindIn({ services, sharing }: ComposeFile, source: string): Sharing | null {
   const users = services.filter(({ mounts }) => mounts.some((mount) => mount.source === source));
-  if (exemptions.plainPath.applies(source, users)) return null;
+  if (exemptions.plainPath.applies(source, users, sharing[source])) return null;
   return sharing[source] ?? (users.length > 1 ? "shared" : "per-replica");
 }

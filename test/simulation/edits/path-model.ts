@@ -16,13 +16,13 @@ export class PathModel {
     for (const [key, loss] of this.#last) if (isExempt(loss)) this.#last.delete(key);
   }
 
-  observe(start: Start, isExempt: (loss: PathLoss) => boolean): void {
+  observe(start: Start): void {
     const { id, service, slot, host } = start;
     for (const { source, found, readOnly } of start.mounts) {
       if (!isPath(source) || readOnly) continue;
       const key = `${service} ${slot} ${source}`;
       const earlier = this.#last.get(key);
-      if (earlier && !found.includes(earlier.last.id) && !isExempt(earlier))
+      if (earlier && !found.includes(earlier.last.id))
         throw new Violation(
           "host path left",
           `${id} in slot ${slot} on ${host} lacks what ${earlier.last.id} wrote to ${source} on ${earlier.last.host}`,

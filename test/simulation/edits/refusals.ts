@@ -24,10 +24,30 @@ interface Case {
 }
 
 export const needsMove = "volumes on two hosts";
+export const needsWord = "data left unused";
+export const needsSharing = "sharing not stated";
 
 const moves = ({ type }: Command): boolean => type === "move" || type === "drain";
 
 const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
+  [needsWord]: [/leave data unused|would start with an empty/, mayLeaveData],
+  [needsSharing]: [
+    /does not say whether they share it/,
+    ({ command, goals }) =>
+      goals.some(
+        (goal) =>
+          goal.replicas > 1 &&
+          !goal.hasPrimary &&
+          goal.mounts.some(
+            ({ source, readOnly }) =>
+              !readOnly && !(command.type === "deploy" && command.file.sharing[source]),
+          ),
+      ),
+  ],
+  "host path on another host": [
+    /cannot stay on the host where/,
+    ({ goals }) => sourcesOf(goals).some(isPath) && goals.some(({ replicas }) => replicas > 1),
+  ],
   "data on a drained host": [/undrain/, ({ model }) => model.drained !== null],
   "version without the host path": [
     /would not run beside the data/,
@@ -119,6 +139,27 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
     ({ command, hasFault }) => moves(command) || (command.type === "restore" && hasFault),
   ],
 };
+
+/** A mount or a slot goes, a service leaves or returns, or a host path is new while another host may have files there. */
+function mayLeaveData({ command, model, goals }: Case): boolean {
+  if (command.leavesData || command.type === "restart") return false;
+  const present = [...model.services.values()];
+  const keepsAll = (before: Service): boolean => {
+    const goal = goals.find(({ name }) => name === before.name);
+    if (!goal) return "service" in command || before.mounts.length === 0;
+    const hasSlots = goal.replicas === 0 || goal.replicas >= before.replicas;
+    return hasSlots && isDeepStrictEqual(before.mounts, goal.mounts);
+  };
+  const isNew = (goal: Service): boolean =>
+    goal.mounts.length > 0 && !present.some(({ name }) => name === goal.name);
+  const changesSharing =
+    command.type !== "scale" &&
+    [...model.files, ...(command.type === "deploy" ? [command.file] : [])].some(({ sharing }) =>
+      Object.values(sharing).includes("shared"),
+    );
+  const isStopped = model.projects.stoppedFrom.size > 0;
+  return !present.every(keepsAll) || goals.some(isNew) || changesSharing || isStopped;
+}
 
 function takesPort(given: Case): boolean {
   const { command, model, goals } = given;

@@ -10,8 +10,9 @@ import {
   nextLeaderChange,
 } from "./generator.ts";
 import { Model } from "./model.ts";
-import { needsMove, reasonFor } from "./refusals.ts";
+import { needsMove, needsSharing, needsWord, reasonFor } from "./refusals.ts";
 import {
+  activePart,
   type Command,
   commandLine,
   composeText,
@@ -20,6 +21,7 @@ import {
   type Program,
   projectOf,
   type Step,
+  sourcesOf,
 } from "./steps.ts";
 
 export interface Driver {
@@ -44,8 +46,19 @@ export interface Driver {
   };
 }
 
-/** Enough for three slots of two volumes. */
-const advisedMovesMax = 6;
+/** Enough to move three slots of two volumes, to state the sharing of all volumes, and to add a flag. */
+const adviceMax = 12;
+
+/** The command with the flag or the line that its refusal names. */
+function withAdvice(command: Command, reason: string, problem: string): Command | null {
+  if (reason === needsWord) return { ...command, leavesData: true };
+  if (reason !== needsSharing || command.type !== "deploy") return null;
+  const { file } = command;
+  const source = /would write to (\S+),/.exec(problem)![1]!;
+  const users = activePart(file).services.filter((each) => sourcesOf([each]).includes(source));
+  const sharing = { ...file.sharing, [source]: users.length > 1 ? "shared" : "per-replica" } as const;
+  return { ...command, file: { ...file, sharing } };
+}
 
 export class Sequence {
   readonly steps: Step[] = [];
@@ -104,7 +117,8 @@ export class Sequence {
 
   async #take(step: Step): Promise<void> {
     if (this.#model.needsUser) return;
-    const { command, fault, interruption } = step;
+    const { fault, interruption } = step;
+    let { command } = step;
     this.steps.push(step);
     if (fault) {
       this.#log.push(() => [
@@ -119,8 +133,13 @@ export class Sequence {
       this.#log.push(() => [
         `# the client is killed at ${interruption.afterMs} ms; next: ${interruption.next ?? "wait"}`,
       ]);
-    for (let moves = 0; moves <= advisedMovesMax; moves++) {
+    for (let tries = 0; tries <= adviceMax; tries++) {
       const { reason, problem } = await this.#perform(command, interruption);
+      const advised = withAdvice(command, reason, problem);
+      if (advised) {
+        command = advised;
+        continue;
+      }
       if (reason !== needsMove) return;
       const [, volume, to] = /agent volume move ([^\s,;]+)(?: --to (h\d))?/.exec(problem)!;
       // Only the user can copy a host path.
@@ -129,7 +148,7 @@ export class Sequence {
       if (move.reason === "host has another slot") throw new Violation("useless advice", move.problem);
       if (move.reason !== "done") return;
     }
-    throw new Violation("useless advice", "the command is still refused after the moves that it asked for");
+    throw new Violation("useless advice", "the command is still refused after all that it asked for");
   }
 
   async #perform(

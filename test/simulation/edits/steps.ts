@@ -41,7 +41,12 @@ export interface ComposeFile {
 }
 
 /** `service` is a full name, and `volume` an ID. */
-export type Command =
+export type Command = Action & {
+  /** The user's word that data may stay unused: --start-empty or --leave-data. */
+  readonly leavesData?: boolean;
+};
+
+type Action =
   | { readonly type: "deploy"; readonly file: ComposeFile; readonly prune: boolean }
   | { readonly type: "scale"; readonly service: string; readonly replicas: number }
   | { readonly type: "rollback" | "restart"; readonly service: string; readonly keepsSecrets?: boolean }
@@ -112,7 +117,11 @@ export function composeText({ project, services, sharing }: ComposeFile, program
   const lines = [...(project ? [`name: ${project}`] : []), "services:"];
   for (const service of services) {
     const { name, isJob, replicas, dependsOn, profile, port, hasPrimary } = service;
-    const mounts = [...service.mounts.map(mountText), ...program.mounts];
+    const withSharing = (mount: Mount): string => {
+      const kind = isPath(mount.source) && sharing[mount.source];
+      return kind ? `"${mountText(mount)}${mount.readOnly ? "," : ":"}sharing=${kind}"` : mountText(mount);
+    };
+    const mounts = [...service.mounts.map(withSharing), ...program.mounts];
     const settings = isJob ? ["Mode: job"] : [...program.settings];
     if (hasPrimary) settings.push("Primary: tcp 80", "HealthyFor: 1s");
     const keys = [program.keys(service, project)];
@@ -148,6 +157,11 @@ export function withoutService(file: ComposeFile, name: string): ComposeFile {
 export const exact = (name: string): string => name.replace(/^[^./:]+(?=$|[/:])/, "$&.default");
 
 export function commandLine(command: Command): string {
+  if (!command.leavesData) return plainLine(command);
+  return `${plainLine(command)} ${command.type === "scale" ? "--leave-data" : "--start-empty"}`;
+}
+
+function plainLine(command: Command): string {
   const keep = "keepsSecrets" in command && command.keepsSecrets ? " --keep-secrets" : "";
   switch (command.type) {
     case "secret update":

@@ -1,0 +1,51 @@
+/** Checks that whatever a slot has written is still served at the same path, unless a command has carried the user's word. */
+import { type Start, Violation } from "./events.ts";
+import type { Service } from "./steps.ts";
+
+export class ServedModel {
+  /** The process that last ran in each service and slot, while the cluster was settled. */
+  readonly #last = new Map<string, Start>();
+
+  forget(mayLoseData: (last: Start) => boolean): void {
+    for (const [key, last] of this.#last) if (mayLoseData(last)) this.#last.delete(key);
+  }
+
+  /** A slot that only reads its data may leave it to another service, also before the cluster has settled. */
+  observe({ service, slot, mounts }: Start): void {
+    const last = this.#last.get(`${service} ${slot}`);
+    if (!last) return;
+    const isRead = (target: string): boolean =>
+      mounts.some((each) => each.target === target && each.readOnly && each.found.includes(last.id));
+    this.#last.set(`${service} ${slot}`, {
+      ...last,
+      mounts: last.mounts.filter(({ target }) => !isRead(target)),
+    });
+  }
+
+  /** `isShared` tells whether the remaining slots of a service have the same directory. */
+  check(
+    running: readonly Start[],
+    services: ReadonlyMap<string, Service>,
+    isShared: (service: string, source: string) => boolean,
+  ): void {
+    for (const [key, last] of this.#last) {
+      const { replicas = 0, hasPrimary } = services.get(last.service) ?? {};
+      const next = running.find(({ service, slot }) => service === last.service && slot === last.slot);
+      if (next?.id === last.id) continue;
+      const written = last.mounts.filter(({ readOnly }) => !readOnly);
+      const lost = written.find(({ source, target }) =>
+        next
+          ? !next.mounts.some((mount) => mount.target === target && mount.found.includes(last.id))
+          : replicas > 0 && last.slot > replicas && !hasPrimary && !isShared(last.service, source),
+      );
+      if (lost)
+        throw new Violation(
+          "data not served",
+          `what ${last.id} wrote to ${lost.source} is not at ${lost.target}`,
+        );
+      // A stop is the user's word for all slots, and a start may have fewer.
+      if (!next && last.slot > Math.max(1, replicas)) this.#last.delete(key);
+    }
+    for (const start of running) this.#last.set(`${start.service} ${start.slot}`, start);
+  }
+}
