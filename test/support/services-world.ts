@@ -293,6 +293,12 @@ export async function servicesWorld(
       await pass();
       return changes;
     },
+    /** As with --start-empty. */
+    async deployEmpty(...specs) {
+      const { changes } = await call("deploy", specs, false, {}, { startEmpty: true });
+      await pass();
+      return changes;
+    },
     /** The next leader finds the same store. */
     async replaceLeader(waitMs = ttlMs) {
       restartEngine();

@@ -30,7 +30,7 @@ export const needsSharing = "sharing not stated";
 const moves = ({ type }: Command): boolean => type === "move" || type === "drain";
 
 const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
-  [needsWord]: [/leave data unused|would start with an empty/, mayLeaveData],
+  [needsWord]: [/leave data unused|could start without its files/, mayLeaveData],
   [needsSharing]: [
     /does not say whether they share it/,
     ({ command, goals }) =>

@@ -32,7 +32,14 @@ export class ServedModel {
       const { replicas = 0, hasPrimary } = services.get(last.service) ?? {};
       const next = running.find(({ service, slot }) => service === last.service && slot === last.slot);
       if (next?.id === last.id) continue;
-      const written = last.mounts.filter(({ readOnly }) => !readOnly);
+      const isHandedOver = (target: string): boolean =>
+        !next?.mounts.some((mount) => mount.target === target) &&
+        running.some(
+          ({ service, mounts }) =>
+            service !== last.service &&
+            mounts.some((mount) => mount.target === target && mount.found.includes(last.id)),
+        );
+      const written = last.mounts.filter(({ readOnly, target }) => !readOnly && !isHandedOver(target));
       const lost = written.find(({ source, target }) =>
         next
           ? !next.mounts.some((mount) => mount.target === target && mount.found.includes(last.id))

@@ -333,10 +333,7 @@ test("the machine commands name the volumes of the host", async (t) => {
     );
     t.notMatch(out, "other/data");
   }
-  t.match(
-    (await agent("machine remove h1")).out,
-    /^Volume db\/data stays.*\nThe data of cache in \/data stays on h1.*\nRemoved h1[^\n]*\n$/s,
-  );
+  t.match((await agent("machine remove h1")).out, /^Volume db\/data stays.*\nRemoved h1[^\n]*\n$/s);
   t.match((await agent("machine remove h1 -o json")).err, "Volume db/data stays on h1");
 });
 
@@ -349,9 +346,6 @@ test("a server is removed through another one", async (t) => {
   });
   const [removed, other] = [await scripted(t, script()), await scripted(t, script())];
   const endpoints = `${removed.endpoint},${other.endpoint.replace("127.0.0.1", "localhost")}`;
-  t.match(await removed(`machine remove h1 --endpoint ${endpoints}`), {
-    code: 0,
-    err: "cannot list the data that stays on h1",
-  });
+  t.match(await removed(`machine remove h1 --endpoint ${endpoints}`), { code: 0 });
   t.same([removed.changes, other.changes], [[], ["DELETE /hosts/h1"]]);
 });

@@ -238,7 +238,11 @@ function changeOf(
   }));
   if (isRollback) return { specs, removed: orphans };
   const isOwn = (name: string): boolean => catalog.state(name)?.provenance?.source === application?.source;
-  return { specs, orphans: application?.prune ? orphans : orphans.filter(isOwn) };
+  return {
+    specs,
+    orphans: application?.prune ? orphans : orphans.filter(isOwn),
+    returnsToPaths: application?.replace,
+  };
 }
 
 function deployedAs(name: string, { catalog }: Cluster): Version | undefined {

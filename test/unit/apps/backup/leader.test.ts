@@ -517,7 +517,7 @@ async function shopWithCopies(t) {
   const cluster = await clusterOf(t, await initializedRestic(t));
   const { world, lead, done, setup } = cluster;
   const specs = [
-    spec("db", "good", { replicas: 2, volumes: [mount("data")] }),
+    spec("db", "good", { replicas: 2, volumes: [{ ...mount("data"), sharing: "per-replica" }] }),
     spec("search", "good", { volumes: [mount("index")] }),
     spec("web", "good", { dependsOn: ["db", "search"] }),
   ];

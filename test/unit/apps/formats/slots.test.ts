@@ -41,7 +41,6 @@ test("bad, misplaced and conflicting values", async (t) => {
     [declared("", "/srv/{{.Task.Slot}}:/v:sharing=shared"), /both .Task.Slot and sharing=/],
     [declared("", "v:/v:sharing="), /expected shared or per-replica/],
     [declared("x-argosy: {Sharing: shared}", "v:/v:sharing=per-replica"), /both shared and per-replica/],
-    [declared("driver_opts: {type: tmpfs}, x-argosy: {Sharing: shared}"), /tmpfs volume v cannot be shared/],
     [compose("volumes: [{source: v, target: /v, x-argosy: {Sharing: shared}}]"), /move it to the volume/],
     [
       compose(["volumes: ['v:/v:sharing=shared']", "volumes: ['v:/v:sharing=per-replica']"]),

@@ -113,7 +113,7 @@ test("the volumes of a stopped project stay in use", async (t) => {
     return catalog.allVolumes().filter((volume) => activeUsersOf(volume, catalog).length > 0).length;
   };
   const file = (replicas) => [
-    db("good", { replicas, primary: undefined }),
+    db("good", { replicas, primary: undefined, replicaSet: "db" }),
     spec("edge", "good", { replicas: "all", volumes: [{ source: "cache", target: "/cache" }] }),
   ];
   await world.deploy(file(3));

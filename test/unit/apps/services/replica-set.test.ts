@@ -297,9 +297,7 @@ test("a database with keys in the store is not renamed without --force", async (
 test("an unhealthy or stopped member does not replace the primary", async (t) => {
   const world = await started(t);
   const single = [db("good", { replicas: 1, primary: undefined })];
-  t.match(await world.deployFile(single, { dryRun: true }), {
-    changes: [{ warnings: [/primary is in slot 3/] }],
-  });
+  await t.rejects(world.deployFile(single), /db\/data@3 on h3.*--start-empty/);
   world.on("h1").set({ health: "unhealthy" });
   await world.pass(500);
   for (const specs of [single, [db("other", { replicas: 1 })], [db("good", { primary: undefined })]])
@@ -307,7 +305,7 @@ test("an unhealthy or stopped member does not replace the primary", async (t) =>
   await world.call("scale", "db", 0);
   await world.pass();
   await t.rejects(world.call("scale", "db", 1), /primary in slot 3/);
-  await t.resolves(world.deployFile(single, { force: true }));
+  await t.resolves(world.call("deploy", single, false, {}, { startEmpty: true }, null, true));
 });
 
 test("a member does not start on a host that was drained while it was stopped", async (t) => {

@@ -8,6 +8,8 @@ const mount = (source, more) => ({ source, target: `/mnt/${source.replaceAll("/"
 const service = (name, source, { command = "good", options, ...more } = {}) =>
   spec(name, command, { volumes: source ? [mount(source, options)] : [], ...more });
 
+const twoOwn = { replicas: 2, options: { sharing: "per-replica" } };
+
 async function open(t) {
   const offer = { features };
   const world = await servicesWorld(t, { h1: { offer }, h2: { offer }, h3: { offer } });
@@ -69,40 +71,37 @@ for (const source of ["data", "/srv/data"]) {
 }
 
 test("the sharing of a volume changes only when the file says so", async (t) => {
-  const { apply, seenBy, call, pass } = await open(t);
+  const { apply, seenBy, call } = await open(t);
   const web = (options, command) => service("web", "files", { replicas: 2, options, command });
   await apply([service("web", "files")]);
-  t.match((await call("scale", "web", 2)).changes[0], {
-    data: [{ outcome: "kept" }, { outcome: "new", volume: "web/files@2" }],
-    warnings: [/slot 2 gets an empty volume.*Sharing: shared.*Sharing: per-replica/],
-  });
-  await pass();
-  const options = { owner: "web" };
-  t.match(await apply([web(options), service("cron", "files", { options })]), [
-    { action: "none" },
-    { warnings: [/does not see/] },
+  await t.rejects(call("scale", "web", 2), /Sharing: shared.*Sharing: per-replica/);
+  await t.rejects(apply([web()]), /Sharing: shared.*Sharing: per-replica/);
+  t.match(await apply([web({ sharing: "per-replica" })]), [
+    { data: [{ outcome: "kept" }, { outcome: "new", volume: "web/files@2" }] },
   ]);
+  const options = { owner: "web" };
+  await apply([web(options), service("cron", "files", { options })]);
   t.same([await seenBy("web"), await seenBy("cron")], ["web-1 web-2", "web-1"]);
-  await apply([web({ sharing: "shared" }, "crash")]);
+  await apply([web({ sharing: "shared" }, "crash")], { startEmpty: true });
   t.match(await apply([web()]), [{ action: "none" }], "a failed deploy changes nothing");
-  t.match(await apply([web({ sharing: "shared" })]), [{ warnings: [/no longer mounts web\/files@2/] }]);
+  await t.rejects(apply([web({ sharing: "shared" })]), /web\/files@2 on h2/);
+  await apply([web({ sharing: "shared" })], { startEmpty: true });
   await call("remove", "web");
   await apply([web()]);
   t.equal(await seenBy("web"), "web-1 web-1");
-  await apply([web({ sharing: "per-replica" })]);
+  await apply([web({ sharing: "per-replica" })], { startEmpty: true });
   t.equal(await seenBy("web"), "web-1 web-2");
 });
 
 test("jobs and readers run beside a host path, unless constraints keep them apart", async (t) => {
   const { apply, hostsOf, status } = await open(t);
-  const changes = await apply([
+  await apply([
     service("web", "/srv/app/static", { replicas: 2, options: { readOnly: true } }),
     service("migrate", "/srv/app", { mode: "job", command: "succeed" }),
     service("app", "/srv/app", { constraints: ["host=h3"] }),
     service("other", "/srv/app", { constraints: ["host=h1"] }),
   ]);
   t.same([hostsOf("web"), (await status("migrate")).runs[0].host, hostsOf("other")], ["h3 h3", "h3", "h1"]);
-  t.match(changes[3].warnings, [/may run on different hosts/]);
 });
 
 for (const host of ["h1", "h2", "h3"]) {
@@ -116,13 +115,11 @@ for (const host of ["h1", "h2", "h3"]) {
   });
 }
 
-test("a file under another project name does not take or duplicate data in silence", async (t) => {
+test("a file under another project name takes no data, and says nothing", async (t) => {
   const { apply } = await open(t);
   await apply([service("db", "data"), service("mail", "/srv/mail")], { project: "shop" });
   await t.rejects(apply([service("mail", "/srv/mail")], { project: "store" }), /mail.shop .* second writer/);
-  t.match(await apply([service("db", "data")], { project: "store" }), [
-    { warnings: [/starts empty.*db.shop\/data/] },
-  ]);
+  t.match(await apply([service("db", "data")], { project: "store" }), [{ warnings: { length: 0 } }]);
 });
 
 test("a volume that the store does not know is found by the deploy", async (t) => {
@@ -137,13 +134,11 @@ test("a volume that the store does not know is found by the deploy", async (t) =
 
 test("slots keep their data when another slot's is moved or removed", async (t) => {
   const { apply, call, volume, seenBy } = await open(t);
-  await apply([service("db", "data", { replicas: 2 })]);
+  await apply([service("db", "data", twoOwn)]);
   await call("remove", "db");
   await volume("move", "db/data@2", { to: "h3" });
   await volume("remove", "db/data", { confirm: "db/data", copy: null, forget: false });
-  t.match(await apply([service("pg", "data", { replicas: 2 })]), [
-    { warnings: [/slot 1 gets an empty.*db\/data@2/] },
-  ]);
+  await apply([service("pg", "data", twoOwn)]);
   t.equal(await seenBy("pg"), "pg-1 db-2");
 });
 
@@ -196,7 +191,7 @@ test("a rollout keeps the slots, and scaling down ends with the first ones", asy
 
 test("a restored store without slots gets them from the order of its hosts", async (t) => {
   const { apply, stored, kv, pass, replaceLeader, seenBy, running, call } = await open(t);
-  await apply([service("db", "data", { replicas: 2 })]);
+  await apply([service("db", "data", twoOwn)]);
   const state = await stored("state/db");
   const record = await stored("volumes/db");
   const homes = record.volumes.sort((a, b) => b.slot - a.slot).map(({ machine }) => machine);
@@ -217,7 +212,7 @@ test("a restored store without slots gets them from the order of its hosts", asy
     { slot: 1 },
   );
   t.same([...running.keys()], ["db@1.service", "db@2.service"], "nothing restarts");
-  await call("scale", "db", 1);
+  await call("scale", "db", 1, true);
   await pass();
   t.equal(await seenBy("db"), "db-2");
 });

@@ -35,11 +35,13 @@ test("scaling and rollouts keep the first volume", async (t) => {
   await world.call("scale", "db", 3);
   await world.pass();
   await world.deploy(db("good 2", { replicas: 3 }));
-  await world.call("scale", "db", 1);
+  await t.rejects(world.call("scale", "db", 1), /db\/data@2 on h2 .*db\/data@3 on h3 .*--leave-data/);
+  await world.call("scale", "db", 1, true);
   await world.pass();
   isOn(t, world, "h1");
   await world.deploy(db("good 2", { replicas: 3 }));
-  await world.deploy(db("good 3"));
+  await t.rejects(world.deploy(db("good 3")), /db\/data@2 .*--start-empty/);
+  await world.deployEmpty(db("good 3"));
   isOn(t, world, "h1", ["row"], "also when the rollout itself scales down");
   t.match((await world.volume("list")).volumes, [
     { id: "db/data", host: "h1", state: "in use", services: ["db"] },
@@ -58,7 +60,7 @@ test("scaling down does not prefer a healthy replica on another volume", async (
   await world.pass();
   world.powerOff("h1");
   await world.pass(lostMs);
-  await world.call("scale", "db", 1);
+  await world.call("scale", "db", 1, true);
   await world.pass();
   t.equal(world.hostsOf("db"), "");
   await world.addHost("h1", { offer });
@@ -273,7 +275,7 @@ test("services that share volumes run and move together", async (t) => {
   await world.pass();
   t.strictSame([[...all()], world.running.size, world.rowsOf("c")], [[to], 4, [["row"]]]);
   await world.call("remove", "a");
-  await world.deploy(spec("c", "good 2", { volumes: [mount("x")] }));
+  await world.deployEmpty(spec("c", "good 2", { volumes: [mount("x")] }));
   t.strictSame(world.rowsOf("c"), [["row"]], "a service that is left alone keeps the volume");
 });
 
@@ -311,7 +313,7 @@ test("a writable host path of one replica is its data", async (t) => {
   t.match(world.events("db").join("\n"), /removed db@1.*\ncreated db@2/, "it stops first");
   await world.call("scale", "db", 3);
   await world.deploy(path("good 3", { replicas: 3 }));
-  await world.call("scale", "db", 1);
+  await world.call("scale", "db", 1, true);
   await world.pass();
   t.equal(world.hostsOf("db"), "h1");
   await world.drain("h1");
@@ -331,9 +333,10 @@ test("a new service goes to the host that has files in its path", async (t) => {
   const world = await servicesWorld(t, hosts);
   for (const host of ["h2", "h3"])
     world.disks.disk(host, { owner: "db", name: "/srv/db" }).active = { rows: [host] };
-  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/db")] }));
-  isOn(t, world, "h2", ["h2"]);
-  t.match(change.warnings, [/not those on h3/]);
+  const volumes = [mount("/srv/db")];
+  await t.rejects(world.deploy(db("good", { volumes })), /both h2 and h3 have files there/);
+  await world.deploy(db("good", { volumes, unit: [fleet("MachineID", "h3")] }));
+  isOn(t, world, "h3", ["h3"]);
 });
 
 const outages = {
@@ -345,7 +348,7 @@ const outages = {
 };
 
 for (const [outage, { before, after }] of Object.entries(outages))
-  test(`a deploy warns that a host that ${outage} may have the files of a path`, async (t) => {
+  test(`a deploy is refused while a host that ${outage} may have the files of a path`, async (t) => {
     const world = await servicesWorld(t, hosts);
     const volumes = [mount("/srv/db")];
     world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
@@ -353,21 +356,18 @@ for (const [outage, { before, after }] of Object.entries(outages))
     world.powerOff("h2");
     await after?.(world);
     const pinned = spec("app", "good", { volumes: [mount("/srv/app")], unit: [fleet("MachineID", "h3")] });
-    const [change, other] = await world.deploy(db("good", { volumes }), pinned);
-    t.strictSame(other.warnings, [], "unless that host is not eligible");
-    t.match(change.warnings, [/may start with an empty \/srv\/db.*\(h2\)/]);
+    await t.rejects(world.deploy(db("good", { volumes })), /h2 could not be searched.*--start-empty/);
+    await t.resolves(world.deploy(pinned), "unless that host is not eligible");
     await world.addHost("h2", { offer });
     await world.pass();
-    await world.volume("move", "db:/srv/db", { to: "h2", alreadyCopied: true });
-    await world.pass();
+    await world.deploy(db("good", { volumes }));
     isOn(t, world, "h2", ["mine"]);
   });
 
-test("the warning about an unchecked host names every path that its advice moves", async (t) => {
+test("the host paths of a replica move together", async (t) => {
   const world = await servicesWorld(t, hosts);
   world.powerOff("h2");
-  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/db"), mount("/srv/wal")] }));
-  t.match(change.warnings, [/an empty \/srv\/db.*current files of \/srv\/wal,/]);
+  await world.deployEmpty(db("good", { volumes: [mount("/srv/db"), mount("/srv/wal")] }));
   await world.addHost("h2", { offer });
   await world.pass();
   for (const name of ["/srv/db", "/srv/wal"])
@@ -395,7 +395,7 @@ test("volumes without records are adopted where they lie", async (t) => {
   await world.call("scale", "db", 2);
   await world.deploy(spec("gone", "good", { volumes: [mount("old")] }));
   await world.call("remove", "gone");
-  await world.call("scale", "db", 1);
+  await world.call("scale", "db", 1, true);
   await world.pass();
   const before = [...world.running.keys()];
   await dropRecords(world, { db: ["h1", "h2"], gone: ["h3"] });
@@ -472,12 +472,13 @@ test("a second replica that the file ties to the same host waits, and is not cre
 
 const removeVolume = (world, id) => world.volume("remove", id, { confirm: id, copy: null, forget: false });
 
-test("a deploy warns about a path's files on another host than that of its named volume", async (t) => {
+test("a deploy is refused for a path's files on another host than that of its named volume", async (t) => {
   const world = await servicesWorld(t, hosts);
   await world.deploy(db("crash"));
   world.disks.disk("h2", { owner: "db", name: "/srv/db" }).active = { rows: ["mine"] };
-  const [change] = await world.deploy(db("good", { volumes: [mount("data"), mount("/srv/db")] }));
-  t.match(change.warnings, [/move db:\/srv\/db --to h2 --already-copied/]);
+  const both = db("good", { volumes: [mount("data"), mount("/srv/db")] });
+  await t.rejects(world.deploy(both), /runs on h1 and they are on h2/);
+  await world.deployEmpty(both);
   t.equal(world.hostsOf("db"), "h1");
   await world.volume("move", "db:/srv/db", { to: "h2", alreadyCopied: true });
   t.equal(world.hostsOf("db"), "h2");
@@ -511,8 +512,7 @@ test("files on one host do not hide that another was not checked", async (t) => 
   const world = await servicesWorld(t, hosts);
   world.disks.disk("h1", { owner: "db", name: "/srv/db" }).active = { rows: ["leftover"] };
   world.powerOff("h2");
-  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/db")] }));
-  t.match(change.warnings, [/the wrong \/srv\/db.*\(h2\)/]);
+  await t.rejects(world.deploy(db("good", { volumes: [mount("/srv/db")] })), /h2 could not be searched/);
 });
 
 async function worldWithFailedDeployOnData(t) {
@@ -547,13 +547,11 @@ test("a service that borrows a volume never leads another to it", async (t) => {
   const world = await worldWithDb(t);
   const app = (more) => spec("app", "good", { volumes: [mount("data", more)] });
   await world.deploy(app({ owner: "db" }));
-  const [, change] = await world.deploy(
-    spec("db2", "good", { volumes: [mount("data")] }),
-    app({ owner: "db2" }),
-  );
+  const other = [spec("db2", "good", { volumes: [mount("data")] }), app({ owner: "db2" })];
+  await t.rejects(world.deploy(...other), /db\/data on h1 \(\/mnt\/data in app\)/);
+  await world.deployEmpty(...other);
   t.strictSame([world.rowsOf("db2"), world.rowsOf("app")], [[[]], [[]]]);
-  t.match(change.warnings, [/db2\/data starts empty/, /no longer mounts db\/data/]);
-  await world.deploy(app({ owner: "db" }));
+  await world.deployEmpty(app({ owner: "db" }));
   t.strictSame(world.rowsOf("app"), [["row"]]);
   await world.call("remove", "app");
   await world.deploy(app());
@@ -622,7 +620,7 @@ test("a paused rollout refuses tasks that would stop its replicas", async (t) =>
 
 test("a former host path does not tie a new volume to its host", async (t) => {
   const world = await worldWithDb(t, db("good", { volumes: [mount("/srv/db")] }));
-  await world.deploy(db("good", { unit: [fleet("MachineID", "h2")] }));
+  await world.deployEmpty(db("good", { unit: [fleet("MachineID", "h2")] }));
   isOn(t, world, "h2", []);
 });
 
@@ -654,7 +652,7 @@ test("a kept copy is read only after its host has renamed it", async (t) => {
   };
   await world.volume("revert", "db/data", 1, {});
   t.strictSame(wasRenamed, [true, true]);
-  await world.call("scale", "db", 1);
+  await world.call("scale", "db", 1, true);
   await world.pass();
   isOn(t, world, "h1");
 });
@@ -664,7 +662,7 @@ test("a file that stops sharing keeps the volume for the remaining service", asy
   const volumes = [mount("data", { owner: "a" })];
   await world.deploy(spec("a", "good", { volumes }), spec("b", "good", { volumes }));
   world.rowsOf("b")[0].push("row");
-  await world.deploy(spec("a"), spec("b", "good 2", { volumes: [mount("data")] }));
+  await world.deployEmpty(spec("a"), spec("b", "good 2", { volumes: [mount("data")] }));
   t.strictSame(world.rowsOf("b"), [["row"]]);
 });
 
@@ -681,18 +679,6 @@ test("a read-only path that one host has is not created on the others", async (t
     stored.volumes.map(({ create }) => create),
     [undefined, true],
   );
-});
-
-test("a deploy that renames a volume says where the data is", async (t) => {
-  const world = await worldWithDb(t);
-  const [change] = await world.deploy(db("good", { volumes: [mount("typo", { target: "/mnt/data" })] }));
-  t.match(change.warnings, [
-    /db\/typo starts empty/,
-    /no longer mounts db\/data at \/mnt\/data; that data is kept/,
-  ]);
-  await world.call("rollback", "db", undefined);
-  await world.pass();
-  isOn(t, world, "h1");
 });
 
 test("a replica with a host path is restored on another host, and waits for that path", async (t) => {
@@ -720,24 +706,14 @@ test("a record of a later release is left alone", async (t) => {
   t.equal(`${(await world.kv.range({ key: key("volumes/db") })).kvs[0].value}`, '{"format":2}');
 });
 
-test("the advice to move a new host path names the paths that are in use", async (t) => {
-  const world = await worldWithDb(t, db("good", { volumes: [mount("/srv/a")] }));
-  world.disks.disk("h2", { owner: "db", name: "/srv/b" }).active = { rows: ["mine"] };
-  const [change] = await world.deploy(db("good", { volumes: [mount("/srv/a"), mount("/srv/b")] }));
-  t.match(change.warnings, [/move db:\/srv\/b --to h2 .*current files of \/srv\/a,/]);
-});
-
-test("a volume that an earlier release left without a record is not said to start empty", async (t) => {
+test("a volume that an earlier release left without a record is used again", async (t) => {
   const world = await worldWithDb(t, db());
   const other = (name) => spec(name, "good", { volumes: [mount("data")] });
   await world.deploy(other("old"));
   for (const name of ["db", "old"]) await world.call("remove", name);
   await world.pass();
   await dropRecords(world, { db: ["h1"] });
-  t.match(await world.deploy(db(), other("new")), [
-    { warnings: { length: 0 } },
-    { warnings: [/starts empty/] },
-  ]);
+  await world.deploy(db(), other("new"));
   isOn(t, world, "h1");
 });
 

@@ -84,7 +84,7 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
       const inFile = given.volumes[spec.volumes.indexOf(mount)]!;
       return stated.has(inFile) || inFile.sharing !== undefined || isBorrowed({ spec: given, mount: inFile });
     };
-    assertSharingStated(spec, isStated, catalog);
+    if (files.application) assertSharingStated(spec, isStated, catalog);
     return spec;
   });
 }

@@ -8,6 +8,7 @@ import { type Cluster, hostName } from "../observe.ts";
 import { constraintsOf } from "../template.ts";
 import type { Command, Comparison } from "./comparison.ts";
 import { type PathSearch, pathOf } from "./first-hosts.ts";
+import { writesTo } from "./handover.ts";
 import { areKeptApart, fits, isEligible } from "./placement.ts";
 
 /** A replica must not run on a host that lacks the data of its path. What a service is deployed with already counts as meant. */
@@ -38,36 +39,40 @@ function distantKeeper(spec: ServiceSpec, mount: VolumeSpec, command: Command): 
   const path = nameOfMount(spec.name, mount);
   const own = dataMountsOf(spec).find((each) => isSameName(each, path));
   const host = placement.hostOf(spec, 1);
-  return specs.find((other) => {
-    if (other.name === spec.name || areKeptApart([spec, other], placement.cluster)) return false;
-    const isBeside = own !== undefined && host !== undefined && host === placement.hostOf(other, 1);
-    const mounts = placement.mountsOf(other, 1);
-    return !isBeside && mounts.some((each) => overlaps(each, path) && each.owner !== own?.owner);
-  });
+  const keepers = specs.filter(
+    (other) => other.name !== spec.name && placement.mountsOf(other, 1).some((each) => overlaps(each, path)),
+  );
+  const isFollowed = (other: ServiceSpec): boolean =>
+    own !== undefined &&
+    ((host !== undefined && host === placement.hostOf(other, 1)) ||
+      placement.mountsOf(other, 1).some((each) => overlaps(each, path) && each.owner === own.owner));
+  if (keepers.some(isFollowed)) return undefined;
+  return keepers.find((other) => writesTo(other, path) && !areKeptApart([spec, other], placement.cluster));
 }
 
-/** The first use of a path must not start empty while another host has, or may have, files there. */
+/** The first use of a path must not start on other files than those that another host has, or may have. */
 export function assertFilesFound({ after, entries }: Comparison, { placement, paths }: Command): void {
   const { cluster } = placement;
+  const isTied = entries.some(({ directory }) => directory?.hasData);
   for (const entry of entries) {
     const filled = paths?.filled.get(pathOf(entry));
-    if (!paths || !filled || !isHostPath(entry) || !entry.isGained || entry.outcome !== "new") continue;
+    if (!paths || !filled || !isHostPath(entry) || !entry.isGained || entry.directory?.hasData) continue;
     const refusal = (problem: string): Error =>
       invalid(
         after,
         `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`,
-        `${after.name} would start with an empty ${entry.name}, ${problem}, or pass --start-empty`,
+        `${after.name} could start without its files in ${entry.name}, because ${problem}, or pass --start-empty`,
       );
     const unchecked = uncheckedHosts(after, paths, cluster);
     if (unchecked.length > 0)
-      throw refusal(
-        `and ${unchecked.join(", ")} could not be searched for its files; wait until all hosts are up`,
-      );
+      throw refusal(`${unchecked.join(", ")} could not be searched; wait until all hosts are up`);
     const others = filled.filter((id) => id !== entry.machine && fits(after, id, cluster));
-    if (entry.slot === 1 && entry.machine && others.length > 0)
-      throw refusal(
-        `because it runs on ${hostName(entry.machine, cluster)} and the files are on ${hostName(others[0]!, cluster)}; copy them there first`,
-      );
+    if (!entry.machine || entry.slot > 1 || others.length === 0) continue;
+    const own = hostName(entry.machine, cluster);
+    const other = hostName(others[0]!, cluster);
+    if (entry.outcome === "new") throw refusal(`it runs on ${own} and they are on ${other}; copy them first`);
+    if (!isTied && !entries.some(({ slot }) => slot > 1))
+      throw refusal(`both ${own} and ${other} have files there; add a placement constraint for one host`);
   }
 }
 

@@ -2,7 +2,7 @@
  * For each directory that has data today, where is that data after a command? It is lost to the application if the answer is "on a host
  * that has left the cluster", or "no longer mounted where it was". Such a command needs the user's word.
  *
- * 1. A service keeps each directory that it writes to, in the same slot and at the same path.
+ * 1. A service keeps each directory that it writes to, in the same slot and at the same path, or hands it to a new user there.
  * 2. A reader may drop a directory that another service still mounts.
  * 3. A service that leaves hands its directories to a successor. With --prune it may also leave them, unless empty ones take their place.
  * 4. The members of a database have each other's data, so some of them may go. A stop loses nothing.
@@ -33,6 +33,8 @@ export interface Change {
   readonly orphans?: readonly string[];
   /** The services that it removes, although the user has not asked for their removal. */
   readonly removed?: readonly string[];
+  /** The user has said that imported volumes give way to their host paths again. */
+  readonly returnsToPaths?: boolean | undefined;
   /** The machine that leaves the cluster. */
   readonly machine?: string;
 }
@@ -95,10 +97,12 @@ function lossesOfService(after: ServiceSpec, change: Change, placement: Placemen
     const slot = successorOf(use, after);
     if (slot === null) return false;
     const next = usesIn(after, slot, placement);
-    if (use.readOnly && isMounted(use, change, placement)) return true;
-    if (slot !== use.slot) return next.some(({ source }) => source === use.source);
-    const kept = next.find((each) => hasDataOf(each, use, after, placement));
-    return kept !== undefined && !next.some((each) => hides(each, use, present));
+    const hasData = (each: Use): boolean =>
+      slot === use.slot ? hasDataOf(each, use, after, placement) : each.source === use.source;
+    if (next.some(hasData)) return !next.some((each) => hides(each, use, present));
+    if (use.volume?.imported && change.returnsToPaths) return true;
+    if (use.readOnly) return isMounted(use, change, placement);
+    return !next.some((each) => haveSameTarget(each, use)) && isHandedOver(use, change, placement);
   };
   return present.filter((use) => !isKept(use)).map((use) => lossOf(use, placement));
 }
@@ -123,8 +127,8 @@ function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement
 
 /** True if `next` is a new, empty directory that covers a part of `use`. */
 function hides(next: Use, use: Use, present: readonly Use[]): boolean {
-  const isInside = isBelow(next.target, use.target) && asPrefix(next.target) !== asPrefix(use.target);
-  const isNew = !present.some(({ target }) => asPrefix(target) === asPrefix(next.target));
+  const isInside = isBelow(next.target, use.target) && !haveSameTarget(next, use);
+  const isNew = !present.some((each) => haveSameTarget(each, next));
   return isInside && isNew && !next.readOnly && !next.source.startsWith("/") && next.machine === undefined;
 }
 
@@ -141,22 +145,32 @@ function lossesOfReturn(after: ServiceSpec, change: Change, placement: Placement
 /** Rule 3. */
 function lossesOfOrphan(name: string, change: Change, placement: Placement): Loss[] {
   const { specs = [], removed = [] } = change;
-  const before = specs.flatMap((spec) => presentUses(spec.name, placement));
-  const gained = specs
-    .flatMap((spec) => usesOf(spec, placement))
-    .filter((use) => !before.some((each) => each.service === use.service && each.target === use.target));
+  const written = presentUses(name, placement).filter(({ readOnly }) => !readOnly);
+  if (written.length === 0) return [];
+  const shared = specs.flatMap((spec) => presentUses(spec.name, placement));
+  const gained = gainedUses(change, placement);
   const isLost = (use: Use): boolean => {
-    const isSame = ({ volume, source }: Use): boolean =>
-      use.volume ? isSameVolume(volume, use.volume) : source === use.source;
-    const isThere = ({ target }: Use): boolean => asPrefix(target) === asPrefix(use.target);
-    const successors = gained.filter(isSame);
-    if (successors.some(isThere) || before.some(isSame)) return false;
-    const isReplaced = successors.length > 0 || gained.some((each) => isThere(each) && !each.machine);
-    return isReplaced || (removed.includes(name) && !isMounted(use, change, placement));
+    if (isHandedOver(use, change, placement) || shared.some((each) => haveSameSource(each, use)))
+      return false;
+    const isMoved = gained.some((each) => haveSameSource(each, use));
+    const isReplaced = gained.some((each) => haveSameTarget(each, use) && !each.machine);
+    return isMoved || isReplaced || (removed.includes(name) && !isMounted(use, change, placement));
   };
-  return presentUses(name, placement)
-    .filter((use) => !use.readOnly && isLost(use))
-    .map((use) => lossOf(use, placement));
+  return written.filter(isLost).map((use) => lossOf(use, placement));
+}
+
+function isHandedOver(use: Use, change: Change, placement: Placement): boolean {
+  return gainedUses(change, placement).some((each) => haveSameSource(each, use) && haveSameTarget(each, use));
+}
+
+/** The mounts that the services of the command do not have yet. */
+function gainedUses({ specs = [] }: Change, placement: Placement): Use[] {
+  return specs.flatMap((spec) => {
+    const present = presentUses(spec.name, placement);
+    return usesOf(spec, placement).filter(
+      (use) => !present.some((each) => haveSameSource(each, use) && haveSameTarget(each, use)),
+    );
+  });
 }
 
 /** All data on the host, unless a standby or another member of a database has it too. */
@@ -257,6 +271,14 @@ function isMounted(
     isSameVolume(use.volume, volume) ||
     (volume !== undefined && isHostPath(volume) && use.volume?.imported?.path === volume.name);
   return [...specs, ...others].some((spec) => usesOf(spec, placement).some(isThatVolume));
+}
+
+function haveSameSource(one: Use, other: Use): boolean {
+  return other.volume ? isSameVolume(one.volume, other.volume) : one.source === other.source;
+}
+
+function haveSameTarget(one: Use, other: Use): boolean {
+  return asPrefix(one.target) === asPrefix(other.target);
 }
 
 function isSameVolume(one: Volume | undefined, other: Volume | undefined): boolean {

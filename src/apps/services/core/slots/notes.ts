@@ -4,7 +4,7 @@ import { savedPathOf } from "../../../spec/image-data.ts";
 import { writtenPathsOf } from "../../../spec/mounts.ts";
 import { localName } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isHostPath, waysOut } from "../../../spec/volumes.ts";
+import { isHostPath, isSameName, waysOut } from "../../../spec/volumes.ts";
 import type { Command, Comparison, Entry } from "./comparison.ts";
 import { otherWritersOf, writesTo } from "./handover.ts";
 import { areKeptApart } from "./placement.ts";
@@ -13,12 +13,21 @@ export function* notesOf({ after, entries }: Comparison, command: Command): Gene
   for (const entry of entries) {
     if (entry.outcome === "imported")
       yield `${entry.directory!.imported!.path} on ${entry.directory!.host} is copied to ${entry.id}, so first stop any program outside this project that writes there; if the deploy fails, writes after the copy stay in the volume only`;
-    else if (entry.isGained && entry.outcome !== "new") yield* aboutGained(entry, after, command);
+    else if (entry.outcome === "new") yield* aboutNew(entry, command);
+    else if (entry.isGained) yield* aboutGained(entry, after, command);
     if (entry.isGained) yield* aboutOtherWriters(entry, after, command);
   }
   const [written] = command.onlyScales || after.replicas === 0 ? [] : writtenPathsOf(after);
   if (written && after.rollout.order === "start-first")
     yield `it stops first, because it writes to ${written.source}; if every host has the same ${written.source}, add it to SharedPaths=`;
+}
+
+function* aboutNew(entry: Entry, { placement }: Command): Generator<string> {
+  const left = placement.cluster.catalog
+    .volumes(entry.owner)
+    ?.volumes.find((each) => isSameName(each, entry) && each.slot === entry.slot);
+  if (left && left.machine !== entry.machine && !isHostPath(left))
+    yield `${entry.id} is created anew; its directory on ${left.host} is not used, because that host is not eligible and no replica was healthy there`;
 }
 
 function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Command): Generator<string> {

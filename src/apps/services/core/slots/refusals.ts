@@ -32,9 +32,9 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
     assertOneHost(after, slot, command);
   if (after.replicas !== 0) assertOneWriter(version, comparison, command);
   if (command.isRollback && !command.orphans?.includes(after.name)) assertPathsKept(comparison);
-  if (command.onlyScales || command.isRollback)
-    assertSharingStated(version.spec, isStatedInVersion, command.placement.cluster.catalog);
-  else assertPathsFollowed(comparison, command);
+  const { catalog } = command.placement.cluster;
+  if (!command.onlyScales && !command.isRollback) assertPathsFollowed(comparison, command);
+  else if (catalog.state(after.name)?.provenance) assertSharingStated(after, isStatedInVersion, catalog);
   if (command.application?.startEmpty || command.leavesData) return;
   assertNotEmpty(comparison, command);
   assertFilesFound(comparison, command);

@@ -1,8 +1,9 @@
 /**
  * Several replicas that write to a volume have one directory in Compose, and one each in Swarm. A wrong guess either hides half of the
- * uploads or corrupts a database, so the file has to say which it means.
+ * uploads or corrupts a database, so the file has to say which it means. A spec that a program sends without files has its own default.
  */
 import { failsOver, isReplicated, mayHoldData } from "../../../spec/mounts.ts";
+import { localName } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
@@ -41,7 +42,9 @@ export function isStatedInVersion(mount: VolumeSpec): boolean {
 
 function isAmbiguous(spec: ServiceSpec, mount: VolumeSpec): boolean {
   if (!(Number(spec.replicas) > 1) || mount.readOnly || isReplicated(spec)) return false;
-  return isNamedVolume(mount) || (mayHoldData(spec, mount) && !failsOver(spec));
+  if (!isNamedVolume(mount)) return mayHoldData(spec, mount) && !failsOver(spec);
+  // Each container has its own anonymous volume, in Compose too.
+  return mount.source !== localName(spec.name) + mount.target.replace(/\/+$/, "").replaceAll("/", ".");
 }
 
 /** The sharing that a volume already has with several replicas counts as stated. */

@@ -310,7 +310,7 @@ test("after scaling down, a volume stays on the host that kept its replica", asy
   await world.deploy(spec("disk", "good", { replicas: 2, volumes }));
   for (const command of [
     ["restart", "disk"],
-    ["scale", "disk", 1],
+    ["scale", "disk", 1, true],
   ])
     await world.call(...command).then(() => world.pass());
   const home = world.hostsOf("disk");

@@ -16,7 +16,7 @@ const deniedSettings = `network=host health.probe.type=notify sharedPaths storeA
   container.uidMaps container.gidMaps container.annotations
   container.hostNamespaces=pid container.hostNamespaces=ipc container.hostNamespaces=uts container.hostNamespaces=cgroupns
   container.remoteVolumes.type=nfs container.remoteVolumes.type=nfs4 container.remoteVolumes.type=cifs
-  container.remoteVolumes.device container.remoteVolumes.options container.remoteVolumes.target container.remoteVolumes.readOnly
+  container.remoteVolumes.type=tmpfs container.remoteVolumes.device container.remoteVolumes.options container.remoteVolumes.target container.remoteVolumes.readOnly
   volumes.importFrom volumes.options=shared volumes.options=rshared volumes.options=slave volumes.options=rslave`.split(
   /\s+/,
 );

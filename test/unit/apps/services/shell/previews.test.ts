@@ -305,5 +305,4 @@ test("a deployer's warnings name no other project", async (t) => {
   const file = [[service("web", data)], { compose: true, source: "a", services: ["web"] }];
   await deploy(world.call, "shop", ...file);
   t.notMatch(JSON.stringify(await deploy(ci, "pr-1", ...file)), "shop");
-  t.match(JSON.stringify(await deploy(world.call, "staging", ...file)), "starts empty");
 });

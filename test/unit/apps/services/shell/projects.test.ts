@@ -147,7 +147,7 @@ test("a volume whose data is elsewhere does not start empty unasked", async (t) 
       ...staging,
       contents: [btoa("x")],
     }),
-    "which this deploy would hide",
+    "would leave data unused: db.staging/data",
   );
 });
 
@@ -250,7 +250,7 @@ test("a project's data and secrets are not reached by accident", async (t) => {
     [db({}, { volumes: [{ source: "data", target: "/data", owner: "external.default" }] })],
     staging,
   );
-  await apply([db()], staging);
+  await apply([db()], { ...staging, startEmpty: true });
   t.equal(specOf("db.staging").volumes[0].owner, undefined, "a volume stops being external");
   await t.rejects(volume("import", "db/data", {}), /name the project/);
   secrets.set("key.staging", (await store.create("key.staging", Buffer.from("theirs"))).version);
