@@ -29,7 +29,7 @@ const reference = "reference/volumes.md";
 const pathIsVolume = "A writable host path is a volume, such as `db:/srv/db`, if its service has one replica";
 const othersFollow =
   "The file's other services and jobs that mount it, or a path above or below it, then run on its host.";
-const onlySlot1 = "If you scale any other service up, only slot 1 stays with the path.";
+const onlySlot1 = "Any other service with several replicas has to say how they share the path.";
 const lostHost =
   "In place, the replica's other volumes stay as they are. If their host is lost, they start empty.";
 
@@ -61,7 +61,7 @@ export const exemptions = {
   /** Replicas that need a host each cannot all follow a host path. Slot 1 still must. */
   spreadReplicas: {
     quotes: {
-      [guide]: ["Each replica gets a volume of its own, on a different host"],
+      [guide]: ["each replica gets a volume of its own, on a different host"],
       [reference]: [onlySlot1],
     },
     applies: (source: string, { replicas, mounts }: Service, isPerReplica: (volume: string) => boolean) =>
@@ -72,7 +72,7 @@ export const exemptions = {
   /** A service may find other contents at a host path that is new to it, if it or an earlier user of the path runs on several hosts. */
   newUserBesideSpread: {
     quotes: {
-      [reference]: ["It does not follow another service's path, and new services do not follow its path."],
+      [reference]: ["A new mount is refused if its service cannot run on the host where another keeps data"],
     },
     applies: (
       source: string,

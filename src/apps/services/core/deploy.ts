@@ -20,7 +20,8 @@ import { type Draft, type Outcome, type PlanFacts, planRollout } from "./project
 import type { ProjectDeploy } from "./projects.ts";
 import { goalOf, type ServiceState, unitVersionOf, type Version } from "./records.ts";
 import { releasedImages } from "./releases.ts";
-import { bindMounts, type Files } from "./slots/binding.ts";
+import { bindMounts } from "./slots/binding.ts";
+import type { Files } from "./slots/comparison.ts";
 import { type PathSearch, withoutEmptyCopies } from "./slots/first-hosts.ts";
 import { contested, withSharers } from "./slots/handover.ts";
 import { changesPool } from "./standby.ts";

@@ -115,6 +115,15 @@ test("a reader does not decide how the replicas of a writer share a volume", asy
   t.match(await attempt("scale", "db.shop", 3), /does not say whether they share it/);
 });
 
+test("another application writes to a host path only if it says so", async (t) => {
+  const { deploy } = await open(t);
+  await deploy(fileOf(onPath));
+  const blog = (mount: string) =>
+    deploy(fileOf({ pg: `volumes: ["${mount}"]` }).replace("shop", "blog"), { source: "there" });
+  t.match(await blog("/srv/app/db:/db"), /db.shop writes to \/srv\/app\/db.*sharing=shared/);
+  t.equal(await blog("/srv/app/db:/db:sharing=shared"), "ok");
+});
+
 test("a host with the only copy of a volume is not removable", async (t) => {
   const { deploy, call, volume } = await open(t);
   await deploy(fileOf(db));

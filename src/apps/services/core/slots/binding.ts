@@ -2,7 +2,6 @@
  * Binds the mounts of a deploy to the volumes of its project. A file names a volume, and the stored spec also has its `owner` and its
  * sharing. In a file's specs, the services that mount one volume all name one of them as its owner; any other owner comes from `from=`.
  */
-import type { Application } from "../../../spec/application.ts";
 import { failsOver, isData, isReplicated, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
 import { defaultProject, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
@@ -20,15 +19,9 @@ import type { Cluster } from "../observe.ts";
 import { hasSource } from "../records.ts";
 import { hostPortsOf } from "../template.ts";
 
+import type { Files } from "./comparison.ts";
 import { areKeptApart, fits, latestSpec } from "./placement.ts";
-import { assertSharingStated } from "./sharing.ts";
-
-/** What is known of the files of a deploy. A plain API call has neither. */
-export interface Files {
-  readonly application?: Application | undefined;
-  /** The services that they no longer define. */
-  readonly orphans?: readonly string[] | undefined;
-}
+import { assertOwnPaths, assertSharingStated } from "./sharing.ts";
 
 interface Use {
   readonly spec: ServiceSpec;
@@ -84,7 +77,9 @@ export function bindMounts(specs: readonly ServiceSpec[], files: Files, cluster:
       const inFile = given.volumes[spec.volumes.indexOf(mount)]!;
       return stated.has(inFile) || inFile.sharing !== undefined || isBorrowed({ spec: given, mount: inFile });
     };
-    if (files.application) assertSharingStated(spec, isStated, catalog);
+    if (!files.application) return spec;
+    assertSharingStated(spec, isStated, catalog);
+    assertOwnPaths(spec, isStated, files, cluster);
     return spec;
   });
 }

@@ -1,11 +1,18 @@
 /** What compare.ts is given, and what it finds. */
 
 import type { Grant } from "../../../../api/core/access.ts";
+import type { Application } from "../../../spec/application.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import type { DataChange } from "../views.ts";
-import type { Files } from "./binding.ts";
 import type { PathSearch } from "./first-hosts.ts";
 import type { Placement, SlotMount } from "./placement.ts";
+
+/** What is known of the files of a deploy. A plain API call has neither. */
+export interface Files {
+  readonly application?: Application | undefined;
+  /** The services that they no longer define. */
+  readonly orphans?: readonly string[] | undefined;
+}
 
 export interface Command extends Files {
   readonly placement: Placement;

@@ -46,8 +46,9 @@ function distantKeeper(spec: ServiceSpec, mount: VolumeSpec, command: Command): 
     own !== undefined &&
     ((host !== undefined && host === placement.hostOf(other, 1)) ||
       placement.mountsOf(other, 1).some((each) => overlaps(each, path) && each.owner === own.owner));
-  if (keepers.some(isFollowed)) return undefined;
-  return keepers.find((other) => writesTo(other, path) && !areKeptApart([spec, other], placement.cluster));
+  if (keepers.some((other) => isFollowed(other) || areKeptApart([spec, other], placement.cluster)))
+    return undefined;
+  return keepers.find((other) => writesTo(other, path));
 }
 
 /** The first use of a path must not start on other files than those that another host has, or may have. */

@@ -51,6 +51,7 @@ export interface Loss {
 /** One slot's mount of a directory. A host path that is no volume has no `volume`. */
 interface Use {
   readonly service: string;
+  readonly isJob: boolean;
   readonly slot: number;
   readonly source: string;
   readonly target: string;
@@ -159,8 +160,11 @@ function lossesOfOrphan(name: string, change: Change, placement: Placement): Los
   return written.filter(isLost).map((use) => lossOf(use, placement));
 }
 
+/** A job does not serve what a service has served. */
 function isHandedOver(use: Use, change: Change, placement: Placement): boolean {
-  return gainedUses(change, placement).some((each) => haveSameSource(each, use) && haveSameTarget(each, use));
+  return gainedUses(change, placement).some(
+    (each) => haveSameSource(each, use) && haveSameTarget(each, use) && (use.isJob || !each.isJob),
+  );
 }
 
 /** The mounts that the services of the command do not have yet. */
@@ -246,7 +250,7 @@ function usesIn(spec: ServiceSpec, slot: number, placement: Placement): Use[] {
     .map((mount) => {
       const { source, target, readOnly } = mount;
       const volume = mounts.find((each) => isSameName(each, nameOfMount(spec.name, mount)))?.directory;
-      const use = { service: spec.name, slot, source, target, readOnly, volume };
+      const use = { service: spec.name, isJob: spec.mode === "job", slot, source, target, readOnly, volume };
       if (volume) return { ...use, machine: volume.hasData ? volume.machine : undefined };
       return { ...use, machine: paths.includes(mount) ? pathHost : undefined };
     });

@@ -46,16 +46,14 @@ function* aboutGained(entry: Entry, after: ServiceSpec, { placement, specs }: Co
     yield `its host name is no longer ${localName(former)}; if the program files its data under that name, as RabbitMQ does, set the old one with hostname`;
 }
 
-/** Another application may write to a host path, and a service of an inactive profile to a volume. */
+/** A service of an inactive profile keeps running, although the file may mean it as an alternative to this one. */
 function* aboutOtherWriters(entry: Entry, after: ServiceSpec, command: Command): Generator<string> {
-  const { cluster } = command.placement;
-  if (!writesTo(after, entry)) return;
-  for (const { spec } of otherWritersOf(after, cluster.catalog)) {
-    const isOutside = spec.replicas !== 0 && !command.specs.some(({ name }) => name === spec.name);
-    if (!isOutside || !writesTo(spec, entry)) continue;
-    if (isHostPath(entry) && !areKeptApart([spec, after], cluster))
-      yield `${spec.name} also writes to ${entry.name}; a database cannot share its directory`;
-    else if (!isHostPath(entry) && command.application?.compose && spec.mode === "service")
+  const { application, placement, specs } = command;
+  if (!application?.compose || !writesTo(after, entry)) return;
+  for (const { spec } of otherWritersOf(after, placement.cluster.catalog)) {
+    const isLeftRunning =
+      spec.mode === "service" && spec.replicas !== 0 && !specs.some(({ name }) => name === spec.name);
+    if (isLeftRunning && writesTo(spec, entry) && !areKeptApart([spec, after], placement.cluster))
       yield `${spec.name} is not part of this deploy, and still writes to ${entry.id}; if they cannot share it, run agent service scale ${spec.name} 0`;
   }
 }

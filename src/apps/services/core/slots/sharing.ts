@@ -2,12 +2,16 @@
  * Several replicas that write to a volume have one directory in Compose, and one each in Swarm. A wrong guess either hides half of the
  * uploads or corrupts a database, so the file has to say which it means. A spec that a program sends without files has its own default.
  */
-import { failsOver, isReplicated, mayHoldData } from "../../../spec/mounts.ts";
-import { localName } from "../../../spec/names.ts";
+import { failsOver, isData, isReplicated, mayHoldData } from "../../../spec/mounts.ts";
+import { exactName, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { invalid } from "../guards.ts";
+import type { Cluster } from "../observe.ts";
+import type { Files } from "./comparison.ts";
+import { otherWritersOf, writesTo } from "./handover.ts";
+import { areKeptApart, latestSpec } from "./placement.ts";
 
 /** `spec` has bound mounts. `isStated` tells for each of them whether the file names its sharing. Throws ServiceError. */
 export function assertSharingStated(
@@ -28,6 +32,35 @@ export function assertSharingStated(
     `volumes.${index}`,
     `${spec.replicas} replicas of ${spec.name} would write to ${mount.source}, and its file does not say whether they share it; ${choices}`,
   );
+}
+
+/** A new writer of a host path must say that it shares it with another application. Throws ServiceError. */
+export function assertOwnPaths(
+  spec: ServiceSpec,
+  isStated: (mount: VolumeSpec) => boolean,
+  { application, orphans = [] }: Files,
+  cluster: Cluster,
+): void {
+  const present = latestSpec(spec.name, cluster.catalog);
+  const isOfFiles = (name: string): boolean =>
+    projectOf(name) === projectOf(spec.name) &&
+    (name === spec.name || orphans.includes(name) || application!.services.includes(localName(name)));
+  for (const [index, mount] of spec.volumes.entries()) {
+    const path = nameOfMount(spec.name, mount);
+    if (!isData(spec, mount) || isNamedVolume(mount) || mount.readOnly || isStated(mount)) continue;
+    if (spec.replicas === 0 || (present && writesTo(present, path))) continue;
+    const rival = otherWritersOf(spec, cluster.catalog)
+      .map((version) => version.spec)
+      .filter((other) => !isOfFiles(other.name) && !cluster.catalog.state(other.name)?.removing)
+      .filter((other) => other.replicas !== 0 && !areKeptApart([spec, other], cluster))
+      .find((other) => other.volumes.some((each) => each.source === mount.source && !each.readOnly));
+    if (rival)
+      throw invalid(
+        spec,
+        `volumes.${index}`,
+        `${rival.name} writes to ${mount.source}, and ${spec.name} would be a second writer; use another path, run agent service remove ${exactName(rival.name)} first, or add the mount option sharing=shared if they can share it`,
+      );
+  }
 }
 
 /**
