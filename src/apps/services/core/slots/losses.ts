@@ -7,7 +7,6 @@
  * 3. A service that leaves hands its directories to a successor. With --prune it may also leave them, unless empty ones take their place.
  * 4. The members of a database have each other's data, so some of them may go. A stop loses nothing.
  */
-import { posix } from "node:path";
 import { isGone } from "../../../../units/core/host-state.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { dataMountsOf, isBelow, isReplicated, podMountPoint, slotPathsOf } from "../../../spec/mounts.ts";
@@ -119,11 +118,11 @@ function successorOf({ slot, volume }: Use, after: ServiceSpec): number | null {
 /** True if `next` shows the files of `use` at the path where they were. */
 function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement): boolean {
   if (!isBelow(use.target, next.target)) return false;
-  const inner = posix.relative(next.target, use.target);
+  const inner = asPrefix(use.target).slice(asPrefix(next.target).length);
   if (!use.source.startsWith("/")) return inner === "" && isSameVolume(next.volume, use.volume);
   const path = next.volume?.imported?.path ?? next.source;
   const machine = placement.hostOf(after, use.slot) ?? use.machine;
-  return asPrefix(posix.join(path, inner)) === asPrefix(use.source) && machine === use.machine;
+  return asPrefix(path) + inner === asPrefix(use.source) && machine === use.machine;
 }
 
 /** True if `next` is a new, empty directory that covers a part of `use`. */
