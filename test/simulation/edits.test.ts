@@ -213,12 +213,12 @@ const regressions: Record<string, (Command | Step)[]> = {
       [deploy({ ...web, replicas: 0 }), deployAs({}, cron), ...commands],
     ]),
   ),
-  "scaling announces an empty volume": [deploy(web), scale("web", 2)],
+  "scaling needs the sharing": [deploy(web), scale("web", 2)],
   "a second service changes no sharing": [deploy(twoWebs), deploy(twoWebs, cron), deploy(twoWebs)],
   "a job runs beside its host path": [deploy(db), deploy(db, migrate)],
   "a job does not roll back to another host": [
     deploy(migrate),
-    deploy(db, migrate),
+    deploy(db, { ...migrate, release: 2 }),
     { type: "rollback", service: "migrate.shop" },
   ],
   "two replicas gain a new shared volume": [
@@ -229,11 +229,11 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy(service("db", ["/srv/db:/a", "data:/b"])),
     scale("db", 2),
   ],
-  "a volume that replaces a shared one is announced": [
+  "a volume that replaces a shared one needs the user's word": [
     deploy(web, cron),
     deploy(web, service("cron", ["data:/a"])),
   ],
-  "a volume that replaces one of a stopped service is announced": [
+  "a volume that replaces one of a stopped service needs the user's word": [
     deploy(web, cron),
     scale("cron", 0),
     deploy(web, service("cron", ["data:/a"])),
@@ -334,7 +334,7 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy(members),
     deploy({ ...members, mounts: reader.mounts }),
   ],
-  "a later slot is warned before it joins the host path of slot 1": [
+  "a later slot needs the user's word before it joins the host path of slot 1": [
     deploy(db),
     deploy({ ...db, replicas: 2 }),
     deploy({ ...db, replicas: 2 }, { ...db, name: "worker" }),
@@ -403,17 +403,21 @@ test("a completed one-shot stays completed through drains, lost hosts and new le
     const starts = async () => (await events()).filter(({ type }) => type === "start").length;
     const replicas = random.pick([1, 2]);
     const setup = service("setup", random.pick([[], ["data:/a"]]), { isOneShot: true, replicas });
-    await perform(deploy(setup));
+    const deploySetup = (release = 1): Command => ({
+      ...deployAs({ sharing: { data: "per-replica" } }, { ...setup, release }),
+      prune: true,
+    });
+    await perform(deploySetup());
     const first = await starts();
     for (let round = 0; round < 5; round++) {
       const host = random.pick(hosts);
       await faults.inject(nextFault({ hosts, volumes: [] }, random));
-      for (const command of [{ type: "drain", host }, deploy(setup), { type: "undrain", host }])
+      for (const command of [{ type: "drain", host }, deploySetup(), { type: "undrain", host }])
         await perform(command);
     }
     await faults.awaitEnd();
     const repeated = await starts();
-    await perform(deploy({ ...setup, release: 2 }));
+    await perform(deploySetup(2));
     t.same([first, repeated, await starts()], [replicas, 0, replicas], `seed ${seed}`);
   }
 });
@@ -433,7 +437,15 @@ test("the model detects each broken rule", async (t) => {
     "two writers": (model) => model.observe([start("b", 1, ["a"])]),
     "empty start": (model) => model.observe([start("b", 1, [])]),
     "wrong data": (model) => model.observe([{ type: "stop", id: "a" }, start("b", 1, ["a"])]),
-    "silent empty start": (model) => model.apply(scale("web", 2), done, [start("b", 2, [])]),
+    "data not served": (model) => {
+      model.checkRunning();
+      const events = [
+        { type: "stop", id: "a" },
+        { ...start("b", 1, []), mounts: [] },
+      ];
+      model.apply(deploy({ ...web, mounts: [] }), done, events);
+      model.checkRunning();
+    },
     "data replaced": (model) =>
       model.apply(
         { type: "restore", volume: "web.shop/uploads", copy: null },

@@ -130,7 +130,7 @@ test("only Standby: off removes a standby", async (t) => {
 test("the standby outlasts the last service that uses it", async (t) => {
   const project = await started(t);
   project.isWriting = false;
-  const more = '  kv: { image: "box:1", volumes: ["kv:/data"], x-argosy: { ReplicaSet: true } }\n';
+  const more = '  kv: { image: "box:1", volumes: ["kv:/kv"], x-argosy: { ReplicaSet: true } }\n';
   const rest = { services: [], volumes: ["kv"], more };
   const pooled = () => arePooled(project).filter(Boolean).length;
   t.notMatch(JSON.stringify(await project.deploy({ line, ...rest })), "standby");
