@@ -44,7 +44,7 @@ export type RemovalCheck = (host: string, leavesData: boolean) => Promise<string
 
 export interface Security {
   /** Null on a worker. */
-  readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation"> | null;
+  readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation" | "isHandedOut"> | null;
   readonly isWitness?: boolean | undefined;
   readonly callLeader: CallLeader;
   readonly checkIns: CheckIns;

@@ -31,7 +31,7 @@ await compare(h2, h3, "between workers, through the server");
 await reportMemory("after the moves");
 await run(
   h1,
-  `mkdir ${sharedPath}/backups; echo bench | agent backup setup ${sharedPath}/backups --password-file -`,
+  `mkdir ${sharedPath}/backups; agent recovery-key >/dev/null; echo bench | agent backup setup ${sharedPath}/backups --password-file -`,
 );
 await backUp(h3, "without reflinks");
 // The moves above must not pay for the loop device.

@@ -210,7 +210,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       h1.write("/root/restic.txt", "battery staple");
       await run(
         h1,
-        `mkdir ${sharedPath}/backups; agent backup setup ${sharedPath}/backups --password-file restic.txt`,
+        `mkdir ${sharedPath}/backups; agent recovery-key >/dev/null; agent backup setup ${sharedPath}/backups --password-file restic.txt`,
       );
       await agent("volume backup storefront.shop/uploads");
       await see("Next run");

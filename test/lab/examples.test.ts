@@ -153,7 +153,7 @@ test("examples", { skip }, async (t) => {
   steps.add("the CI workflow deploys, previews and cleans up as a deployer", async (t) => {
     await importImage(h1);
     await shell(`podman tag localhost/box docker.io/library/busybox:1.35\n${ciSetup}
-      mkdir /root/backups; RESTIC_PASSWORD=any agent backup setup /root/backups`);
+      mkdir /root/backups; agent recovery-key >/dev/null; RESTIC_PASSWORD=any agent backup setup /root/backups`);
     const { jobs } = parse(h1.read("/root/ci/workflow.yml"));
     const as = (user: string, script: string) =>
       shell(

@@ -245,6 +245,7 @@ test("a month without a login on a host", { skip: await missingRequirement() }, 
   const backup = steps.add("back up", async (t) => {
     const { url, accessKey, secretKey } = await startS3(laptop);
     const keys = `AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
+    await sh("agent recovery-key");
     await sh(`${keys} agent backup setup s3:${url}/argosy --password-file shop/password.txt`);
     await useCheapKeysInBucket(laptop, "argosy", laptop.read("/root/shop/password.txt"));
     await sh("agent backup run");

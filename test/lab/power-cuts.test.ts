@@ -175,6 +175,7 @@ test("power cuts", { skip }, async (t) => {
     const repository = `${sharedPath}/backups`;
     await run(server, `RESTIC_PASSWORD=any restic init --repo ${repository}`);
     useCheapKeys(server.root + repository, "any");
+    await run(server, "agent recovery-key");
     await run(server, `RESTIC_PASSWORD=any agent backup setup ${repository}; agent backup run`);
     await run(worker, `echo later >${volumeFile}; sync ${volumeFile}`);
     await run(server, "agent volume restore web/data; agent volume export web/data exported");

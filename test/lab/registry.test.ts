@@ -381,6 +381,7 @@ test("images", { skip }, async (t) => {
 
   steps.add("a pushed image is restored from a backup", { needs: [direct] }, async (t) => {
     await run(h1, `mkdir ${sharedPath}/backups`);
+    await agent("recovery-key");
     await agent(`backup setup ${sharedPath}/backups --password-file password.txt`);
     await agent("backup run");
     t.match(await agent("backup list"), /^images /m);

@@ -200,6 +200,7 @@ test("a standby", { skip: await standbySkipReason() }, async (t) => {
     await cluster.settled();
     cluster.server.write("/root/password", "secret");
     await cluster.server.must(`mkdir ${sharedPath}/backups`);
+    await cluster.agent("recovery-key");
     await cluster.agent(`backup setup ${sharedPath}/backups --password-file password`);
     useCheapKeys(`${cluster.server.root}${sharedPath}/backups`, "secret");
     const startedAt = Date.now();

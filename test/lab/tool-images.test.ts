@@ -72,7 +72,7 @@ test("the images of HAProxy and restic come through the cluster", { skip }, asyn
 
   await run(
     server,
-    `mkdir ${sharedPath}/backups
+    `mkdir ${sharedPath}/backups; agent recovery-key >/dev/null
     RESTIC_PASSWORD=any agent backup setup ${sharedPath}/backups --image ${registryName}/restic@${digest}`,
   );
   await agent("image prune");

@@ -29,6 +29,7 @@ test("volume backups", { skip: skip || (s3SkipReason() ?? false) }, async (t) =>
   const withDirectory = steps.add("the repository is a directory, and the worker has no restic", async () => {
     const directory = `${sharedPath}/backups`;
     await h2.must(`rm -f /usr/bin/restic; mkdir ${directory}`);
+    await cluster.agent("recovery-key");
     await cluster.agent(`backup setup ${directory} --password-file restic.txt`);
     useCheapKeys(h1.root + directory, resticPassword);
   });

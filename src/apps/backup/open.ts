@@ -77,6 +77,7 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
         storeId: hex(server.identity.clusterId),
         imagesInSetup,
         withImages: images.backUp,
+        isKeyMissing: async () => (await context.security?.clusterKey?.isHandedOut()) === false,
       });
     },
   });

@@ -26,10 +26,7 @@ import { atOf, credentialsOf } from "./flags.ts";
 import { followJob } from "./follow.ts";
 
 const reminder = `
-Keep these outside the cluster. Without them, it cannot be restored after the loss of all hosts:
-  - the repository's location, password and keys
-  - the output of agent recovery-key
-
+Keep the repository's location, password and keys outside the cluster, with the recovery key.
 To make the first backup now, run agent backup run.
 `;
 

@@ -146,7 +146,7 @@ export const credentialRoutes = {
       ...forAdmins,
       response: schemas.recoveryKey,
       event: () => ({ adminsOnly: true, message: "recovery key read" }),
-      handle: async (_request, { clusterKey }) => ({ key: await clusterKey.current() }),
+      handle: async (_request, { clusterKey }) => ({ key: await clusterKey.handOut() }),
     }),
     route("POST /argosy/v1/recovery-key/rotate", {
       summary: "Replace the recovery key",

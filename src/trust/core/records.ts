@@ -50,6 +50,8 @@ export interface AuthorityRecord {
   readonly serverKeys?: Readonly<Record<string, string>>;
   /** The previous cluster key, encrypted with the current one. Set until all secrets are encrypted with the current one. */
   readonly previousKey?: string;
+  /** An admin has been given the cluster key. Until then, no backup of the store could be restored after the loss of the servers. */
+  readonly isKeyHandedOut?: true;
 }
 
 export interface HostRecord extends RoleFields {

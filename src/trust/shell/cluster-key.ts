@@ -39,6 +39,10 @@ export async function openEncryptionKey(files: HostFiles, logger: Logger): Promi
   }
 }
 
+export function recordKeyHandedOut(records: RecordStore): Promise<void> {
+  return records.change(({ authority }) => [["ca", "current", { ...authority, isKeyHandedOut: true }]]);
+}
+
 export interface ClusterKeyModules {
   readonly kv: KvClient;
   readonly records: RecordStore;
@@ -78,14 +82,25 @@ export class ClusterKey {
     return this.#saved;
   }
 
-  /** Without a quorum it falls back to this server's copy, because a restore needs the key when the quorum is lost. */
-  async current(): Promise<string> {
+  /**
+   * Returns the key, and records that an admin has it. Without a quorum it falls back to this server's copy, because a restore needs the
+   * key when the quorum is lost.
+   */
+  async handOut(): Promise<string> {
     const { records } = this.#modules;
-    const stale = (error: unknown): Promise<AuthorityRecord> => {
-      if (!(error instanceof KvError)) throw error;
-      return records.authority("local");
+    const unlessStoreFails = (error: unknown): null => {
+      if (error instanceof KvError || error instanceof TrustError) return null;
+      throw error;
     };
-    return this.of(await records.authority("linearizable").catch(stale));
+    const latest = await records.authority("linearizable").catch(unlessStoreFails);
+    const key = this.of(latest ?? (await records.authority("local")));
+    if (latest && !latest.isKeyHandedOut) await recordKeyHandedOut(records).catch(unlessStoreFails);
+    return key;
+  }
+
+  /** Needs a quorum. */
+  async isHandedOut(): Promise<boolean> {
+    return (await this.#modules.records.authority("linearizable")).isKeyHandedOut === true;
   }
 
   /** The current key, followed during a rotation by the previous one. Needs a quorum. */
@@ -116,9 +131,8 @@ export class ClusterKey {
       const serverKeys = Object.fromEntries(
         recipientsOfNewKey(state).map((each) => [each, wrapForServer(key, each)]),
       );
-      return [
-        ["ca", "current", { ...withClusterKey(state.authority, this.of(state.authority), key), serverKeys }],
-      ];
+      const rotated = withClusterKey(state.authority, this.of(state.authority), key);
+      return [["ca", "current", { ...rotated, serverKeys, isKeyHandedOut: true }]];
     });
     // The store has the key, and the file is written again later.
     await this.save().catch((error: unknown) => {

@@ -26,6 +26,7 @@ import type { HostFiles, HostSettings } from "../host/host-files.ts";
 import { localUser } from "../security.ts";
 import { addRole, addUser, deleteUser } from "./accounts.ts";
 import { Authority } from "./authority.ts";
+import { recordKeyHandedOut } from "./cluster-key.ts";
 import { viewOf } from "./credentials.ts";
 import { Hosts, releaseSubnet } from "./hosts.ts";
 import { RecordStore } from "./record-store.ts";
@@ -149,6 +150,7 @@ async function establishAuthority(
         "the snapshot is not from a cluster created by agent init; leave out --recovery-key-file",
       );
     unsealIssuer(existing, recoveryKey);
+    if (!existing.isKeyHandedOut) await recordKeyHandedOut(records);
     return recoveryKey;
   }
   if (existing && !newCa) {

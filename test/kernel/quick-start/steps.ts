@@ -204,6 +204,7 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
     async (t) => {
       const password = "quick-start";
       await guest.run("mkdir -p /srv/backup; cat >restic.txt", password);
+      await agent("recovery-key");
       await agent("backup setup /srv/backup --password-file restic.txt");
       const key = cheapKeyFile(await guest.run("cat /srv/backup/keys/*"), password);
       await guest.run(`cd /srv/backup/keys; rm ./*; cat >${key.name}`, key.text);

@@ -435,6 +435,8 @@ export class BackupRun {
       storeProblem: null,
       imagesProblem,
     }));
+    // Last, because a key that is saved later still opens this backup.
+    await this.#leader.assertKeySaved("agent backup run");
   }
 
   /** The listing proves that the snapshots are in the repository that the leader sees. */

@@ -8,7 +8,7 @@ import type { Registry } from "../../../units/core/registry.ts";
 import type { Intent } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { grantKey, isWithinShare, projectOfVolume } from "../../spec/grant.ts";
 import { defaultProject } from "../../spec/names.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
@@ -35,6 +35,8 @@ export interface BackupModules extends RepositoryModules {
     wanted: readonly string[],
     save: (directory: string, digests: readonly string[], bytes: number) => Promise<void>,
   ) => Promise<void>;
+  /** True until an admin has been given the recovery key. */
+  readonly isKeyMissing?: () => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -70,6 +72,14 @@ export class BackupLeader {
 
   open(): Promise<Repository> {
     return openRepository(this.registry, this.modules);
+  }
+
+  /** The key cannot go into the repository, because every host with a volume gets the password. Throws ServiceError. */
+  async assertKeySaved(command: string): Promise<void> {
+    if (await this.modules.isKeyMissing?.())
+      throw conflict(
+        `restoring the cluster needs its recovery key, which has not been saved; run (umask 077; agent recovery-key > recovery.key), move that file off the cluster, and run ${command} again`,
+      );
   }
 
   /** Records an operation, and returns its ID. */

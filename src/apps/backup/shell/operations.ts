@@ -82,6 +82,7 @@ export class BackupOperations {
     checkSetup(request, leader.modules.clock.wallMs());
     // Rejects on a cluster without secrets.
     await leader.modules.secrets.list();
+    await leader.assertKeySaved("agent backup setup");
     return leader.jobs.start((job) => leader.exclusively(job, () => setUp(request, leader, job)));
   }
 

@@ -70,6 +70,7 @@ async function clusterOf(t, real = realRestic(t)) {
     current = new BackupOperations(world.volumes().leader, {
       ...{ clock, logger: silent },
       ...{ secrets, callHost, admin, storeId, host: real.host },
+      isKeyMissing: async () => hooks.isKeyMissing === true,
     });
     return current;
   };
@@ -97,11 +98,19 @@ test("setup", options, async (t) => {
   const backups = lead();
   await t.rejects(backups.run(), /not set up/);
   await t.rejects(backups.setUp({ ...setup, schedule: "sometimes" }), /not a calendar expression/);
+  first.hooks.isKeyMissing = true;
+  await t.rejects(backups.setUp(setup), /agent recovery-key > recovery.key/);
+  t.same(readdirSync(setup.repository), [], "the refusal comes before any change");
+  first.hooks.isKeyMissing = false;
   t.same((await done(backups.setUp({ ...setup, keep: { daily: 1 } }))).problems, []);
   useCheapKeys(setup.repository, password);
   t.match((await done(backups.setUp({ ...setup, credentials: { password: "x" } }))).problems, [
     /wrong password/,
   ]);
+  first.hooks.isKeyMissing = true;
+  t.match(await done(backups.run()), { backups: [{ volume: "store" }], problems: [/recovery key/] });
+  t.match((await backups.status()).problems, [/the backup of the store failed: .*recovery key/]);
+  first.hooks.isKeyMissing = false;
   t.same((await done(backups.run())).problems, [], "a failed setup changes nothing");
   t.match(await backups.disable(), { schedule: null, nextRunAt: null, keep: { daily: 1, weekly: 4 } });
 
