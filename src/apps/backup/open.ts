@@ -37,6 +37,8 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
   const host: BackupHost = {
     name: config.name,
     replicas: runtime.replicas,
+    replicaDirectory: runtime.runDirectory,
+    dataDir: config.dataDir,
     commands: new Commands(),
     logger,
     runDirectory,

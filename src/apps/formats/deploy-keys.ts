@@ -55,6 +55,7 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Volume: adds("volumes", volume),
   SharedPaths: sets("sharedPaths", words),
   Backup: optOut("backup"),
+  BackupExclude: sets("backupExclude", words),
   BackupCommand: sets("backupCommand", words),
   Publish: published,
   Route: readRoute,

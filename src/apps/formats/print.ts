@@ -280,6 +280,7 @@ function deploySettings(spec: ServiceSpec): Setting[] {
     deployKey("DrainFor", time(rollout.drainForMs)),
     deployKey("SharedPaths", spec.sharedPaths && words(spec.sharedPaths)),
     deployKey("Backup", spec.backup),
+    deployKey("BackupExclude", spec.backupExclude && words(spec.backupExclude)),
     deployKey("BackupCommand", backupCommand && words(backupCommand)),
     ...routes.map((route) => deployKey("Route", [routeText(route)])),
   ];

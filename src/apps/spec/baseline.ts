@@ -21,7 +21,7 @@ const withAnyValue: readonly string[] = [
   ...settings(
     "",
     `name project mode=service mode=job replicas network=overlay cpuMillis memoryBytes spread schedule retries backup=off
-    backupCommand replicaSet aliases constraints replicasPerHost resolvesToReplicas limitsOnly reservedCpuMillis reservedMemoryBytes
+    backupExclude backupCommand replicaSet aliases constraints replicasPerHost resolvesToReplicas limitsOnly reservedCpuMillis reservedMemoryBytes
     mayComplete rebalance=off files.target files.content networks.aliases networks.internal`,
   ),
   // services/core/standby.ts gives a deployer's specs the setting that the project has.

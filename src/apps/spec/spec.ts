@@ -243,6 +243,9 @@ const service = object(
         "Directories that are the same on every host, so that a host path below them does not tie a replica to its host",
       ),
     backup: choice("off").optional().describe("Leaves the service's volumes out of backups"),
+    backupExclude: list(absolutePath.example("/cache"), entriesMax)
+      .optional()
+      .describe("Mount points in the container whose data is left out of backups"),
     backupCommand: words
       .optional()
       .describe("Runs in a replica without a shell. Its output is backed up instead of a single volume."),

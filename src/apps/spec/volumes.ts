@@ -232,7 +232,7 @@ export function waysOut(
   const empty = `start empty with agent volume restore ${id} --empty`;
   if (isReplicated) return `${empty}, which the primary then fills`;
   const copy = volume.copies?.findLast(({ machine }) => machine !== volume.machine);
-  if (isHostPath(volume))
+  if (isHostPath(volume) && !volume.lastBackupAt)
     return `restore your own backup on another host and run agent volume move ${id} --to HOST --already-copied, or ${empty}`;
   const ways = [
     ...(volume.subvolume ? [`use the standby with agent volume promote ${id}`] : []),

@@ -110,7 +110,7 @@ export const handleRemove: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const context = { client, given, terminal };
   if (await ownGrant(client)) throw failure("permission denied: removing backups needs the operator role");
-  const existing = (await client.call("GET /argosy/v1/volumes")).volumes.map(({ id }) => id);
+  const existing = (await client.call("GET /argosy/v1/backup")).subjects.map(({ id }) => id);
   const found = removableBackups(subject, await listBackups(context), existing);
   const snapshots = [...new Set(found.map(({ snapshot }) => snapshot))];
   if (snapshots.length === 0)

@@ -43,7 +43,7 @@ export const handleStatus: Handler = async (given, terminal) => {
     ["Host", volume.host],
     ["Path", volume.path],
     ["Size", sizeOf(volume.sizeBytes)],
-    ["Last backup", volume.type === "named" ? timeText(volume.lastBackupAt) || "none" : ""],
+    ["Last backup", timeText(volume.lastBackupAt) || "none"],
     ["Sharing", volume.sharing ?? ""],
     ["Slot", `${volume.slot}`],
     ...(volume.standby ? standbyFacts(volume.standby) : []),

@@ -19,7 +19,7 @@ import type * as views from "../core/views.ts";
 
 const repository = text("s3:https://s3.example.com/backups");
 const schedule = text("daily", "A calendar expression, as for jobs");
-const subject = text("db/data", "A volume ID, or store");
+const subject = text("db/data", "The ID of a volume or of another directory, or store");
 const count = integer(7);
 const problems = list(text("the backup of db/data failed: h2 is down or not responding"));
 
@@ -43,7 +43,7 @@ export const status = view<views.BackupStatus>("BackupStatus", {
       id: subject,
       state: choice("ok", "waiting", "failed", "overdue", "off", "damaged", "missing"),
       lastBackupAt: nullable(time),
-      method: nullable(choice("freeze", "reflink", "idle", "dump", "snapshot")),
+      method: nullable(choice("freeze", "reflink", "idle", "dump", "snapshot", "live")),
       pauseMs: nullable(integer(800, "How long the last backup paused its replicas")),
       problem: nullable(text("h2 is down or not responding")),
     }),

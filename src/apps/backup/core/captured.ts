@@ -8,7 +8,7 @@ export interface Captured extends Pause {
   readonly snapshots: readonly string[];
 }
 
-const methods: readonly Method[] = ["idle", "reflink", "freeze", "dump", "snapshot"];
+const methods: readonly Method[] = ["idle", "reflink", "freeze", "dump", "snapshot", "live"];
 
 /** The time is limited to the request's, by the leader's clock: a host whose clock is ahead would otherwise put off its next backups. */
 export function checkedCapture(

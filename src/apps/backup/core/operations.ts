@@ -29,6 +29,8 @@ export interface BackupResult extends Report {
 }
 
 export interface RestoreIntent extends RestoreRequest {
+  /** `volume` is the ID of a directory without a volume record. */
+  readonly isDirectory?: true;
   /** Null for all lost volumes. */
   readonly volume: string | null;
   /** The time of the request, and the machines with volumes that were live then. A new leader decides by these. */

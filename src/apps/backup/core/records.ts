@@ -2,6 +2,7 @@
 
 import { type RecordKey, recordIn } from "../../../records/core/record.ts";
 import type { Registry } from "../../../units/core/registry.ts";
+import type { DirectoryBackups } from "../../services/core/directories.ts";
 
 export const backupKeys = {
   settings: "backup/settings" as RecordKey<Settings>,
@@ -43,8 +44,8 @@ export interface Settings {
   readonly since: number;
 }
 
-/** `idle`: no replica was writing. `freeze`: a live pass and a frozen one. `dump`: the output of a command. */
-export type Method = "idle" | "reflink" | "freeze" | "dump" | "snapshot";
+/** `idle`: no replica was writing. `freeze`: a live pass and a frozen one. `dump`: the output of a command. `live`: other hosts kept writing. */
+export type Method = "live" | "idle" | "reflink" | "freeze" | "dump" | "snapshot";
 
 export interface Pause {
   readonly method: Method;
@@ -78,6 +79,8 @@ export interface State {
   readonly missing: Readonly<Record<string, number>>;
   /** Of each volume's last backup, by volume ID. */
   readonly pauses: Readonly<Record<string, Pause>>;
+  /** By ID, the directories without a volume record that the last run has found. */
+  readonly directories: DirectoryBackups;
 }
 
 export const initialState: State = {
@@ -94,6 +97,7 @@ export const initialState: State = {
   damage: null,
   missing: {},
   pauses: {},
+  directories: {},
 };
 
 export function settingsIn(registry: Registry): Settings | null {

@@ -2,7 +2,7 @@
 import type { Cluster } from "../../services/core/observe.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
-import { isHostPath, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
+import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
 import {
   assertNotTied,
@@ -48,7 +48,6 @@ export function planRestore(
   const all = underPresentIds(listed, catalog.allVolumes()).filter(({ isExtra }) => !isExtra);
   const volume = volumeToRestore(text, all, cluster);
   const id = volumeId(volume);
-  if (isHostPath(volume)) throw conflict(`${id} is a host path, which is not backed up; ${waysOut(volume)}`);
   const newest = backupOf(id, all, at ?? null);
   const policy = policyOf(volume, cluster.catalog);
   // An added --at would get past the check for an unfinished restore.
@@ -151,7 +150,7 @@ export function usingText({ volume, time, snapshot, snapshotOf }: BackupView): s
 export function planLines({ backups, others, volumes }: RestorePlan, host: string): string[] {
   const fateOf = (other: Volume): string => {
     if (!volumes.includes(other)) return "not restored, and left as it is";
-    return isHostPath(other) ? `is a host path; copy it to ${host} yourself` : "starts empty";
+    return isHostPath(other) ? `has no backup; copy it to ${host} yourself` : "starts empty";
   };
   const pooled = volumes.find(({ subvolume }) => subvolume);
   const warnings =
@@ -163,6 +162,9 @@ export function planLines({ backups, others, volumes }: RestorePlan, host: strin
   return [
     ...warnings,
     ...backups.map(usingText),
+    ...volumes
+      .filter((each) => isHostPath(each) && !others.includes(each))
+      .map((each) => `${volumeId(each)}: its present files on ${host} are kept as .*argosy-before-restore-*`),
     ...others.map((other) => `${volumeId(other)}: ${fateOf(other)}`),
   ];
 }

@@ -131,9 +131,12 @@ function intentOf(
     decideScale(name, 0, cluster);
     return Number(deployedSpec(name, cluster).replicas) || Number(leftStopped[name]) || 0;
   };
+  // A host path has no kept copies, and cannot be emptied for a dump.
+  const isRestored = (each: Volume): boolean =>
+    !isHostPath(each) || (!command && !copies && each.lastBackupAt !== null);
   const written = catalog
     .allVolumes()
-    .filter((each) => !isHostPath(each) && writersOf(each, catalog).includes(service));
+    .filter((each) => isRestored(each) && writersOf(each, catalog).includes(service));
   const count =
     countOf(service) ||
     Number(stateOf(service, catalog).stoppedFrom) ||

@@ -48,7 +48,8 @@ const backupTag = "argosy";
 /** No volume has this ID, since each contains a slash. */
 export const storeId = "store";
 export const imagesId = "images";
-export const fileNames = { dump: "dump", store: "store.db" } as const;
+/** `nothing` stands for a path without files, because restic cannot save an empty snapshot. */
+export const fileNames = { dump: "dump", store: "store.db", nothing: ".argosy-no-files" } as const;
 
 export function kindTag(kind: Backup["kind"]): string {
   return `kind=${kind}`;

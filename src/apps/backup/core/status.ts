@@ -1,5 +1,6 @@
 /** Which volumes are backed up and how, and whether their backups are in order. */
 import type { Catalog } from "../../services/core/catalog.ts";
+import { belongsToHost, isExcluded, writtenPathsIn } from "../../services/core/directories.ts";
 import { conflict } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -28,30 +29,37 @@ export interface Source {
 }
 
 /**
- * A volume that no service mounts is still backed up. A backup command stands in for the files only while its service has a replica
+ * A named volume that no service mounts is still backed up, and a host path only while one writes to it, always with its files.
+ * A backup command stands in for the files only while its service has a replica
  * there and is the only writer, since it knows nothing of what other services store. If the service writes to several volumes, nothing
  * says which of them the dump contains, so it is an extra to the files of each. With Primary=, the slots hold the same data, so the
  * primary's dump stands for each of them, even one whose replica is stopped.
  */
 export function policyOf(volume: Volume, catalog: Catalog): "off" | "files" | DumpPolicy {
-  if (isHostPath(volume) || (savedPathOf(volume) && volume.services.length === 0)) return "off";
+  if (isHostPath(volume) ? belongsToHost(volume.name) : savedPathOf(volume) && volume.services.length === 0)
+    return "off";
   const specs = usersOf(volume, catalog).flatMap(
     (state) => catalog.specsInUse(state).findLast((spec) => mounts(spec, volume)) ?? [],
   );
-  const wanted = specs.filter(({ backup }) => backup !== "off");
+  const wanted = specs.filter((spec) => targetsOf(volume, spec).some((target) => !isExcluded(spec, target)));
   if (specs.length > 0 && wanted.length === 0) return "off";
   const writes = ({ name, volumes }: ServiceSpec): boolean =>
     volumes.some((mount) => !mount.readOnly && isSameName(nameOfMount(name, mount), volume));
   const [writer, other] = wanted.filter(writes);
+  if (isHostPath(volume) && !writer) return "off";
   if (!writer?.backupCommand || other || writer.mode === "job") return "files";
   const hasReplica = catalog.replicasOf(writer.name).some(({ target }) => target === volume.machine);
-  const isExtra = writer.volumes.some(
-    (mount) => !mount.readOnly && !isSameName(nameOfMount(writer.name, mount), volume),
-  );
+  const isExtra =
+    isHostPath(volume) ||
+    writer.volumes.some((mount) => !mount.readOnly && !isSameName(nameOfMount(writer.name, mount), volume));
   const dump = { service: writer.name, command: writer.backupCommand, isExtra };
   if (!writer.primary) return hasReplica ? dump : "files";
   const hasSlot = hasReplica || volume.slot <= Number(writer.replicas);
   return hasSlot ? { ...dump, onPrimary: true } : "files";
+}
+
+export function targetsOf(volume: Volume, { name, volumes }: ServiceSpec): string[] {
+  return volumes.filter((mount) => isSameName(nameOfMount(name, mount), volume)).map(({ target }) => target);
 }
 
 /** Throws ServiceError if the service has no primary. */
@@ -97,7 +105,9 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
   });
   const store = { lastBackupAt: storeBackupAt, since: storeBackupAt ?? 0, failure: storeProblem };
   const subjects = [
-    ...volumes.sort((a, b) => a.id.localeCompare(b.id)),
+    ...[...volumes, ...directorySubjects(catalog, settings, state, now)].sort((a, b) =>
+      a.id.localeCompare(b.id),
+    ),
     {
       id: storeId,
       lastBackupAt: storeBackupAt,
@@ -122,6 +132,28 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
     subjects,
     problems: [...lossesOf(subjects, state), ...(schedule === null ? [] : failures)],
   };
+}
+
+/** Only a run finds out which hosts have a path, so until then it is listed by its name. */
+function directorySubjects(catalog: Catalog, settings: Settings, state: State, now: number): SubjectStatus[] {
+  const byName = Map.groupBy(Object.entries(state.directories), ([, { name }]) => name);
+  const recorded = new Set(
+    catalog
+      .allVolumes()
+      .flatMap(({ owner, services, name }) => [owner, ...services].map((service) => `${service}:${name}`)),
+  );
+  const paths = catalog.states().flatMap((each) => writtenPathsIn(each, catalog));
+  return paths.flatMap(({ name, spec, target }): SubjectStatus[] => {
+    const isOff = isExcluded(spec, target);
+    const found = isOff ? undefined : byName.get(name);
+    const unsaved = { id: name, lastBackupAt: null, method: null, pauseMs: null, problem: null };
+    if (!found) return recorded.has(name) ? [] : [{ ...unsaved, state: isOff ? "off" : "waiting" }];
+    return found.map(([id, { lastBackupAt, problem }]) => {
+      const { method = null, pauseMs = null } = state.pauses[id] ?? {};
+      const times = { lastBackupAt, since: lastBackupAt ?? now, failure: problem };
+      return { id, lastBackupAt, method, pauseMs, ...condition(settings, times, now) };
+    });
+  });
 }
 
 /** What is known not to restore. */

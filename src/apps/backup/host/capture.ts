@@ -45,6 +45,22 @@ export class Capture {
     this.#paths = request.sources.map(({ path }) => path);
   }
 
+  /** For directories whose parent is not a service's directory of volumes, and so has no place for clones. */
+  withoutClones(): Promise<Captured> {
+    return this.#inTwoPasses();
+  }
+
+  /** One pass without a pause, which does not show one instant. */
+  async live(): Promise<Captured> {
+    const time = Date.now();
+    const snapshots: string[] = [];
+    for (const { path, tags, parent } of this.#request.sources) {
+      const options = { ...this.#request, tags, time, parent };
+      snapshots.push(await this.#restic.saveDirectory(dirname(path), basename(path), options));
+    }
+    return { time, snapshots, pauseMs: 0, method: snapshots.length > 0 ? "live" : "idle" };
+  }
+
   async run(): Promise<Captured> {
     for (const path of this.#paths)
       if (!(await lstat(path)).isDirectory())

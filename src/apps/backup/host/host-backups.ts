@@ -1,11 +1,14 @@
 /** What the leader has a host do. Each request carries the credentials, and the host keeps nothing of them. */
 
 import { existsSync } from "node:fs";
-import { readdir, rename, rm } from "node:fs/promises";
+import { lstat, readdir, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { Readable } from "node:stream";
 import { messageOf } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { killChecks } from "../../replicas/host/checks.ts";
-import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
+import type { LocalReplica } from "../../replicas/host/local-replicas.ts";
+import type { Location } from "../../services/core/directories.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { Transfer } from "../../volumes/shell/ports.ts";
@@ -13,14 +16,17 @@ import type { Captured } from "../core/captured.ts";
 import { type Access, locationOf } from "../core/repository.ts";
 import { fileNames } from "../core/snapshots.ts";
 import type { Dump } from "../core/status.ts";
-import { Capture } from "./capture.ts";
+import { Capture, type Source } from "./capture.ts";
 import { type DumpHost, dumpOf, type LoadResult, loadInto } from "./dump.ts";
 import { thawAll } from "./freezer.ts";
+import { HostPath, type PathHost, type Replaced } from "./paths.ts";
 import { fromSnapshot } from "./pool-capture.ts";
 import { Restic } from "./restic.ts";
 import type { ResticHost } from "./restic-process.ts";
 
-export type BackupHost = ResticHost & DumpHost & { readonly name: string; readonly replicas: LocalReplicas };
+export type BackupHost = ResticHost & DumpHost & PathHost & { readonly name: string };
+
+type Labels = Pick<Source, "tags" | "parent">;
 
 interface Generation extends VolumeName {
   readonly generation: number;
@@ -31,12 +37,22 @@ export interface HostRequests {
   readonly check: { readonly probe: string | null };
   readonly unlock: object;
   readonly files: {
-    readonly volumes: readonly (Generation & {
-      readonly tags: readonly string[];
-      readonly parent: string | null;
-    })[];
+    readonly volumes: readonly (Generation & Labels & { readonly location?: Location })[];
     readonly freezeLimitMs: number;
   };
+  /** `isLive`: replicas on other hosts write to them, so no pause would hold them still. */
+  readonly directories: {
+    readonly directories: readonly (Labels & { readonly location: Location })[];
+    readonly isLive: boolean;
+    readonly freezeLimitMs: number;
+  };
+  /** `isStopped`: no task will stop the writers, so it fails before the transfer if one runs. */
+  readonly "stage-path": {
+    readonly location: Location;
+    readonly snapshot: string;
+    readonly isStopped?: boolean;
+  };
+  readonly "replace-path": { readonly location: Location };
   /** Without `unit`, any replica of the service on that volume runs the command. */
   readonly dump: Dump & {
     readonly unit?: string | undefined;
@@ -52,6 +68,15 @@ export type HostRequest = {
 }[keyof HostRequests];
 
 export type HostCall = HostRequest & { readonly access: Access; readonly repositoryId: string };
+
+/** A named volume by its directory, or another path. */
+type Part = Labels & { readonly place: string | HostPath };
+
+interface PartOptions extends Transfer {
+  readonly writers: () => readonly LocalReplica[];
+  readonly freezeLimitMs: number;
+  readonly isLive?: boolean;
+}
 
 export class HostBackups {
   readonly #host: BackupHost;
@@ -72,7 +97,7 @@ export class HostBackups {
   }
 
   /** Rejects with ServiceError. */
-  async perform(call: HostCall, transfer: Transfer): Promise<Captured | LoadResult | null> {
+  async perform(call: HostCall, transfer: Transfer): Promise<Captured | LoadResult | Replaced | null> {
     const restic = new Restic(call.access, this.#host, transfer.signal);
     try {
       // This also finds a dead repository sooner than a transfer would.
@@ -83,10 +108,18 @@ export class HostBackups {
       if (call.type === "files") {
         return await this.#captures.run(() => this.#files(call, restic, transfer));
       }
+      if (call.type === "directories")
+        return await this.#captures.run(() => this.#directories(call, restic, transfer));
+      if (call.type === "replace-path")
+        return await (await HostPath.open(call.location, call.access, this.#host)).replace();
       if (call.type === "dump") return await this.#dump(call, restic, transfer);
       if (call.type === "load") return await this.#load(call, restic, transfer);
       if (call.type === "restore") await this.#restore(call, restic, transfer);
-      else if (call.type === "unlock") await restic.removeStaleLocks();
+      else if (call.type === "stage-path") {
+        const path = await HostPath.open(call.location, call.access, this.#host);
+        if (call.isStopped) path.assertNoWriter();
+        await path.stage(call.snapshot, restic, transfer);
+      } else if (call.type === "unlock") await restic.removeStaleLocks();
       else checkProbe(call.access, call.probe);
       return null;
     } catch (error) {
@@ -95,12 +128,13 @@ export class HostBackups {
   }
 
   async #files(
-    { volumes, freezeLimitMs }: HostRequests["files"],
+    { volumes: all, freezeLimitMs, access }: HostRequests["files"] & Pick<HostCall, "access">,
     restic: Restic,
     transfer: Transfer,
   ): Promise<Captured> {
     const { replicas, name: host } = this.#host;
     const directories = await replicas.directories();
+    const volumes = all.filter(({ location }) => !location);
     const assertActive = async (): Promise<void> => {
       for (const volume of volumes) {
         const path = directories.activePath(volume);
@@ -109,23 +143,77 @@ export class HostBackups {
       }
     };
     const writers = () =>
-      [...new Set(volumes.flatMap((volume) => replicas.usersOf(volume)))]
-        .filter(({ unit: { settings } }) =>
-          settings.volumes.some(
-            (mount) =>
-              !mount.readOnly &&
-              volumes.some((each) => isSameName(nameOfMount(settings.service, mount), each)),
-          ),
-        )
-        .map((replica) => ({ name: replica.unit.name, suspend: () => replica.suspend() }));
-    const sources = volumes.map((volume) => ({ ...volume, path: directories.activePath(volume) }));
+      [...new Set(volumes.flatMap((volume) => replicas.usersOf(volume)))].filter(({ unit: { settings } }) =>
+        settings.volumes.some(
+          (mount) =>
+            !mount.readOnly && volumes.some((each) => isSameName(nameOfMount(settings.service, mount), each)),
+        ),
+      );
     await assertActive();
-    const request = { ...transfer, sources, writers, host, freezeLimitMs };
-    const captured =
-      (await fromSnapshot(request, restic, directories.pools)) ??
-      (await new Capture(request, restic, this.#host).run());
+    const sources = volumes.map((volume) => ({ ...volume, path: directories.activePath(volume) }));
+    const request = { ...transfer, sources, writers: () => writers().map(writerOf), host, freezeLimitMs };
+    const hasPaths = volumes.length < all.length;
+    let captured = hasPaths ? null : await fromSnapshot(request, restic, directories.pools);
+    if (!captured) {
+      const parts: Part[] = [];
+      for (const volume of all) {
+        if (volume.location)
+          parts.push({ ...volume, place: await HostPath.open(volume.location, access, this.#host) });
+        else parts.push({ ...volume, place: await directories.resolve(directories.activePath(volume)) });
+      }
+      const isPlain = !hasPaths && parts.every(({ place }, index) => place === sources[index]!.path);
+      captured = isPlain
+        ? await new Capture(request, restic, this.#host).run()
+        : await this.#saveParts(parts, { ...transfer, writers, freezeLimitMs }, restic);
+    }
     await assertActive();
     return captured;
+  }
+
+  async #directories(
+    { directories, access, isLive, freezeLimitMs }: HostRequests["directories"] & Pick<HostCall, "access">,
+    restic: Restic,
+    transfer: Transfer,
+  ): Promise<Captured> {
+    const parts: Part[] = [];
+    for (const each of directories)
+      parts.push({ ...each, place: await HostPath.open(each.location, access, this.#host) });
+    return this.#saveParts(parts, { ...transfer, writers: () => [], freezeLimitMs, isLive }, restic);
+  }
+
+  /** `options.writers` are those of the named volumes. */
+  async #saveParts(parts: readonly Part[], options: PartOptions, restic: Restic): Promise<Captured> {
+    const host = this.#host.name;
+    const sources = new Map<Part, Source>();
+    for (const part of parts) {
+      const { place } = part;
+      if (typeof place === "string") {
+        if ((await lstat(place)).isSymbolicLink())
+          throw unavailable(`${place} is a link; mount its disk on ${dirname(place)} instead`);
+        sources.set(part, { ...part, path: place });
+      } else if (await place.hasFiles()) sources.set(part, { ...part, path: place.path });
+    }
+    const writers = () => {
+      const ofPaths = [...sources.keys()].flatMap(({ place }) =>
+        typeof place === "string" ? [] : place.users({ writersOnly: true }),
+      );
+      return [...new Set([...options.writers(), ...ofPaths])].map(writerOf);
+    };
+    const { isLive, signal, progress, freezeLimitMs } = options;
+    const request = { signal, progress, freezeLimitMs, sources: [...sources.values()], writers, host };
+    const capture = new Capture(request, restic, this.#host);
+    const captured = await (isLive || sources.size === 0 ? capture.live() : capture.withoutClones());
+    const saved = [...captured.snapshots];
+    const snapshots: string[] = [];
+    for (const part of parts) {
+      const labels = { ...options, tags: part.tags, time: captured.time, host };
+      snapshots.push(
+        sources.has(part)
+          ? saved.shift()!
+          : await restic.saveStream(Readable.from([Buffer.from("\n")]), fileNames.nothing, labels),
+      );
+    }
+    return { ...captured, snapshots };
   }
 
   async #dump(
@@ -191,6 +279,10 @@ export class HostBackups {
       });
     });
   }
+}
+
+function writerOf(replica: LocalReplica): { name: string; suspend(): () => void } {
+  return { name: replica.unit.name, suspend: () => replica.suspend() };
 }
 
 function checkProbe({ repository }: Access, probe: string | null): void {

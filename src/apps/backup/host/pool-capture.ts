@@ -7,7 +7,7 @@ import type { Captured } from "../core/captured.ts";
 import type { CaptureRequest } from "./capture.ts";
 import type { Restic } from "./restic.ts";
 
-/** Null if no source is in a pool. The caller runs one backup at a time. */
+/** Null if no source is in a pool, or if the snapshot lacks a nested subvolume. The caller runs one backup at a time. */
 export async function fromSnapshot(
   request: CaptureRequest,
   restic: Restic,
@@ -26,6 +26,7 @@ export async function fromSnapshot(
   const time = Date.now();
   await pools.run("btrfs", "subvolume", "snapshot", "-r", live, snapshot);
   try {
+    if (await pools.hasNestedSubvolume(live)) return null;
     const snapshots: string[] = [];
     for (const [index, { tags, parent }] of request.sources.entries()) {
       const path = snapshot + targets[index]!.slice(live.length);

@@ -39,6 +39,8 @@ export interface Invocation {
 }
 
 const inheritedVariables = /^(?:https?|no)_proxy$/i;
+/** In the container. The parent of a host path may be / or /etc, and must not hide the image's. */
+const workDirectory = "/argosy-data";
 const pollMs = 1000;
 /** More than a failing retry loop reads. */
 const activityBytes = 16 * 1024;
@@ -192,7 +194,8 @@ async function commandLine(
     ...(s3AccessKey && { AWS_SHARED_CREDENTIALS_FILE: await file("s3", profile) }),
   };
   const mounts = [
-    ...[{ path: files, mode: "ro" }, { path: cacheDirectory, mode: "rw" }, directory ?? []].flat(),
+    { path: files, mode: "ro" },
+    { path: cacheDirectory, mode: "rw" },
     ...(location.type === "directory" ? [{ path: location.path, mode: "rw" }] : []),
   ];
   const words = [
@@ -202,8 +205,9 @@ async function commandLine(
     ...["--security-opt=label=disable", "--cap-add=DAC_READ_SEARCH,MKNOD,SYS_ADMIN", "--user=0"],
     // containers.conf may set a user namespace, in which files have other owners.
     "--userns=host",
-    ...[`--pidfile=${files}/pid`, `--workdir=${directory?.path ?? "/"}`, "--entrypoint=restic"],
+    ...[`--pidfile=${files}/pid`, `--workdir=${directory ? workDirectory : "/"}`, "--entrypoint=restic"],
     ...mounts.map(({ path, mode }) => `--volume=${path}:${path}:${mode}`),
+    ...(directory ? [`--volume=${directory.path}:${workDirectory}:${directory.mode}`] : []),
     ...Object.entries(variables).map(([name, value]) => `--env=${name}=${value}`),
   ];
   return { words: [...words, "--", localName, ...flags, ...args], environment };

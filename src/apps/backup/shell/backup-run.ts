@@ -2,11 +2,28 @@
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { runningPushedImages } from "../../images/core/records.ts";
+import type { Directory } from "../../services/core/directories.ts";
+import { hostName } from "../../services/core/observe.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
-import { assertReachable, groupOf, isLive, writersOf, writtenWith } from "../../volumes/core/groups.ts";
+import { projectOf } from "../../spec/names.ts";
+import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
+import {
+  assertReachable,
+  groupOf,
+  isLive,
+  usersOf,
+  writersOf,
+  writtenWith,
+} from "../../volumes/core/groups.ts";
 import { idsOf } from "../../volumes/core/tasks.ts";
 import { type Captured, checkedCapture } from "../core/captured.ts";
+import {
+  assertHostsKnowPaths,
+  directoriesToSave,
+  exclusionText,
+  generationTag,
+  locationOfVolume,
+} from "../core/directories.ts";
 import { stateIn } from "../core/records.ts";
 import {
   type Backup,
@@ -25,7 +42,15 @@ import {
   volumeTags,
   writerTag,
 } from "../core/snapshots.ts";
-import { type DumpPolicy, lossesOf, policyOf, primarySource, type Source, statusOf } from "../core/status.ts";
+import {
+  type DumpPolicy,
+  lossesOf,
+  policyOf,
+  primarySource,
+  type Source,
+  statusOf,
+  targetsOf,
+} from "../core/status.ts";
 import { rankOf, sliceMsOf } from "../core/time-slices.ts";
 import { isVerificationDue } from "../core/verification.ts";
 import type { HostRequest } from "../host/host-backups.ts";
@@ -98,6 +123,10 @@ export class BackupRun {
     const isFresh = (time: number | null, problem: string | null): boolean =>
       time !== null && time >= since && problem === null;
     const hasSaved = await this.#volumes((volume) => !isFresh(volume.lastBackupAt, volume.backupProblem));
+    const hasSavedDirectories = await this.#directories(({ id }) => {
+      const { lastBackupAt = null, problem = null } = stateIn(registry).directories[id] ?? {};
+      return !isFresh(lastBackupAt, problem);
+    });
     const state = stateIn(registry);
     // The snapshot that this store came from must stay the newest, and retention must wait, until the volumes are back too.
     if (state.storeId !== modules.storeId && this.#job.problems.length > 0) {
@@ -106,7 +135,11 @@ export class BackupRun {
       this.#job.problems.push(storeProblem);
       return this.#leader.updateState(() => ({ storeProblem }));
     }
-    if (hasSaved || !isFresh(state.storeBackupAt, state.storeProblem ?? state.imagesProblem)) {
+    if (
+      hasSaved ||
+      hasSavedDirectories ||
+      !isFresh(state.storeBackupAt, state.storeProblem ?? state.imagesProblem)
+    ) {
       const storeProblem = await this.#attempt("the backup of the store failed", () => this.#store());
       if (storeProblem !== null) {
         await this.#leader.updateState(() => ({ storeProblem }));
@@ -148,6 +181,85 @@ export class BackupRun {
     return this.finished.size + this.unfinished.length > 0;
   }
 
+  /** The directories without a volume record. Those of one replica are saved as of one instant. False if none is wanted. */
+  async #directories(isWanted: (directory: Directory) => boolean): Promise<boolean> {
+    const leader = this.#leader;
+    const all = directoriesToSave(leader.volumes.cluster);
+    const isPresent = (id: string): boolean => all.some((each) => each.id === id);
+    if (!Object.keys(stateIn(leader.registry).directories).every(isPresent))
+      await leader.updateState(({ directories }) => ({
+        directories: Object.fromEntries(Object.entries(directories).filter(([id]) => isPresent(id))),
+      }));
+    const groups = Map.groupBy(
+      all.filter(isWanted),
+      (each) => `${each.written.service} ${each.machine} ${each.hasRemoteWriters === true}`,
+    );
+    for (const group of groups.values()) {
+      const ids = group.map(({ id }) => id).join(", ");
+      const advice = exclusionText(group[0]!.written.service, [
+        ...new Set(group.map(({ written }) => written.target)),
+      ]);
+      const problem = await this.#attempt(
+        `the backup of ${ids} failed`,
+        () => this.#saveDirectories(group),
+        advice,
+      );
+      if (problem !== null) await this.#recordDirectories(group, { problem });
+    }
+    return groups.size > 0;
+  }
+
+  async #saveDirectories(group: readonly Directory[]): Promise<void> {
+    const { volumes, modules, registry } = this.#leader;
+    const job = this.#job;
+    const { machine, hasRemoteWriters = false } = group[0]!;
+    await volumes.controller.awaitLateHosts();
+    const { cluster } = volumes;
+    assertHostsKnowPaths(cluster.catalog);
+    const host = hostName(machine, cluster);
+    assertReachable(machine, host, cluster, `if it will not return, run agent machine remove ${host}`);
+    const { repository, backups } = await this.#open();
+    const parents = stateIn(registry).damage === null ? backups : [];
+    const request: HostRequest = {
+      type: "directories",
+      freezeLimitMs: repository.settings.freezeLimitMs,
+      isLive: hasRemoteWriters,
+      directories: group.map(({ id, location, written }) => ({
+        location,
+        tags: [kindTag("files"), `volume=${id}`, generationTag(machine), writerTag(written.service)],
+        parent: parents.find(({ volume }) => volume === id)?.snapshot ?? null,
+      })),
+    };
+    const progress = (bytes: number): void => {
+      job.bytes += bytes;
+    };
+    const ids = group.map(({ id }) => id);
+    job.begin(`${ids.join(", ")}: backing up`);
+    const startedAt = Math.floor(modules.clock.wallMs());
+    const result = await this.#unlocking(() =>
+      repository.onHost(machine, request, { signal: this.#signal, progress }),
+    );
+    const endedAt = Math.floor(modules.clock.wallMs());
+    const captured = checkedCapture(result, { count: group.length, startedAt, endedAt });
+    await this.#commit(captured, this.#tags);
+    await this.#recordDirectories(group, { lastBackupAt: captured.time, problem: null });
+    this.#longestMs = endedAt - startedAt;
+    await this.#recordPause(ids, captured);
+  }
+
+  #recordDirectories(
+    group: readonly Directory[],
+    outcome: { readonly lastBackupAt?: number; readonly problem: string | null },
+  ): Promise<void> {
+    return this.#leader.updateState(({ directories }) => {
+      const changed = group.map(({ id, written: { name }, machine, location }) => {
+        const path = "path" in location && !id.endsWith("@shared") ? location.path : undefined;
+        return [id, { name, machine, path, lastBackupAt: directories[id]?.lastBackupAt ?? null, ...outcome }];
+      });
+      return { directories: { ...directories, ...Object.fromEntries(changed) } };
+    });
+  }
+
   /** The members of a database with a primary have one dump. */
   #sameBackup(volume: Volume): Volume[] {
     const { catalog } = this.#leader.volumes.cluster;
@@ -173,10 +285,14 @@ export class BackupRun {
     this.#job.problems.push(...lossesOf(statusOf(catalog, wallMs).subjects, stateIn(catalog.registry)));
   }
 
-  /** The wanted volumes, and the others of their replicas. The losses of other projects are not for a deployer to see. */
-  async some(isWanted: (volume: Volume) => boolean, isForDeployer: boolean): Promise<void> {
+  /**
+   * The wanted volumes, the others of their replicas, and the other directories of `project`. The losses of other projects are not for a
+   * deployer to see.
+   */
+  async some(isWanted: (volume: Volume) => boolean, isForDeployer: boolean, project?: string): Promise<void> {
     if (isForDeployer) this.#tags = [deployerTag];
     await this.#volumes(isWanted);
+    if (project) await this.#directories(({ written }) => projectOf(written.service) === project);
     if (stateIn(this.#leader.registry).damage !== null) {
       if (isForDeployer) this.#job.problems.push("the backup repository is damaged; ask an operator");
       else this.#reportLosses();
@@ -209,7 +325,23 @@ export class BackupRun {
       if (typeof policy === "object") outcomes.push([part, await save(part, policy)]);
       if (typeof policy !== "object" || policy.isExtra) files.push(...part);
     }
-    if (files.length > 0) outcomes.push([files, await save(files, null)]);
+    if (files.some(isHostPath)) {
+      const paths = files.filter(isHostPath);
+      const named = files.filter((each) => !isHostPath(each));
+      const advice = paths.flatMap((path) =>
+        usersOf(path, catalog).map((state) =>
+          exclusionText(state.name, targetsOf(path, catalog.specsInUse(state).at(-1)!)),
+        ),
+      );
+      const work = async (): Promise<void> => {
+        assertHostsKnowPaths(catalog);
+        await this.#save({ volumes: files }, null);
+      };
+      const problem = await this.#attempt(`the backup of ${idsOf(paths)} failed`, work, advice.join("; "));
+      outcomes.push([paths, problem]);
+      // A host path has more ways to fail, and must not leave the named volumes without a backup.
+      if (problem !== null && named.length > 0) outcomes.push([named, await save(named, null)]);
+    } else if (files.length > 0) outcomes.push([files, await save(files, null)]);
     // Last, so that saving the files does not clear the failure of their dump.
     for (const [part, backupProblem] of outcomes)
       if (backupProblem !== null) await this.#record(part, { backupProblem });
@@ -255,6 +387,7 @@ export class BackupRun {
           freezeLimitMs: repository.settings.freezeLimitMs,
           volumes: volumes.map((each) => ({
             ...{ owner: each.owner, name: each.name, generation: each.generation },
+            ...(isHostPath(each) && { location: locationOfVolume(each) }),
             tags: [
               kindTag("files"),
               ...volumeTags(each),
@@ -301,7 +434,7 @@ export class BackupRun {
       await this.#commit(captured, this.#tags);
       if (dump?.isExtra) return;
       await this.#record(covered, { lastBackupAt: captured.time, backupProblem: null });
-      await this.#recordPause(covered, captured);
+      await this.#recordPause(covered.map(volumeId), captured);
     } catch (error) {
       throw changed.signal.reason ?? error;
     } finally {
@@ -320,8 +453,9 @@ export class BackupRun {
     await this.#leader.volumes.settle(machine, volumes);
     const present: Volume[] = [];
     for (const volume of volumes) {
-      const found = volume.hasData ? [] : await modules.hosts.survey(machine, volume.owner, signal);
-      if (volume.hasData || found.some(({ name, state }) => name === volume.name && state === "active"))
+      const isKnown = volume.hasData || isHostPath(volume);
+      const found = isKnown ? [] : await modules.hosts.survey(machine, volume.owner, signal);
+      if (isKnown || found.some(({ name, state }) => name === volume.name && state === "active"))
         present.push(volume);
       else {
         this.#job.notes.push(`${volumeId(volume)}: has no data yet`);
@@ -371,13 +505,13 @@ export class BackupRun {
     });
   }
 
-  #recordPause(volumes: readonly Volume[], { method, pauseMs }: Captured): Promise<void> {
+  #recordPause(ids: readonly string[], { method, pauseMs }: Captured): Promise<void> {
     const known = new Set(this.#leader.volumes.cluster.catalog.allVolumes().map(volumeId));
-    if (pauseMs > 0) this.#job.notes.push(`${idsOf(volumes)}: paused for ${pauseMs} ms (${method})`);
-    return this.#leader.updateState(({ pauses }) => ({
+    if (pauseMs > 0) this.#job.notes.push(`${ids.join(", ")}: paused for ${pauseMs} ms (${method})`);
+    return this.#leader.updateState(({ pauses, directories }) => ({
       pauses: Object.fromEntries([
-        ...Object.entries(pauses).filter(([id]) => known.has(id)),
-        ...volumes.map((volume) => [volumeId(volume), { method, pauseMs, tookMs: this.#longestMs }]),
+        ...Object.entries(pauses).filter(([id]) => known.has(id) || id in directories),
+        ...ids.map((id) => [id, { method, pauseMs, tookMs: this.#longestMs }]),
       ]),
     }));
   }
@@ -521,13 +655,14 @@ export class BackupRun {
     return this.#opened;
   }
 
-  async #attempt(failure: string, work: () => Promise<void>): Promise<string | null> {
+  async #attempt(failure: string, work: () => Promise<void>, advice?: string): Promise<string | null> {
     const { jobs, modules } = this.#leader;
     const result = work();
-    const problem = await jobs.attempt(() => result);
+    const cause = await jobs.attempt(() => result);
     this.#signal.throwIfAborted();
     await result.catch((error: unknown) => error instanceof Preempted && Promise.reject(error));
-    if (problem === null) return null;
+    if (cause === null) return null;
+    const problem = advice ? `${cause}; ${advice}` : cause;
     this.#job.problems.push(`${failure}: ${problem}`);
     modules.logger.warn({ problem: `${failure}: ${problem}` }, "backup failed");
     return problem;

@@ -9,6 +9,7 @@ import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
+import { directoriesToSave } from "../core/directories.ts";
 import { type BackupIntent, type BackupResult, backupLimits, problemsOf } from "../core/operations.ts";
 import { backupKeys, type State, settingsIn, stateIn } from "../core/records.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
@@ -79,7 +80,8 @@ export class Backups {
     const run = new BackupRun(this.#leader, job, signal, limit);
     const work = async (): Promise<void> => {
       await this.#countRun(operation);
-      if (request.volume !== null || request.project) return run.some(this.#wantedBy(request), false);
+      if (request.volume !== null || request.project)
+        return run.some(this.#wantedBy(request), false, request.project);
       if (!request.isScheduled) return run.all(Number.POSITIVE_INFINITY);
       // The schedule may have been disabled while this waited.
       const due = await this.#recordDue();
@@ -101,7 +103,12 @@ export class Backups {
       .allVolumes()
       .filter(this.#wantedBy(record.request))
       .map((volume) => ({ id: volumeId(volume), rank: rankOf(volume, catalog), spentMs: 0 }));
-    if (queue.length === 0) job.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
+    const { project } = record.request;
+    const hasDirectories = directoriesToSave(leader.volumes.cluster).some(
+      ({ written }) => projectOf(written.service) === project,
+    );
+    if (queue.length === 0 && !hasDirectories)
+      job.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
     while (queue.length > 0) {
       const next = queue.sort((a, b) => a.rank - b.rank || a.spentMs - b.spentMs)[0]!;
       const hasPeer = queue[1]?.rank === next.rank;
@@ -120,6 +127,9 @@ export class Backups {
         run.unfinished.length > 0 ? await run.giveUp(next.id, `it takes too long; ${advice}`) : [];
       queue = queue.filter(({ id }) => id !== next.id && !run.finished.has(id) && !failed.includes(id));
     }
+    if (!hasDirectories) return;
+    const rest = new BackupRun(leader, job, signal);
+    await leader.exclusively(job, () => rest.some(() => false, true, project), signal, true);
   }
 
   /** Throws ServiceError if the volume no longer exists. */

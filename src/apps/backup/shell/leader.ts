@@ -11,10 +11,11 @@ import type { Cluster } from "../../services/core/observe.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { grantKey, isWithinShare, projectOfVolume } from "../../spec/grant.ts";
 import { defaultProject } from "../../spec/names.ts";
-import { type Volume, volumeId } from "../../spec/volumes.ts";
+import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
 import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";
 import type { Standbys } from "../../volumes/standby/shell/standbys.ts";
+import { locationOfVolume, outermostPaths } from "../core/directories.ts";
 import type { BackupIntent } from "../core/operations.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
@@ -156,9 +157,18 @@ export class BackupLeader {
       for (const volume of task.volumes) {
         const snapshot = backups.find((backup) => backup.volume === volumeId(volume))?.snapshot;
         if (!snapshot) continue;
-        await repository.onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task);
+        if (!isHostPath(volume))
+          await repository.onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task);
         filled.push(volume);
       }
+      const paths = outermostPaths(filled).map((volume) => ({
+        location: locationOfVolume(volume),
+        snapshot: backups.find((backup) => backup.volume === volumeId(volume))!.snapshot,
+      }));
+      for (const path of paths) await repository.onHost(to, { type: "stage-path", ...path }, task);
+      // A host path has no generations, so it changes before the commit, while the task holds the replicas.
+      if (paths.length > 0) await task.stopReplicas();
+      for (const { location } of paths) await repository.onHost(to, { type: "replace-path", location }, task);
       return filled;
     };
     return this.reading(() => this.#fills.run(restore, to)).catch(async (error: unknown) => {

@@ -12,6 +12,7 @@ import { defaultProject, projectOf, resolveName } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume, groupOf, isLive, matchingVolume, writersOf } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
+import { assertHostsKnowPaths, isDirectoryId, restoreTarget } from "../core/directories.ts";
 import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
 import { backupKeys } from "../core/records.ts";
 import { removableBackups } from "../core/removal.ts";
@@ -29,6 +30,7 @@ import type {
 } from "../core/views.ts";
 import { BackupRun } from "./backup-run.ts";
 import { Backups } from "./backups.ts";
+import { restoreDirectory } from "./directory-restore.ts";
 import { type Job, jobLimits } from "./jobs.ts";
 import { BackupLeader, type BackupModules } from "./leader.ts";
 import { requireSettings } from "./repository.ts";
@@ -48,15 +50,17 @@ export class BackupOperations {
     this.#runner = volumes.controller.operations;
     const inherited = this.#runner.active("restore").map(({ id }) => id);
     // Before the backups, which must wait for a database that is half restored.
-    this.#runner.handle("restore", (operation: RunningOperation<object>) =>
-      "service" in operation.record.request
+    this.#runner.handle("restore", (operation: RunningOperation<object>) => {
+      if ("isDirectory" in operation.record.request)
+        return restoreDirectory(operation as RestoreOperation, leader);
+      return "service" in operation.record.request
         ? new ServiceRestore(operation as ServiceRestoreOperation, leader).finish()
         : new VolumeRestore(
             operation as RestoreOperation,
             inherited.includes(operation.record.id),
             leader,
-          ).finish(),
-    );
+          ).finish();
+    });
     this.#backups = new Backups(leader);
   }
 
@@ -125,7 +129,7 @@ export class BackupOperations {
   async remove(subject: string, snapshots: readonly string[]): Promise<JobView> {
     const leader = this.#leader;
     const work = async (job: Job): Promise<void> => {
-      const existing = leader.volumes.cluster.catalog.allVolumes().map(volumeId);
+      const existing = (await this.status()).subjects.map(({ id }) => id);
       const removed = removableBackups(subject, await this.#found(), existing).filter(({ snapshot }) =>
         snapshots.includes(snapshot),
       );
@@ -167,8 +171,8 @@ export class BackupOperations {
     const volume = findVolume(text, catalog);
     assertWithinGrant(volume, grant, catalog);
     const id = volumeId(volume);
-    if (isHostPath(volume))
-      throw conflict(`${id} is a host path, which is not backed up; use a named volume`);
+    if (isHostPath(volume) && policyOf(volume, catalog) === "off")
+      throw conflict(`${id} is excluded, belongs to the host, or has no writer; see agent backup status`);
     if (policyOf(volume, catalog) === "off")
       throw conflict(
         `the services of ${id} have turned backups off; remove that setting, or use agent volume export ${id} PATH`,
@@ -178,6 +182,7 @@ export class BackupOperations {
 
   async restore(text: string, request: RestoreRequest, user?: string): Promise<JobView> {
     const { catalog } = this.#leader.volumes.cluster;
+    if (isDirectoryId(text, catalog)) return this.#beginDirectoryRestore(text, request, user);
     // Only the repository knows the earlier IDs of a volume.
     const mayBeEarlierId = catalog
       .allVolumes()
@@ -214,6 +219,23 @@ export class BackupOperations {
       return { kind: "restore", subject: service, user, ...plan };
     });
     return { operation };
+  }
+
+  async #beginDirectoryRestore(
+    id: string,
+    given: RestoreRequest,
+    user: string | undefined,
+  ): Promise<JobView> {
+    if (given.from !== undefined) throw conflict(`${id} has no snapshots; leave out --from`);
+    const requestedAt = Math.floor(this.#leader.modules.clock.wallMs());
+    const operation = await this.#leader.begin((cluster) => {
+      assertHostsKnowPaths(cluster.catalog);
+      restoreTarget(id, given.to, cluster);
+      const request: RestoreIntent = { ...given, volume: id, requestedAt, live: [], isDirectory: true };
+      const result: RestoreResult = { backups: [], problems: [], parts: [], isPlanned: false };
+      return { kind: "restore", subject: id, user, request, result };
+    });
+    return this.#job(operation);
   }
 
   async #beginRestore(

@@ -11,6 +11,7 @@ import { outcomeLines } from "../../volumes/core/describe.ts";
 import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";
 import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
+import { lostDirectoryLines } from "../core/directories.ts";
 import {
   backupLimits,
   backupView,
@@ -171,7 +172,8 @@ export class VolumeRestore {
       const problem = await this.#problemOf(this.#addPart(plan));
       if (problem !== null) this.#problems.push(problem.includes(id) ? problem : `${id}: ${problem}`);
     }
-    if (lost.length + this.#result.parts.length === 0)
+    this.#notes.push(...lostDirectoryLines(backups, at, this.#leader.volumes.cluster));
+    if (this.#notes.length + lost.length + this.#result.parts.length === 0)
       this.#notes.push("Every volume is on a live host. Nothing was restored.");
   }
 

@@ -27,19 +27,20 @@ import { copyTree } from "./image-files.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 type Host = Pick<ReplicaHost, "local" | "cluster" | "logger" | "runDirectory" | "clock" | "commands">;
+type Place = Pick<Host, "local" | "runDirectory">;
 
 interface Predecessor {
   readonly name: string;
   readonly data: ImageData;
 }
 
-export function imageVolumeOf(unit: string, target: string, host: Host): ImageVolume {
+export function imageVolumeOf(unit: string, target: string, host: Place): ImageVolume {
   const name = createHash("sha256").update(target).digest("hex").slice(0, 16);
   return { source: join(directoryOf(host), unit, name), target };
 }
 
 /** The name of the run directory tells the agents of one host apart. */
-function directoryOf({ local, runDirectory }: Host): string {
+function directoryOf({ local, runDirectory }: Place): string {
   return join(local.root, ".image-volumes", basename(runDirectory));
 }
 

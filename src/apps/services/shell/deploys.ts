@@ -1,11 +1,12 @@
 /** A deploy on the leader: gathers images, secrets and the hosts' files, and commits what core/deploy.ts decides. */
 
 import type { Grant } from "../../../api/core/access.ts";
+import { formats } from "../../../base/format.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { promotedPins } from "../../releases/core/images.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertProject, hasProject, projectOfImage } from "../../spec/grant.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
@@ -246,6 +247,11 @@ export class Deploys {
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<GatheredFacts> {
     const { cluster } = this.#controller;
+    if (
+      cluster.catalog.registry.format < formats.keptData &&
+      specsOf(cluster).some((each) => each.backupExclude)
+    )
+      throw conflict("BackupExclude= needs this release on every host; finish agent upgrade first");
     const machines = [...cluster.table.machines.values()];
     const hasOverlay =
       machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||

@@ -453,7 +453,7 @@ function startOf(
   const warnings = kind === "move" || kind === "failover" ? imageDataWarnings(volumes, cluster) : [];
   warnings.push(...siblingWarnings(volumes, to, cluster));
   for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
-    if (path.machine !== to)
+    if (path.machine !== to && path.lastBackupAt === null)
       warnings.push(`its replicas wait until you have copied ${path.name} to ${hostName(to, cluster)}`);
   return {
     task: dryRun ? null : volumes[0]!.task!.id,

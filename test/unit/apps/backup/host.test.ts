@@ -8,6 +8,7 @@ import { backupsOf } from "../../../../src/apps/backup/core/snapshots.ts";
 import { whileFrozen } from "../../../../src/apps/backup/host/freezer.ts";
 import { HostBackups } from "../../../../src/apps/backup/host/host-backups.ts";
 import { runRestic } from "../../../../src/apps/backup/host/restic-process.ts";
+import { imageVolumeOf } from "../../../../src/apps/replicas/host/image-volumes.ts";
 import { directoryOf } from "../../../../src/supervisor/host/control-group-tree.ts";
 import { until } from "../../../support/until.ts";
 import { describeTree } from "../volumes/real-hosts.ts";
@@ -46,7 +47,7 @@ async function hostOf(t) {
         for (const path of [group, dirname(group), dirname(dirname(group))]) rmdirSync(path);
       });
       await once(child.stdout, "data");
-      const settings = { service: "db", volumes: [{ source: "a" }, { source: "b" }] };
+      const settings = { service: "db", volumes: ["a", "b", `${base}/srv`].map((source) => ({ source })) };
       running.set(unit, { unit: { name: unit, settings }, mayRun: true, suspend: () => () => {} });
       return child;
     },
@@ -206,4 +207,61 @@ test("faults of the repository", { skip }, async (t) => {
     read: (output) => output.toArray(),
   };
   await t.rejects(runRestic(access, stalled, host), /timed out after 2 s without progress/);
+});
+
+const at = (path: string, hasData = false) => ({ location: { path, hasData }, tags: [], parent: null });
+
+test("a host path is saved with a named volume while its writer is paused", needsFreezer, async (t) => {
+  const { sh, base, perform, start, running } = await hostOf(t);
+  sh("mkdir -p srv .backup; echo one >srv/file; echo mine >.backup/file; chmod 710 srv");
+  await start("import time; print(); time.sleep(600)");
+  const path = at(`${base}/srv`, true);
+  const volumes = [
+    { owner: "db", name: `${base}/srv`, generation: 0, ...path },
+    { owner: "db", name: "a", generation: 0, tags: [], parent: null },
+  ];
+  const { snapshots, method } = await perform({ type: "files", volumes, freezeLimitMs: 60_000 });
+  t.match({ snapshots, method }, { snapshots: { length: 2 }, method: "freeze" });
+  t.equal(read(`${base}/.backup/file`), "mine\n", "nothing beside the path is taken for a clone");
+
+  const saved = describeTree(`${base}/srv`);
+  sh("echo two >srv/file");
+  await perform({ type: "stage-path", ...path, snapshot: snapshots[0] });
+  await t.rejects(perform({ type: "replace-path", ...path }), /db is writing to it/);
+  running.clear();
+  await perform({ type: "stage-path", ...path, snapshot: snapshots[0] });
+  const { kept } = await perform({ type: "replace-path", ...path });
+  t.equal(describeTree(`${base}/srv`), saved);
+  t.equal(read(`${kept}/file`), "two\n");
+});
+
+test("files, links, mount points and an image's VOLUME are saved and restored", { skip }, async (t) => {
+  const { sh, base, host, perform } = await hostOf(t);
+  const image = imageVolumeOf(unit, "/data", { local: host.replicas, runDirectory: host.replicaDirectory });
+  sh(`mkdir -p real disk ${image.source}; ln -s real link; mount -t tmpfs none disk; mkfifo fifo`);
+  using unmount = new DisposableStack();
+  unmount.defer(() => void sh("umount disk"));
+  const files = ["file", "real/file", "disk/file", `${image.source}/file`].join(" ");
+  sh(`echo saved | tee ${files}`);
+  const directories = [
+    ...["file", "absent", "link", "fifo", "disk"].map((name) => at(`${base}/${name}`)),
+    { ...at(""), location: { units: ["db@2.service", unit], target: "/data", hasData: true } },
+  ];
+  const backUp = (wanted) => perform({ type: "directories", directories: wanted, isLive: true });
+  const { snapshots } = await backUp(directories);
+  sh(`echo later | tee ${files}`);
+  const replaced = [];
+  for (const [index, { location }] of directories.entries()) {
+    await perform({ type: "stage-path", location, snapshot: snapshots[index] });
+    replaced.push((await perform({ type: "replace-path", location })).isReplaced);
+  }
+  t.same(replaced, [true, false, true, false, true, true]);
+  t.equal(sh(`cat ${files} link/file`), "saved\n".repeat(5));
+  t.equal(sh("cat disk/.argosy-before-restore-*/file"), "later\n");
+
+  sh("ln -s / root; mkdir agent");
+  await t.rejects(backUp([at(`${base}/root`)]), /belongs to the host/);
+  await t.rejects(backUp([at(base)]), /overlaps the backup repository/);
+  await t.rejects(backUp([at(`${base}/agent`)]), /overlaps the agent's own files/);
+  await t.rejects(backUp([at(`${base}/absent`, true)]), /is missing/);
 });

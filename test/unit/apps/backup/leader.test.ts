@@ -9,6 +9,7 @@ import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
 import { planServiceRestore } from "../../../../src/apps/backup/core/service-restore.ts";
 import { BackupOperations } from "../../../../src/apps/backup/shell/operations.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
+import { conflict } from "../../../../src/apps/spec/errors.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
@@ -51,6 +52,19 @@ async function clusterOf(t, real = realRestic(t)) {
       const saving = { tags: call.tags, time: Date.now(), host: machine, progress };
       const snapshots = [await real.restic.saveStream([Buffer.from("dump")], "dump", saving)];
       return { time: saving.time, snapshots, method: "dump", pauseMs: 0 };
+    }
+    if (call.type.endsWith("-path")) {
+      hooks.restored.push(`${call.type} ${call.location.path} on ${machine}`);
+      return { isReplaced: true, kept: null };
+    }
+    if (call.type === "directories") {
+      await hooks.beforeDirectories?.(call);
+      const [time, snapshots] = [Date.now(), []];
+      for (const { tags } of call.directories)
+        snapshots.push(
+          await real.restic.saveStream([Buffer.from("row")], "rows", { tags, time, host: machine, progress }),
+        );
+      return { time, snapshots, method: "freeze", pauseMs: 5 };
     }
     if (call.type !== "files") return null;
     for (const volume of call.volumes)
@@ -664,4 +678,37 @@ test("a deployer's backups", options, async (t) => {
   await world.pass(10_000);
   t.same(await volumesOf(backups.remove("pr-*", snapshots)), ["db.pr-1/a"]);
   t.same(await volumesOf(backups.list(null)), ["db.shop/a", "store"]);
+});
+
+test("host paths are backed up, or the run names what is missing", options, async (t) => {
+  const { world, lead, done, setup, hooks, ended } = await clusterOf(t, await initializedRestic(t));
+  const path = (source, more = {}) => ({ source, target: source, readOnly: false, ...more });
+  const others = [path("/"), path("/var/run/docker.sock"), path("/srv/config", { readOnly: true })];
+  const web = (more = {}) =>
+    spec("web", "good", { replicas: "all", volumes: [path("/srv/up"), ...others], ...more });
+  await world.deploy(spec("db", "good", { volumes: [mount("a"), path("/srv/db")] }));
+  await world.deploy(web());
+  const backups = lead();
+  const states = async () =>
+    (await backups.status()).subjects.map(({ id, state }) => `${id} ${state}`).sort();
+  await done(backups.setUp(setup));
+  t.same((await done(backups.run())).problems, []);
+  t.same(await states(), ["db/a ok", "db:/srv/db ok", "store ok", "web:/srv/up@h1 ok", "web:/srv/up@h2 ok"]);
+
+  for (const [id, to] of [["db:/srv/db"], ["web:/srv/up@h1", "h2"]])
+    t.equal((await ended(backups.restore(id, { to }))).state, "succeeded", id);
+  const host = world.hostsOf("db");
+  t.same(hooks.restored, [
+    ...[`a on ${host}`, `stage-path /srv/db on ${host}`, `replace-path /srv/db on ${host}`],
+    ...["stage-path /srv/up on h2", "replace-path /srv/up on h2"],
+  ]);
+
+  hooks.beforeDirectories = () => Promise.reject(conflict("unreadable"));
+  hooks.beforeResult = async ({ volumes }) => volumes.length > 1 && hooks.beforeDirectories();
+  t.match((await done(backups.backUpProject("default"))).problems, [
+    /db:\/srv\/db failed: unreadable; .* give db the setting BackupExclude=\/srv\/db$/,
+    /web:\/srv\/up@h. failed: unreadable; .* give web the setting BackupExclude=\/srv\/up$/,
+  ]);
+  await world.deploy(web({ backupExclude: ["/srv/up"] }));
+  t.same(await states(), ["db/a ok", "db:/srv/db failed", "store ok", "web:/srv/up off"]);
 });

@@ -47,6 +47,8 @@ export function realRestic(t: Test) {
     ...{ name: "h1", replicas, commands: new Commands(), logger: silent },
     ...{
       runDirectory: `${base}/run`,
+      replicaDirectory: `${base}/replicas`,
+      dataDir: `${base}/agent`,
       cacheDirectory: `${base}/cache`,
       groupName: `argosy-test-${process.pid}`,
     },
