@@ -128,6 +128,7 @@ function ownPaths({ settingsPath, clusterKeyPath, tlsDirectory, dataDir }: HostF
     "usage",
     "machine-id",
     "upgrade",
+    "snapshots",
     restoreDirectory,
   ];
   return [settingsPath, clusterKeyPath, tlsDirectory, ...ofAgent.map((name) => join(dataDir, name))];

@@ -1,9 +1,13 @@
 /** Connects backups to the rest of the agent. Their code is loaded only when a request or a stored setting needs it. */
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { messageOf } from "../../base/errors.ts";
 import { hex } from "../../base/ids.ts";
 import { lazy } from "../../base/lazy.ts";
+import { TaskLoop } from "../../base/task-loop.ts";
 import { Commands } from "../../host/command/commands.ts";
+import type { AdminClient } from "../../store/admin.ts";
 import type { OpenImages } from "../images/open.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
@@ -26,6 +30,7 @@ interface Backups {
   status(): Promise<BackupStatus | null>;
 }
 
+const snapshotWaitMs = { first: 10 * 60_000, retry: 3_600_000 } as const;
 const cacheDirectory = "/var/cache/argosy-restic";
 
 export async function openBackups(context: Context): Promise<{ backups: Backups }> {
@@ -105,5 +110,28 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
     return statusOf(services.cluster?.catalog ?? new Catalog(view.registry), clock.wallMs());
   };
   backupMetrics(context.metrics, async () => services.cluster && status());
+  if (server) scheduleStoreSnapshots(server.admin, { ...context, logger });
   return { backups: { status } };
+}
+
+/** The first check waits, so that neither a start nor a crash loop pays for it. */
+function scheduleStoreSnapshots(admin: AdminClient, { config, scope, clock, logger }: Context): void {
+  const { signal } = scope;
+  const directory = join(config.dataDir, "snapshots");
+  let isFirst = true;
+  async function step(): Promise<number> {
+    if (isFirst) {
+      isFirst = false;
+      return snapshotWaitMs.first;
+    }
+    const { keepStoreSnapshots } = await import("./host/store-snapshots.ts");
+    const snapshot = (guarded: AbortSignal) => admin.snapshot({ signal: guarded });
+    return keepStoreSnapshots({ directory, wallMs: clock.wallMs(), signal, snapshot }).catch(
+      (error: unknown) => {
+        throw unavailable(`${directory}: ${messageOf(error)}`);
+      },
+    );
+  }
+  const retryMs = { first: snapshotWaitMs.retry, max: snapshotWaitMs.retry };
+  new TaskLoop({ action: "save a store snapshot", retryMs, step }, { signal, clock, logger });
 }

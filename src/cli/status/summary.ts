@@ -1,7 +1,7 @@
 /** The status for a terminal: problems, projects and hosts, once each. */
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import type { RouteView } from "../../apps/ingress/core/views.ts";
-import type { ProjectStatus, ProjectSummary } from "../../apps/projects/core/status.ts";
+import { type ProjectStatus, type ProjectSummary, unprotectedText } from "../../apps/projects/core/status.ts";
 import { projectOf } from "../../apps/spec/names.ts";
 import { percentFull } from "../../apps/usage/core/samples.ts";
 import type { HostUsage } from "../../apps/usage/core/views.ts";
@@ -97,7 +97,10 @@ export function summary(
 function survivalText({ hostLoss, standby }: Project, ago: (time: number) => string): string | null {
   if (!hostLoss?.length) return null;
   const fatal = hostLoss.filter(({ outcome }) => outcome === "stops" || outcome === "waits");
-  if (fatal.length > 0) return `no: it needs ${fatal.map(({ host }) => host).join(", ")}`;
+  const needs = `no: it needs ${fatal.map(({ host }) => host).join(", ")}`;
+  if (hostLoss.some(({ unprotected }) => unprotected))
+    return fatal.length > 0 ? `${needs}, and ${unprotectedText}` : `keeps running, but ${unprotectedText}`;
+  if (fatal.length > 0) return needs;
   const drill = standby?.lastDrill;
   return drill
     ? `yes, ${drill.problem === null ? "drilled" : "but its drill failed"} ${ago(drill.time)}`

@@ -13,6 +13,11 @@ const states: Readonly<Record<HostLoss["outcome"], State>> = {
   stops: { label: "stops", tone: "warn" },
 };
 
+function stateOf({ outcome, unprotected }: HostLoss): State {
+  const state = states[outcome];
+  return unprotected ? { label: `${state.label}; no standby or backup`, tone: "warn" } : state;
+}
+
 export function HostLossCard({ status }: { status: ProjectStatus | undefined }): JSX.Element | null {
   if (!status) return null;
   return (
@@ -26,7 +31,7 @@ export function HostLossCard({ status }: { status: ProjectStatus | undefined }):
           { title: "Machine", cell: ({ host }) => <Name text={host} /> },
           {
             title: "The project",
-            cell: ({ outcome }) => <Badge {...states[outcome]} />,
+            cell: (loss) => <Badge {...stateOf(loss)} />,
             note: ({ services }) => services.join(", "),
           },
           { title: "Loses", cell: ({ loses }) => visible(loses.join("; ") || "Nothing") },

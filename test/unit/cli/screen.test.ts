@@ -111,6 +111,11 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
         standby: { lastDrill: { time: 3_600_000, problem: null } },
       },
       { name: "wiki", health: "down", hostLoss: [{ host: "h3", outcome: "stops" }] },
+      {
+        name: "pics",
+        health: "healthy",
+        hostLoss: [{ host: "h1", outcome: "restarts", unprotected: ["a:/b@h1"] }],
+      },
       { name: "old", health: "no services", hostLoss: [] },
     ],
     routes: [{ service: "web.shop", url: "https://shop.example.com" }],
@@ -124,10 +129,11 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
 problem: host h3 is down (affects db.wiki)
 db.wiki is down; run agent service status db.wiki
 
-PROJECT  STATE        RELEASE     SURVIVES A HOST      URL
-shop     healthy      14, 2h ago  yes, drilled 1h ago  https://shop.example.com
-wiki     down         -           no: it needs h3      -
-old      no services  -           -                    -
+PROJECT  STATE        RELEASE     SURVIVES A HOST                                          URL
+shop     healthy      14, 2h ago  yes, drilled 1h ago                                      https://shop.example.com
+wiki     down         -           no: it needs h3                                          -
+pics     healthy      -           keeps running, but has data without a standby or backup  -
+old      no services  -           -                                                        -
 
 HOST  ROLE            ADDRESS   STATE  CPU  MEMORY  DISK
 h1    server, leader  10.0.0.1  up     12%  25%     -

@@ -86,6 +86,7 @@ const hostLoss = view<HostLoss>("HostLoss", {
   services: list(name, "Those that would be interrupted"),
   loses: list(text("the last seconds of writes")),
   advice: list(text("remove Lost=wait from web.shop")),
+  unprotected: optional(list(text("db.shop/data"), "The data there that has neither a standby nor a backup")),
 });
 
 export const projectRoutes = {

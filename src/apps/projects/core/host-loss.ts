@@ -2,11 +2,13 @@
 
 import { hostStatesIn } from "../../../units/core/host-record.ts";
 import { isUnreachable } from "../../../units/core/host-state.ts";
+import { belongsToHost, directoriesOf, directoryBackupsIn } from "../../services/core/directories.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState, Version } from "../../services/core/records.ts";
 import { isUp, replicaSetOf } from "../../services/core/replica-set.ts";
+import { latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
-import { dataMountsOf, isReplicated } from "../../spec/mounts.ts";
+import { dataMountsOf, isReplicated, podMountPoint } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { FailoverObstacle } from "../../spec/standby.ts";
@@ -59,10 +61,13 @@ export function hostLossOf(
     .map(({ report }) => report.machine)
     .filter(({ name }) => !hasSpare && serverNames.includes(name) && !down.includes(name))
     .map(({ id }) => id);
+  const directories = running.flatMap(({ state }) => directoriesOf(state, cluster));
+  const backups = directoryBackupsIn(catalog);
   const used = running.flatMap(({ version, replicas }) => [
     ...replicas.flatMap(({ machine }) => machine ?? []),
     ...volumesOf(version.spec, cluster).map(({ machine }) => machine),
   ]);
+  used.push(...directories.map(({ machine }) => machine));
   const losses = [...new Set([...used, ...(used.length > 0 ? vital : [])])].map((machine): HostLoss => {
     const effects = running.flatMap(({ state, version, replicas }) => {
       const effect = effectOn(
@@ -75,15 +80,39 @@ export function hostLossOf(
       return effect ? { ...effect, service: state.name } : [];
     });
     const unique = (texts: readonly string[]): string[] => [...new Set(texts)];
+    // The files of a shared path are on no host.
+    const own = directories.filter((each) => each.machine === machine && !each.id.endsWith("@shared"));
+    const unprotected = unique([
+      ...running
+        .flatMap(({ version }) => volumesOf(version.spec, cluster))
+        .filter((each) => each.machine === machine && isUnprotected(each, cluster))
+        .map(volumeId),
+      ...own.flatMap(({ id }) => (backups[id]?.lastBackupAt ? [] : id)),
+    ]);
     return {
       host: hostName(machine, cluster),
       outcome: outcomes.findLast((each) => effects.some(({ outcome }) => outcome === each)) ?? "continues",
       services: effects.filter(({ outcome }) => outcome !== "continues").map(({ service }) => service),
-      loses: unique(effects.flatMap(({ loses = [] }) => loses)),
+      loses: unique([
+        ...effects.flatMap(({ loses = [] }) => loses),
+        ...own.map(({ id }) => lossText(id, backups[id]?.lastBackupAt ?? null)),
+      ]),
       advice: unique(effects.flatMap(({ advice }) => advice ?? [])),
+      ...(unprotected.length > 0 && { unprotected }),
     };
   });
   return losses.sort((a, b) => a.host.localeCompare(b.host));
+}
+
+/** The empty volume of a pod holds no data. */
+function isUnprotected(volume: Volume, { catalog }: Cluster): boolean {
+  const hasStandby = volume.subvolume && catalog.standby(projectOf(volume.owner))?.standby;
+  if (volume.lastBackupAt !== null || hasStandby || (isHostPath(volume) && belongsToHost(volume.name)))
+    return false;
+  const mounts = [volume.owner, ...volume.services].flatMap(
+    (name) => latestSpec(name, catalog)?.volumes ?? [],
+  );
+  return !mounts.some(({ source, target }) => source === volume.name && target === podMountPoint);
 }
 
 function volumesOf(spec: ServiceSpec, { catalog }: Cluster): Volume[] {
@@ -116,9 +145,6 @@ function effectOn(
     return majorityAdvice && isServing && (isFenced || spec.storeAccess)
       ? { outcome: "stops", advice: majorityAdvice }
       : null;
-  const imageData = (state.imageData ?? [])
-    .filter((each) => each.machine === machine)
-    .flatMap(({ paths }) => paths);
   const effect = isReplicated(spec)
     ? effectOnDatabase(state, machine, volumes, cluster)
     : volumes.length > 0
@@ -130,10 +156,6 @@ function effectOn(
     ...effect,
     ...(needsLeader && majorityAdvice && { outcome: "stops", advice: majorityAdvice }),
     ...(!isServing && { outcome: "continues" }),
-    loses: [
-      ...(effect.loses ?? []),
-      ...imageData.map((path) => `${path} of ${spec.name}, which is in no volume`),
-    ],
   };
 }
 
@@ -213,8 +235,11 @@ function effectWithoutData(version: Version, machine: string, hasOthers: boolean
 }
 
 function sinceBackup(volume: Volume): string {
-  const { lastBackupAt } = volume;
+  return lossText(volumeId(volume), volume.lastBackupAt);
+}
+
+function lossText(id: string, lastBackupAt: number | null): string {
   return lastBackupAt === null
-    ? `all of ${volumeId(volume)}, which has no backup`
-    : `${volumeId(volume)} since its backup of ${new Date(lastBackupAt).toISOString().slice(0, 16)}Z`;
+    ? `all of ${id}, which has no backup`
+    : `${id} since its backup of ${new Date(lastBackupAt).toISOString().slice(0, 16)}Z`;
 }

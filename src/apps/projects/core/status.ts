@@ -65,6 +65,8 @@ export interface HostLoss {
   /** The data that is gone if the host does not return. */
   readonly loses: readonly string[];
   readonly advice: readonly string[];
+  /** The IDs of the data on that host that has neither a standby nor a backup. Absent if there is none. */
+  readonly unprotected?: readonly string[];
 }
 
 export function drillText({ lastDrill, drillEveryMs }: ProjectStandbyView): string {
@@ -75,15 +77,18 @@ export function drillText({ lastDrill, drillEveryMs }: ProjectStandbyView): stri
   return `${problem === null ? `passed in ${Math.ceil(durationMs / 1000)} s` : "failed"} at ${when}${schedule}`;
 }
 
+export const unprotectedText = "has data without a standby or backup";
+
 /** Such as `stops db.shop, web.shop`. */
-export function lossOutcomeText({ outcome, services }: HostLoss): string {
+export function lossOutcomeText({ outcome, services, unprotected }: HostLoss): string {
   const names = services.join(", ");
-  return {
+  const text = {
     continues: "keeps running",
-    restarts: `survives; restarts ${names} elsewhere`,
+    restarts: `${unprotected ? "" : "survives; "}restarts ${names} elsewhere`,
     waits: `down until a promotion (${names})`,
     stops: `down until the host returns (${names})`,
   }[outcome];
+  return unprotected ? `${text}; ${unprotectedText}` : text;
 }
 
 export interface ProjectStatus extends ProjectSummary, ReleaseList {

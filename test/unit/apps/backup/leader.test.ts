@@ -8,6 +8,7 @@ import { test } from "tap";
 import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
 import { planServiceRestore } from "../../../../src/apps/backup/core/service-restore.ts";
 import { BackupOperations } from "../../../../src/apps/backup/shell/operations.ts";
+import { hostLossOf } from "../../../../src/apps/projects/core/host-loss.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
 import { conflict } from "../../../../src/apps/spec/errors.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -691,8 +692,16 @@ test("host paths are backed up, or the run names what is missing", options, asyn
   const backups = lead();
   const states = async () =>
     (await backups.status()).subjects.map(({ id, state }) => `${id} ${state}`).sort();
+  const unprotected = () => {
+    const cluster = { ...world.cluster(), failoverObstacle: null, unfit: new Map() };
+    return hostLossOf(cluster.catalog.states(), [], cluster)
+      .flatMap((loss) => loss.unprotected ?? [])
+      .sort();
+  };
+  t.same(unprotected(), ["db/a", "db:/srv/db", "web:/srv/up@h1", "web:/srv/up@h2"]);
   await done(backups.setUp(setup));
   t.same((await done(backups.run())).problems, []);
+  t.same(unprotected(), []);
   t.same(await states(), ["db/a ok", "db:/srv/db ok", "store ok", "web:/srv/up@h1 ok", "web:/srv/up@h2 ok"]);
 
   for (const [id, to] of [["db:/srv/db"], ["web:/srv/up@h1", "h2"]])
