@@ -6,7 +6,7 @@ import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { slotTemplate } from "../../spec/container.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isBelow } from "../../spec/mounts.ts";
-import { isHostPath, type Volume } from "../../spec/volumes.ts";
+import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { assertReachable, isLive, matchingVolume } from "../../volumes/core/groups.ts";
 import { type Backup, isoTime } from "./snapshots.ts";
 
@@ -15,6 +15,24 @@ export function directoriesToSave(cluster: Cluster): Directory[] {
     .states()
     .flatMap((state) => directoriesOf(state, cluster))
     .filter(({ written }) => !isExcluded(written.spec, written.target));
+}
+
+export function idOf(data: Volume | Directory): string {
+  return "written" in data ? data.id : volumeId(data);
+}
+
+/** Volumes on an NFS or CIFS server. Only podman mounts them, inside its own storage, so no backup can read them. */
+export function remoteVolumesOf(catalog: Catalog): { id: string; problem: string | null }[] {
+  return catalog.states().flatMap((state) => {
+    const spec = state.removing ? undefined : catalog.specsInUse(state).at(-1);
+    const written = spec?.container?.remoteVolumes?.filter(({ readOnly }) => !readOnly) ?? [];
+    return written.map(({ type, target }) => ({
+      id: `${state.name}:${type}:${target}`,
+      problem: isExcluded(spec!, target)
+        ? null
+        : `it is on a file server; mount that on the hosts and use its path with SharedPaths=, or, ${exclusionText(state.name, [target])}`,
+    }));
+  });
 }
 
 /** Throws ServiceError while a host may not know the requests. */

@@ -6,6 +6,7 @@ import { savedPathOf } from "../../spec/image-data.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath, isSameName, nameOfMount, type Volume, volumeId } from "../../spec/volumes.ts";
 import { mounts, usersOf } from "../../volumes/core/groups.ts";
+import { remoteVolumesOf } from "./directories.ts";
 import { type Settings, type State, settingsIn, stateIn } from "./records.ts";
 import { nextRunAt, overdueSince } from "./schedule.ts";
 import { isoTime, storeId } from "./snapshots.ts";
@@ -103,9 +104,19 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
     const since = hasData ? (volume.lastBackupAt ?? createdAt) : now;
     return { ...common, ...condition(settings, { lastBackupAt, since, failure: backupProblem }, now) };
   });
+  const remote = remoteVolumesOf(catalog).map(
+    ({ id, problem }): SubjectStatus => ({
+      id,
+      state: problem ? "failed" : "off",
+      lastBackupAt: null,
+      method: null,
+      pauseMs: null,
+      problem,
+    }),
+  );
   const store = { lastBackupAt: storeBackupAt, since: storeBackupAt ?? 0, failure: storeProblem };
   const subjects = [
-    ...[...volumes, ...directorySubjects(catalog, settings, state, now)].sort((a, b) =>
+    ...[...volumes, ...directorySubjects(catalog, settings, state, now), ...remote].sort((a, b) =>
       a.id.localeCompare(b.id),
     ),
     {

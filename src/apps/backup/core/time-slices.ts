@@ -8,29 +8,33 @@
  *    that was spent, so that two of them do not preempt each other for ever. It fails when it has spent `totalMs` on one volume.
  */
 import type { Catalog } from "../../services/core/catalog.ts";
+import type { Directory } from "../../services/core/directories.ts";
 import type { Version } from "../../services/core/records.ts";
-import { type Volume, volumeId } from "../../spec/volumes.ts";
+import type { Volume } from "../../spec/volumes.ts";
 import { usersOf } from "../../volumes/core/groups.ts";
+import { idOf } from "./directories.ts";
 import { stateIn } from "./records.ts";
 
 export const sliceLimits = { ms: 30_000, growth: 4, totalMs: 21_600_000 } as const;
 
-function versionsOf(volume: Volume, catalog: Catalog): Version[] {
-  return usersOf(volume, catalog).flatMap((state) => catalog.versionsInUse(state));
+function versionsOf(data: Volume | Directory, catalog: Catalog): Version[] {
+  const states =
+    "written" in data ? [catalog.state(data.written.service) ?? []].flat() : usersOf(data, catalog);
+  return states.flatMap((state) => catalog.versionsInUse(state));
 }
 
 /** 0 for the volume of an operator, 1 for that of a deployer, and 2 with a low priority. A run takes them in this order. */
-export function rankOf(volume: Volume, catalog: Catalog): number {
-  const ranks = versionsOf(volume, catalog).map(({ confined, restrictions }) =>
+export function rankOf(data: Volume | Directory, catalog: Catalog): number {
+  const ranks = versionsOf(data, catalog).map(({ confined, restrictions }) =>
     restrictions?.lowPriority ? 2 : Number(confined === true),
   );
   return Math.max(0, ...ranks);
 }
 
 /** Rule 1. */
-export function sliceMsOf(volume: Volume, catalog: Catalog): number {
-  const { tookMs = 0 } = stateIn(catalog.registry).pauses[volumeId(volume)] ?? {};
-  const earnedMs = rankOf(volume, catalog) === 2 ? 0 : sliceLimits.growth * tookMs;
+export function sliceMsOf(data: Volume | Directory, catalog: Catalog): number {
+  const { tookMs = 0 } = stateIn(catalog.registry).pauses[idOf(data)] ?? {};
+  const earnedMs = rankOf(data, catalog) === 2 ? 0 : sliceLimits.growth * tookMs;
   return Math.min(Math.max(sliceLimits.ms, earnedMs), sliceLimits.totalMs);
 }
 

@@ -5,13 +5,12 @@ import { runningPushedImages } from "../../images/core/records.ts";
 import type { Directory } from "../../services/core/directories.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { projectOf } from "../../spec/names.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {
   assertReachable,
   groupOf,
   isLive,
-  usersOf,
+  usersOfAll,
   writersOf,
   writtenWith,
 } from "../../volumes/core/groups.ts";
@@ -190,23 +189,30 @@ export class BackupRun {
       await leader.updateState(({ directories }) => ({
         directories: Object.fromEntries(Object.entries(directories).filter(([id]) => isPresent(id))),
       }));
+    const { catalog } = leader.volumes.cluster;
     const groups = Map.groupBy(
-      all.filter(isWanted),
+      all.sort((a, b) => rankOf(a, catalog) - rankOf(b, catalog)),
       (each) => `${each.written.service} ${each.machine} ${each.hasRemoteWriters === true}`,
     );
-    for (const group of groups.values()) {
-      const ids = group.map(({ id }) => id).join(", ");
-      const advice = exclusionText(group[0]!.written.service, [
-        ...new Set(group.map(({ written }) => written.target)),
-      ]);
-      const problem = await this.#attempt(
-        `the backup of ${ids} failed`,
-        () => this.#saveDirectories(group),
-        advice,
-      );
-      if (problem !== null) await this.#recordDirectories(group, { problem });
+    const wanted = [...groups.values()].filter((group) => group.some(isWanted));
+    for (const group of wanted) {
+      const ids = group.map(({ id }) => id);
+      const targets = new Set(group.map(({ written }) => written.target));
+      try {
+        if (this.unfinished.length > 0 && rankOf(group[0]!, catalog) > 0) throw new Preempted();
+        const problem = await this.#attempt(
+          `the backup of ${ids.join(", ")} failed`,
+          () => this.#saveDirectories(group),
+          exclusionText(group[0]!.written.service, [...targets]),
+        );
+        if (problem !== null) await this.#recordDirectories(group, { problem });
+        for (const id of ids) this.finished.add(id);
+      } catch (error) {
+        if (!(error instanceof Preempted)) throw error;
+        this.unfinished.push(...ids);
+      }
     }
-    return groups.size > 0;
+    return wanted.length > 0;
   }
 
   async #saveDirectories(group: readonly Directory[]): Promise<void> {
@@ -236,9 +242,17 @@ export class BackupRun {
     const ids = group.map(({ id }) => id);
     job.begin(`${ids.join(", ")}: backing up`);
     const startedAt = Math.floor(modules.clock.wallMs());
-    const result = await this.#unlocking(() =>
-      repository.onHost(machine, request, { signal: this.#signal, progress }),
-    );
+    const preempted = new AbortController();
+    const signal = AbortSignal.any([this.#signal, preempted.signal]);
+    const sliceMs = sliceMsOf(group[0]!, cluster.catalog);
+    const isDeployers = rankOf(group[0]!, cluster.catalog) > 0;
+    const begunAt = modules.clock.now();
+    const stopWatching = repeat(modules.clock, watchMs, () => {
+      if (modules.clock.now() - begunAt > this.#limit(sliceMs, isDeployers)) preempted.abort(new Preempted());
+    });
+    const result = await this.#unlocking(() => repository.onHost(machine, request, { signal, progress }))
+      .catch((error: unknown) => Promise.reject(preempted.signal.reason ?? error))
+      .finally(stopWatching);
     const endedAt = Math.floor(modules.clock.wallMs());
     const captured = checkedCapture(result, { count: group.length, startedAt, endedAt });
     await this.#commit(captured, this.#tags);
@@ -285,14 +299,11 @@ export class BackupRun {
     this.#job.problems.push(...lossesOf(statusOf(catalog, wallMs).subjects, stateIn(catalog.registry)));
   }
 
-  /**
-   * The wanted volumes, the others of their replicas, and the other directories of `project`. The losses of other projects are not for a
-   * deployer to see.
-   */
-  async some(isWanted: (volume: Volume) => boolean, isForDeployer: boolean, project?: string): Promise<void> {
+  /** The wanted data, and the rest of its replicas'. The losses of other projects are not for a deployer to see. */
+  async some(isWanted: (data: Volume | Directory) => boolean, isForDeployer: boolean): Promise<void> {
     if (isForDeployer) this.#tags = [deployerTag];
     await this.#volumes(isWanted);
-    if (project) await this.#directories(({ written }) => projectOf(written.service) === project);
+    await this.#directories(isWanted);
     if (stateIn(this.#leader.registry).damage !== null) {
       if (isForDeployer) this.#job.problems.push("the backup repository is damaged; ask an operator");
       else this.#reportLosses();
@@ -328,11 +339,11 @@ export class BackupRun {
     if (files.some(isHostPath)) {
       const paths = files.filter(isHostPath);
       const named = files.filter((each) => !isHostPath(each));
-      const advice = paths.flatMap((path) =>
-        usersOf(path, catalog).map((state) =>
-          exclusionText(state.name, targetsOf(path, catalog.specsInUse(state).at(-1)!)),
-        ),
-      );
+      const advice = usersOfAll(paths, catalog).map((state) => {
+        const specs = catalog.specsInUse(state);
+        const targets = paths.flatMap((path) => specs.flatMap((spec) => targetsOf(path, spec)));
+        return exclusionText(state.name, [...new Set(targets)]);
+      });
       const work = async (): Promise<void> => {
         assertHostsKnowPaths(catalog);
         await this.#save({ volumes: files }, null);
@@ -484,6 +495,8 @@ export class BackupRun {
   async giveUp(id: string, backupProblem: string): Promise<string[]> {
     const volume = this.#leader.volumes.cluster.catalog.allVolumes().find((each) => volumeId(each) === id);
     this.#job.problems.push(`the backup of ${id} failed: ${backupProblem}`);
+    const directories = directoriesToSave(this.#leader.volumes.cluster).filter((each) => each.id === id);
+    if (directories.length > 0) await this.#recordDirectories(directories, { problem: backupProblem });
     if (!volume) return [id];
     const volumes = this.#sameBackup(volume);
     await this.#record(volumes, { backupProblem });

@@ -5,11 +5,12 @@ import { repeat } from "../../../base/repeat.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
+import type { Directory } from "../../services/core/directories.ts";
 import { conflict } from "../../spec/errors.ts";
-import { projectOf } from "../../spec/names.ts";
+import { projectOfVolume } from "../../spec/grant.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
-import { directoriesToSave } from "../core/directories.ts";
+import { directoriesToSave, idOf, remoteVolumesOf } from "../core/directories.ts";
 import { type BackupIntent, type BackupResult, backupLimits, problemsOf } from "../core/operations.ts";
 import { backupKeys, type State, settingsIn, stateIn } from "../core/records.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
@@ -63,12 +64,21 @@ export class Backups {
     stopShowing();
     leader.volumes.signal.throwIfAborted();
     if (problem !== null && !signal.aborted) job.problems.push(problem);
+    job.problems.push(...this.#unreachableData(record.request));
     const problems = job.problems.slice(0, backupLimits.problems);
     const backups = record.request.isScheduled ? [] : job.backups.slice(0, backupLimits.backups);
     await operation.update({ backups, problems }, ...job.notes);
     if (record.request.isScheduled) await this.#endScheduled(job, problems.length > 0 && !signal.aborted);
     if (problem !== null) signal.throwIfAborted();
     if (problems.length > 0) throw conflict(problems.join("; "));
+  }
+
+  /** Outside the run, because they say nothing about whether the volumes of a restored cluster are back. */
+  #unreachableData({ volume, only, project }: BackupIntent): string[] {
+    if (volume !== null || only) return [];
+    return remoteVolumesOf(this.#leader.volumes.cluster.catalog)
+      .filter(({ id, problem }) => problem !== null && (!project || projectOfVolume(id) === project))
+      .map(({ id, problem }) => `the backup of ${id} failed: ${problem}`);
   }
 
   async #backUp(operation: Backup, job: Job): Promise<void> {
@@ -80,8 +90,7 @@ export class Backups {
     const run = new BackupRun(this.#leader, job, signal, limit);
     const work = async (): Promise<void> => {
       await this.#countRun(operation);
-      if (request.volume !== null || request.project)
-        return run.some(this.#wantedBy(request), false, request.project);
+      if (request.volume !== null || request.project) return run.some(this.#wantedBy(request), false);
       if (!request.isScheduled) return run.all(Number.POSITIVE_INFINITY);
       // The schedule may have been disabled while this waited.
       const due = await this.#recordDue();
@@ -99,16 +108,10 @@ export class Backups {
     const [{ signal, record }, { clock }] = [operation, leader.modules];
     await this.#countRun(operation);
     const { catalog } = leader.volumes.cluster;
-    let queue = catalog
-      .allVolumes()
+    let queue = [...catalog.allVolumes(), ...directoriesToSave(leader.volumes.cluster)]
       .filter(this.#wantedBy(record.request))
-      .map((volume) => ({ id: volumeId(volume), rank: rankOf(volume, catalog), spentMs: 0 }));
-    const { project } = record.request;
-    const hasDirectories = directoriesToSave(leader.volumes.cluster).some(
-      ({ written }) => projectOf(written.service) === project,
-    );
-    if (queue.length === 0 && !hasDirectories)
-      job.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
+      .map((data) => ({ id: idOf(data), rank: rankOf(data, catalog), spentMs: 0 }));
+    if (queue.length === 0) job.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
     while (queue.length > 0) {
       const next = queue.sort((a, b) => a.rank - b.rank || a.spentMs - b.spentMs)[0]!;
       const hasPeer = queue[1]?.rank === next.rank;
@@ -117,7 +120,7 @@ export class Backups {
       );
       const work = async (): Promise<void> => {
         const begunAt = clock.now();
-        await run.some((volume) => volumeId(volume) === next.id, record.grant !== undefined);
+        await run.some((data) => idOf(data) === next.id, record.grant !== undefined);
         next.spentMs += clock.now() - begunAt;
       };
       await leader.exclusively(job, work, signal, true);
@@ -127,15 +130,12 @@ export class Backups {
         run.unfinished.length > 0 ? await run.giveUp(next.id, `it takes too long; ${advice}`) : [];
       queue = queue.filter(({ id }) => id !== next.id && !run.finished.has(id) && !failed.includes(id));
     }
-    if (!hasDirectories) return;
-    const rest = new BackupRun(leader, job, signal);
-    await leader.exclusively(job, () => rest.some(() => false, true, project), signal, true);
   }
 
   /** Throws ServiceError if the volume no longer exists. */
-  #wantedBy({ volume, project, only }: BackupIntent): (volume: Volume) => boolean {
+  #wantedBy({ volume, project, only }: BackupIntent): (data: Volume | Directory) => boolean {
     const ids = volume ? [volumeId(findVolume(volume, this.#leader.volumes.cluster.catalog))] : only;
-    return (each) => (ids ? ids.includes(volumeId(each)) : projectOf(each.owner) === project);
+    return (each) => (ids ? ids.includes(idOf(each)) : projectOfVolume(idOf(each)) === project);
   }
 
   async #countRun(operation: Backup): Promise<void> {

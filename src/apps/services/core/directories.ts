@@ -138,7 +138,9 @@ function hostDirectoriesOf(
   );
   return [...byId].map(([id, same]) => {
     const { machine, path } = same[0]!;
-    const hasRemoteWriters = same.some((each) => each.machine !== machine);
+    const hasRemoteWriters = same.some(
+      (each) => each.machine !== machine && running.some((other) => other.machine === each.machine),
+    );
     return { id, written, machine, location: { path, hasData: false }, hasRemoteWriters };
   });
 }

@@ -720,4 +720,11 @@ test("host paths are backed up, or the run names what is missing", options, asyn
   ]);
   await world.deploy(web({ backupExclude: ["/srv/up"] }));
   t.same(await states(), ["db/a ok", "db:/srv/db failed", "store ok", "web:/srv/up off"]);
+
+  hooks.beforeResult = async () => {};
+  const remoteVolumes = [{ type: "nfs", device: "nas:/x", options: "", target: "/x", readOnly: false }];
+  await world.deploy(service("nas.lan", { project: "lan", container: { remoteVolumes } }));
+  t.match((await done(backups.backUpProject("lan"))).problems, [
+    /nas.lan:nfs:\/x failed: .*BackupExclude=\/x$/,
+  ]);
 });
