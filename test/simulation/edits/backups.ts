@@ -9,6 +9,8 @@ export class FakeRestic {
   readonly #world: World;
   #snapshots: { readonly id: string; tags: string[]; readonly rows: readonly string[] }[] = [];
   #count = 0;
+  /** By machine and host path. */
+  readonly #staged = new Map<string, readonly string[]>();
 
   constructor(world: World) {
     this.#world = world;
@@ -42,8 +44,21 @@ export class FakeRestic {
       disks.disk(machine, call.staged).staged.set(call.staged.generation, { rows: [...rows] });
       return null;
     }
+    const { paths } = this.#world.host(machine);
+    if (call.type === "stage-path") {
+      const { rows } = this.#snapshots.find(({ id }) => id === call.snapshot)!;
+      this.#staged.set(`${machine} ${call.location.path}`, rows);
+      return null;
+    }
+    if (call.type === "replace-path") {
+      paths.set(call.location.path, { rows: [...this.#staged.get(`${machine} ${call.location.path}`)!] });
+      return { isReplaced: true, kept: null };
+    }
     const snapshots = call.volumes.map((volume) => {
-      const { active, staged } = disks.disk(machine, volume);
+      const { location } = volume;
+      const { active, staged } = location
+        ? { active: paths.get(location.path) ?? (location.hasData ? null : { rows: [] }), staged: new Map() }
+        : disks.disk(machine, volume);
       if (!active || staged.has(volume.generation)) throw conflict(`${volume.name} is missing`);
       const id = `${++this.#count}`.padStart(8, "0");
       this.#snapshots.push({ id, tags: [pendingTag, ...volume.tags], rows: [...active.rows] });
