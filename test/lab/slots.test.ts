@@ -233,7 +233,7 @@ test("slots", { skip }, async (t) => {
     });
 
   const installed = steps.add(
-    "scaling WordPress warns of the empty volume, and the advice works",
+    "scaling WordPress is refused until its sharing is stated, and the advice works",
     async (t) => {
       await deploy("blog", blog(1, ""));
       const form =
@@ -243,9 +243,7 @@ test("slots", { skip }, async (t) => {
         "Success!",
       );
       await checkUploads(t, 1);
-      const output = await agent("service scale web 2");
-      t.match(output, "new and empty: web.blog/uploads@2");
-      t.match(output, /warning: (?=.*Sharing: shared).*per-replica/);
+      await t.rejects(agent("service scale web 2"), /Sharing: shared.*Sharing: per-replica/);
       await deploy("blog", blog(2, shared));
       await checkUploads(t, 2);
     },
@@ -310,6 +308,18 @@ test("slots", { skip }, async (t) => {
       await shell("agent service list -p habits; agent service remove -p habits app tool"),
       /^SERVICE.*\napp.*\ntool.*\napp/,
     );
+  });
+
+  steps.add("two services see the same files in a tmpfs volume", async (t) => {
+    const user = (mount: string) => `{image: localhost/app, volumes: ["${mount}"], x-argosy: {${quick}}}`;
+    const volume = '{driver_opts: {type: tmpfs, device: tmpfs, o: "size=8m"}}';
+    await deploy("tmp", `volumes: {t: ${volume}}\nservices: {a: ${user("t:/t")}, b: ${user("t:/in:ro")}}`);
+    await inside("a.tmp", "echo text >/t/file");
+    t.match(
+      await inside("b.tmp", "cat /in/file; grep ' /in ' /proc/mounts"),
+      /^text\n.* tmpfs ro.*size=8192k/,
+    );
+    await agent("service remove --detach a.tmp b.tmp");
   });
 
   steps.add("ImportPaths brings the data of a host path along, also after a failed deploy", async (t) => {

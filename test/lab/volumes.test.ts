@@ -62,9 +62,15 @@ test("volumes", { skip }, async (t) => {
   });
 
   cluster.step("scaling up, down and to zero keeps the first volume", async (t) => {
-    await cluster.agent("service scale db 2");
+    await t.rejects(cluster.agent("service scale db 2"), /Sharing: shared.*Sharing: per-replica/);
+    const stated = dbFile("scale: 2").replace(
+      "  data:\n",
+      "  data: { x-argosy: { Sharing: per-replica } }\n",
+    );
+    t.match(await cluster.deploy(stated), { code: 0 });
     t.not((await cluster.volume("db.shop/data@2")).host, "h2");
-    await cluster.agent("service scale db 1");
+    await t.rejects(cluster.agent("service scale db 1"), /db.shop\/data@2.*--leave-data/);
+    await cluster.agent("service scale db 1 --leave-data");
     await cluster.checkRows();
     await cluster.agent("service scale db 0");
     await cluster.agent("service scale db 1");

@@ -68,7 +68,7 @@ export class VolumeChecker {
     const allowEmptyStart = (id: string) => this.#emptyStarts.set(id, (this.#emptyStarts.get(id) ?? 0) + 1);
     if (choice < 6) this.#call(`move ${id}`, (life) => life.volumes!.call("move", id, {}));
     else if (choice < 9)
-      this.#call("scale disk", (life) => life.services!.call("scale", "disk", random.below(3)));
+      this.#call("scale disk", (life) => life.services!.call("scale", "disk", random.below(3), true));
     else if (choice < 10) {
       allowEmptyStart(id);
       this.#call(`reset ${id}`, (life) => life.volumes!.call("reset", id, {}));
