@@ -4,6 +4,9 @@ import type { VolumeSpec } from "../spec/spec.ts";
 import { readTmpfs } from "./container-options.ts";
 import type { Draft } from "./draft.ts";
 import { volumeName } from "./mounts.ts";
+import { bytes } from "./values.ts";
+
+const pageBytes = 4096;
 
 type Use = Draft["tmpfsVolumes"][number] & { readonly draft: Draft };
 
@@ -23,12 +26,21 @@ export function addTmpfsVolumes(drafts: readonly Draft[]): void {
 function share(uses: readonly Use[], drafts: readonly Draft[]): void {
   const first = uses[0]!;
   const device = `${first.draft.name}/${first.name}`;
-  const options = first.options.filter((option) => option !== "ro").join();
+  const options = first.options
+    .filter((option) => option !== "ro")
+    .map(inBlocks)
+    .join();
   for (const { draft, origin, volume } of uses) {
     const { target, readOnly } = volume;
     draft.at(origin).add("container.remoteVolumes", { type: "tmpfs", device, options, target, readOnly });
   }
   keepTogether(uses, drafts);
+}
+
+/** podman 4.3 takes `size=` for a disk quota, and fails. The kernel also accepts the size in pages. */
+function inBlocks(option: string): string {
+  const size = /^size=(\d+[kmg]?)b?$/i.exec(option)?.[1];
+  return size ? `nr_blocks=${Math.ceil(bytes(size) / pageBytes)}` : option;
 }
 
 /** Gives the services the empty volume that keeps a pod on one host. Those that have one already bring its other users along. */
