@@ -91,8 +91,8 @@ Next steps:
   agent status, agent ui                        Show the cluster, in the terminal or in a browser
   agent doctor                                  Check this host
   agent deploy FILE                             Run a service from a unit, Quadlet or Compose file
-  agent backup setup REPOSITORY                 Back up the volumes and the store with restic
   agent recovery-key                            Print the key that restoring a backup requires; keep it off the cluster
+  agent backup setup REPOSITORY                 Back up the volumes and the store with restic
   agent credentials create NAME --role admin    Use the cluster from another computer
 `;
 }

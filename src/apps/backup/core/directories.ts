@@ -25,7 +25,8 @@ export function idOf(data: Volume | Directory): string {
 export function remoteVolumesOf(catalog: Catalog): { id: string; problem: string | null }[] {
   return catalog.states().flatMap((state) => {
     const spec = state.removing ? undefined : catalog.specsInUse(state).at(-1);
-    const written = spec?.container?.remoteVolumes?.filter(({ readOnly }) => !readOnly) ?? [];
+    const written =
+      spec?.container?.remoteVolumes?.filter(({ type, readOnly }) => type !== "tmpfs" && !readOnly) ?? [];
     return written.map(({ type, target }) => ({
       id: `${state.name}:${type}:${target}`,
       problem: isExcluded(spec!, target)

@@ -8,8 +8,10 @@ import { backupsOf } from "../../../../src/apps/backup/core/snapshots.ts";
 import { whileFrozen } from "../../../../src/apps/backup/host/freezer.ts";
 import { HostBackups } from "../../../../src/apps/backup/host/host-backups.ts";
 import { runRestic } from "../../../../src/apps/backup/host/restic-process.ts";
+import { pooledPath } from "../../../../src/apps/replicas/core/pool-layout.ts";
 import { imageVolumeOf } from "../../../../src/apps/replicas/host/image-volumes.ts";
 import { directoryOf } from "../../../../src/supervisor/host/control-group-tree.ts";
+import { poolSkipReason } from "../../../support/pools.ts";
 import { until } from "../../../support/until.ts";
 import { describeTree } from "../volumes/real-hosts.ts";
 import { initializedRestic, realRestic, skip, transfer } from "./real-restic.ts";
@@ -264,4 +266,21 @@ test("files, links, mount points and an image's VOLUME are saved and restored", 
   await t.rejects(backUp([at(base)]), /overlaps the backup repository/);
   await t.rejects(backUp([at(`${base}/agent`)]), /overlaps the agent's own files/);
   await t.rejects(backUp([at(`${base}/absent`, true)]), /is missing/);
+});
+
+test("a subvolume in a pool's volume is backed up", { skip: skip || poolSkipReason() }, async (t) => {
+  const { sh, base, host, backUp, perform } = await hostOf(t);
+  const { pools, root } = await host.replicas.directories();
+  await pools.prepare("default", 2 ** 28);
+  using unmount = new DisposableStack();
+  unmount.defer(
+    () => void sh("for pool in volumes/.standby/default{.last,}; do umount --lazy $pool || true; done"),
+  );
+  await pools.link(`${base}/volumes/db/c`, pooledPath(root, { owner: "db", name: "c" }, 1, 0));
+  t.equal((await backUp(["c"])).method, "snapshot");
+  sh("btrfs subvolume create volumes/db/c/inner; echo row >volumes/db/c/inner/file");
+  const [snapshot] = (await backUp(["c"])).snapshots;
+  const staged = { owner: "db", name: "c", generation: 7 };
+  await perform({ type: "restore", staged, snapshot });
+  t.equal(read(`${base}/volumes/db/.c.staged-7/inner/file`), "row\n");
 });

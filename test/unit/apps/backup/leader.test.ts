@@ -722,7 +722,10 @@ test("host paths are backed up, or the run names what is missing", options, asyn
   t.same(await states(), ["db/a ok", "db:/srv/db failed", "store ok", "web:/srv/up off"]);
 
   hooks.beforeResult = async () => {};
-  const remoteVolumes = [{ type: "nfs", device: "nas:/x", options: "", target: "/x", readOnly: false }];
+  const remoteVolumes = [
+    { type: "tmpfs", device: "tmpfs", target: "/t" },
+    { type: "nfs", device: "nas:/x", target: "/x" },
+  ];
   await world.deploy(service("nas.lan", { project: "lan", container: { remoteVolumes } }));
   t.match((await done(backups.backUpProject("lan"))).problems, [
     /nas.lan:nfs:\/x failed: .*BackupExclude=\/x$/,
