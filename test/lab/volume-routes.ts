@@ -90,7 +90,7 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   server.write("/root/dumper.container", dumper);
   await run(server, "agent deploy dumper.container");
   const repository = `${sharedPath}/routes`;
-  await run(server, `mkdir ${repository}`);
+  await run(server, `mkdir ${repository}; agent recovery-key`);
   await job("PUT /backup", { repository, credentials: { password: "routes" } });
   useCheapKeys(server.root + repository, "routes");
   await call("DELETE /backup/schedule");

@@ -63,6 +63,7 @@ export const backupRoutes = {
       bodyLimit,
       body: schemas.setup,
       response: schemas.job,
+      errors: { 409: "The recovery key has not been saved" },
       event: () => "backups set up",
       handle: ({ body }, { leader }) => leader.call("setUp", body),
     }),
