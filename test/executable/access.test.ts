@@ -105,7 +105,7 @@ const routes = [
     "AO",
     "AO",
     "",
-    /^\/argosy\/v1\/(volumes\/:id\/archive|volume-uploads\/:task|backup\/(dumps\/:snapshot|load-errors\/:id))$/,
+    /^\/argosy\/v1\/(volumes\/:id(\/snapshots\/:time)?\/archive|volume-uploads\/:task|backup\/((dumps|archives)\/:snapshot|load-errors\/:id))$/,
   ],
   ["AOV", "AO", "", /^\/argosy\/v1\/backup\/(run|remove|verify|restore(-service)?)$/],
   ["AOV", "A", "", /^\/argosy\/v1\/backup(\/schedule)?$/],

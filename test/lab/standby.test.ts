@@ -105,6 +105,7 @@ test("a standby", { skip: await standbySkipReason() }, async (t) => {
       "post1",
       "the old data is kept",
     );
+    t.match(await cluster.agent("volume export wordpress.blog/site - --at 0s | tar -t"), "wp-config.php");
   });
 
   steps.add("a partition", async (t) => {

@@ -97,6 +97,8 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   const { backups } = await job("POST /backup/run");
   const dump = backups.find(({ kind }) => kind === "dump");
   t.equal(await call(`GET /backup/dumps/${dump.snapshot}`), "PONG\n");
+  const files = backups.find(({ volume }) => volume === "spare/files");
+  await call(`GET /backup/archives/${files.snapshot}`);
   const load = { service: "dumper", command: ["sh", "-c", "cat >&2"] };
   const { operation } = await call("POST /backup/restore-service", load);
   await run(server, `agent operation follow ${operation}`);
@@ -121,7 +123,7 @@ export async function checkVolumeRoutes(t: Test, server: Host): Promise<void> {
   );
   t.strictSame(
     uncalled.map(({ key }) => key),
-    [promote],
-    "every public operation was called, except the one that standby.test.ts calls",
+    [promote, `GET ${v1}/volumes/{id}/snapshots/{time}/archive`],
+    "every public operation was called, except those that standby.test.ts calls",
   );
 }

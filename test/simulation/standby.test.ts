@@ -185,6 +185,21 @@ test("an imported path must fit the pool, and goes straight into it", async (t) 
   );
 });
 
+test("existing volumes follow an imported path into the pool", async (t) => {
+  const more = '  db: { image: "box:1", volumes: ["/srv/shop/db:/data", "wal:/wal"] }\n';
+  const file = { services: ["web"], volumes: ["wal"], more };
+  const project = await Project.start(t.testdir());
+  project.isWriting = false;
+  await project.deploy({ ...file, line: "" });
+  await project.pass(15_000);
+  await project.deploy({ ...file, line: `${line}, ImportPaths: /srv/shop` });
+  await project.pass(90_000);
+  t.same(
+    [arePooled(project).filter(Boolean).length, project.record.state, project.writingHosts],
+    [3, "current", [project.primary.name]],
+  );
+});
+
 test("an idle standby writes nothing to the store, and a drain leaves no copy", async (t) => {
   const project = await started(t);
   // The volumes' sizes are recorded once.
@@ -364,6 +379,13 @@ test("a snapshot is restored here and into another project", async (t) => {
   await project.deploy({ line: "", project: "check" });
   await project.pass(30_000);
   t.match(await restore("db.shop/db", { at: at - 600_000 }), { problem: "has no snapshot that old" });
+  t.match(
+    await project.command("restore", () =>
+      world.backups.restore("db.check/db", { from: "db.shop/db", backupOnly: true }),
+    ),
+    "backups are not set up",
+    "--backup uses no snapshot",
+  );
   t.match(await restore("db.check/db", { at, from: "db.shop/db" }), { state: "succeeded" });
   t.equal(
     rowsOf("db.check").findLast((row) => row.includes(" at ")),

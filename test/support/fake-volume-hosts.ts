@@ -143,6 +143,7 @@ export class FakeDisks {
       copy: async (from, to, { isFinal }) => stage(to, await read(from, isFinal)),
       import: async (to, tar) => stage(to, await tar.toArray()),
       export: async (from) => Readable.from(await read(from, false)),
+      exportInstant: async (from) => Readable.from(await read(from, false)),
       settle: (machine, name) => on(machine, () => this.settle(machine, name)),
       delete: (directory, state) => on(directory.machine, () => this.#delete(directory, state)),
     };

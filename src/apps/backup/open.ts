@@ -13,11 +13,11 @@ import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
 import { Catalog } from "../services/core/catalog.ts";
 import { NotWrittenError } from "../services/shell/controller.ts";
-import { unavailable } from "../spec/errors.ts";
+import { ServiceError, unavailable } from "../spec/errors.ts";
 import type { OpenVolumes } from "../volumes/open.ts";
 import { backupHostRoutes } from "./api/host-routes.ts";
 import { backupRoutes } from "./api/routes.ts";
-import { backupKeys, settingsIn } from "./core/records.ts";
+import { backupKeys, defaults, settingsIn } from "./core/records.ts";
 import type { BackupStatus } from "./core/views.ts";
 import type { BackupHost } from "./host/host-backups.ts";
 import { backupMetrics } from "./metrics.ts";
@@ -94,8 +94,28 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
     const verify = (): void => void leader.call("verify", true).catch(() => {});
     return readDump(await openRepository(view.registry, repositoryModules), snapshot, scope.signal, verify);
   };
+  const archive = async (snapshot: string) => {
+    const { openRepository } = await import("./shell/repository.ts");
+    const { exportBackup } = await import("./host/exports.ts");
+    const { backupsOf } = await import("./core/snapshots.ts");
+    await hostBackups();
+    const repository = await openRepository(view.registry, repositoryModules);
+    // The repository also has the store, with its secrets, which is not for every operator.
+    const backups = backupsOf(await repository.restic(scope.signal).snapshots());
+    if (!backups.some((each) => each.snapshot === snapshot && each.kind === "files"))
+      throw new ServiceError(
+        "services.not-found",
+        "no backup of a volume's files has that ID; see agent backup list",
+      );
+    return exportBackup(snapshot, (signal) => repository.restic(signal), scope.signal, host);
+  };
+  context.pauseWriters.provide(async (volume, signal, work) => {
+    const { whilePaused } = await import("./host/exports.ts");
+    const limitMs = settingsIn(view.registry)?.freezeLimitMs ?? defaults.freezeLimitMs;
+    return (await hostBackups()).betweenBackups(() => whilePaused(volume, { limitMs, signal }, host, work));
+  });
   context.serve(
-    serveRoutes(backupRoutes, { leader, dump }),
+    serveRoutes(backupRoutes, { leader, dump, archive }),
     serveRoutes(backupHostRoutes, { machineId, backups: hostBackups }),
   );
   images.findBackup.provide(async (digest) => {

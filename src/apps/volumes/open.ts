@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { messageOf } from "../../base/errors.ts";
+import { ExtensionPoint } from "../../base/extension-point.ts";
 import { lazy } from "../../base/lazy.ts";
 import { Commands } from "../../host/command/commands.ts";
 import type { AppsContext } from "../runtime/open.ts";
@@ -9,6 +10,7 @@ import type { DeployExtensions } from "../services/open.ts";
 import type { LeaderCommands } from "../services/shell/leader-commands.ts";
 import { hostVolumeRoutes } from "./api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "./api/routes.ts";
+import type { PauseWriters } from "./host/instant-export.ts";
 import { VolumeAccess } from "./shell/access.ts";
 import type { HostCalls } from "./shell/host-calls.ts";
 import type { VolumeOperations } from "./shell/operations.ts";
@@ -18,6 +20,8 @@ export interface OpenVolumes {
   readonly volumes: LeaderCommands<VolumeOperations>;
   /** For other internal routes that respond with `respond`. */
   readonly hostCalls: () => Promise<HostCalls>;
+  /** Backups provide it, because their pauses and those of exports must not overlap. */
+  readonly pauseWriters: ExtensionPoint<PauseWriters>;
 }
 
 /** A deploy does not wait longer for a host to look at its paths. */
@@ -33,7 +37,8 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
       .catch((error: unknown) =>
         context.logger.warn({ problem: messageOf(error) }, "failed to delete an unfinished volume transfer"),
       );
-  const open = lazy(() => load(context));
+  const pauseWriters = new ExtensionPoint<PauseWriters>();
+  const open = lazy(() => load(context, (...request) => pauseWriters.get()(...request)));
   const hosts = async (): Promise<RemoteVolumeHosts> => (await open()).hosts;
   const volumes = new VolumeAccess({ services, hosts, pass: leaderPass, tls, signal: scope.signal });
   context.volumeSearch.provide({
@@ -64,10 +69,13 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
       },
     }),
   );
-  return { volumes: volumes.leader, hostCalls: async () => (await open()).calls };
+  return { volumes: volumes.leader, hostCalls: async () => (await open()).calls, pauseWriters };
 }
 
-async function load(context: AppsContext): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls }> {
+async function load(
+  context: AppsContext,
+  pauseWriters: PauseWriters,
+): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls }> {
   const { HostCalls } = await import("./shell/host-calls.ts");
   const { hostName } = await import("../services/core/observe.ts");
   const { HostVolumes } = await import("./host/host-volumes.ts");
@@ -83,6 +91,7 @@ async function load(context: AppsContext): Promise<{ hosts: RemoteVolumeHosts; c
     replicas,
     cluster,
     clock,
+    pauseWriters,
     signal: scope.signal,
     directories: await replicas.directories(),
     images: images.get(),

@@ -49,11 +49,11 @@ export function atOf(given: Arguments, now: number = Date.now()): number | undef
   if (text === undefined) return undefined;
   const [, date, time = "23:59:59", zone = "Z"] =
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:?\d\d)?)?$/.exec(text) ?? [];
-  const { ms, problem } = durationOf(text);
+  const { ms, problem } = durationOf(text.replace(/^(\d+)d/, (_, days) => `${days * 24}h`));
   const at = date ? Date.parse(`${date}T${time}${zone}`) : problem || ms < 0 ? Number.NaN : now - ms;
   // Date.parse takes February 30 for a day in March.
   if (!Number.isNaN(at) && (!date || new Date(date).toISOString().startsWith(date))) return Math.floor(at);
   throw usageError(
-    `--at: ${JSON.stringify(text)} is not a time such as 2026-03-01T04:00:00Z, 2026-03-01 or 2h`,
+    `--at: ${JSON.stringify(text)} is not a time such as 2026-03-01T04:00:00Z, 2026-03-01, 2h or 7d`,
   );
 }

@@ -31,14 +31,14 @@ export const repositoryOptions: Readonly<Record<string, Option>> = {
 
 export const atOption: Readonly<Record<string, Option>> = {
   at: explicitValue(
-    "Use the newest backup or snapshot up to this time: 2026-03-01T04:00:00Z, 2026-03-01 (its end, in UTC) or 2h (ago)",
+    "Use the newest backup or snapshot up to this time: 2026-03-01T04:00:00Z, 2026-03-01 (its end, in UTC) or 2h or 7d (ago)",
     "the newest",
   ),
 };
 
 export const restoreOptions: Readonly<Record<string, Option>> = {
   ...atOption,
-  from: explicitValue("Use a snapshot of this volume, whose project has a standby"),
+  from: explicitValue("Use a snapshot or backup of this other volume"),
   backup: explicitSwitch("Use a backup, although a snapshot may be closer to the time of --at"),
   only: explicitSwitch("Do not restore the other volumes of the replica"),
   all: explicitSwitch("Restore every volume whose host is down or whose directory is missing"),

@@ -40,10 +40,12 @@ export const handleRestore: Handler = async (given, terminal) => {
     return (await import("../backup/restore.ts")).handleRestore(given, terminal);
   const id = given.maybe("volume");
   const hasOthers =
-    given.flag("all") || (given.maybe("at") ?? given.maybe("from") ?? given.maybe("only")) !== undefined;
+    given.flag("all") ||
+    given.flag("backup") ||
+    (given.maybe("at") ?? given.maybe("from") ?? given.maybe("only")) !== undefined;
   if (id === undefined || hasOthers || (isEmpty && copy !== undefined))
     throw usageError(
-      "--empty and --copy need one volume, and cannot be combined with each other, --at, --from, --all or --only",
+      "--empty and --copy need one volume, and cannot be combined with each other, --at, --backup, --from, --all or --only",
     );
   const [named, to] = [ofVolume(id), given.maybe("to")];
   const client = await connect(given, terminal);

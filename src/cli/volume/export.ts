@@ -18,7 +18,7 @@ import { progressOf } from "../operation/follow.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
 import { streamOutput } from "../stream-output.ts";
 import type { Terminal } from "../terminal.ts";
-import { copyOf, ofVolume } from "./names.ts";
+import { exportRequestOf, exportSourceOf } from "./export-source.ts";
 import { openPrivate, pathOf, replaceRoot, saveRoot } from "./private-root.ts";
 import { isCompressed, unpack } from "./tar.ts";
 import { awaitServices, reportProblems } from "./task.ts";
@@ -30,26 +30,20 @@ export const handleExport: Handler = async (given, terminal) => {
   const isStream = destination === "-";
   if (isStream && wantsJson(given))
     throw usageError("-o json needs standard output; export to a file or directory");
-  const query = { copy: copyOf(given), stop: given.flag("stop") };
-  const named = ofVolume(given.text("volume"));
+  const request = exportRequestOf(given);
   const write = await writerFor(destination, terminal).catch(rethrowFor(destination));
   const client = await connect(given, terminal);
-  const { id, services, state } = await client.call("GET /argosy/v1/volumes/:id", named);
-  const isInUse = state === "in use" && query.copy === undefined;
-  if (isInUse && !query.stop)
-    terminal.complain(
-      `warning: ${id} is in use, so the exported files may be inconsistent; pass --stop for a database`,
-    );
-
   const steps: Terminal = isStream
     ? { ...terminal, out: (text) => terminal.complain(text.trimEnd()) }
     : terminal;
+  const { id, point, stops, open } = await exportSourceOf(request, { client, given, terminal: steps });
+  if (point) forSteps(given, steps).out(escaping`${id}: using ${point}\n`);
   const progress = progressOf(forSteps(given, steps));
   let bytes = 0;
   // Requested at the first read, so that a destination that cannot be created stops no replica.
   async function* download(): AsyncGenerator<Uint8Array> {
-    if (isInUse && query.stop) progress(`${id}: stopping the replicas`);
-    const response = await client.download("GET /argosy/v1/volumes/:id/archive", { ...ofVolume(id), query });
+    if (stops.length > 0) progress(`${id}: stopping the replicas`);
+    const response = await open();
     try {
       for await (const chunk of response) {
         bytes += chunk.length;
@@ -66,7 +60,7 @@ export const handleExport: Handler = async (given, terminal) => {
   await write(download()).catch(rethrowFor(destination));
   const place = isStream ? "standard output" : destination;
   forSteps(given, steps).out(escaping`${id}: exported ${binarySizeText(bytes)} to ${place}\n`);
-  const problems = await awaitServices(isInUse && query.stop ? services : [], {
+  const problems = await awaitServices(stops, {
     client,
     given,
     terminal: steps,

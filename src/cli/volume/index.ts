@@ -1,5 +1,5 @@
 /** `agent volume`. */
-import { restoreOptions, volumeBackup } from "../backup/index.ts";
+import { atOption, restoreOptions, volumeBackup } from "../backup/index.ts";
 import type { Group, Option } from "../command.ts";
 import {
   connectionOptions,
@@ -58,16 +58,19 @@ export const volume: Group = {
     },
     {
       name: "export",
-      summary: "Copy a volume to a directory or a tar archive",
+      summary: "Copy a volume, or one of its restore points, to a directory or a tar archive",
       positionals: "<volume> <destination>",
       options: {
-        stop: explicitSwitch("Stop the replicas during the export, so that the files are consistent"),
+        stop: explicitSwitch("Stop the replicas during the export, instead of pausing them for a copy"),
+        at: { ...atOption.at!, defaultDescription: "the present files" },
+        backup: restoreOptions.backup!,
         copy: explicitValue("Export this kept copy instead; agent volume status lists them"),
         ...common,
       },
       examples: [
         ["volume export db/data data.tar --stop", "Write an archive; the name ends in .tar, .tar.gz or .tgz"],
         ["volume export db/data old --copy 1", "Copy a kept copy into a new or empty directory"],
+        ["volume export db/data last-week --at 7d", "Copy the newest snapshot or backup of a week ago"],
         ["volume export web/uploads -", "Write a tar archive to standard output"],
       ],
       load: async () => (await import("./export.ts")).handleExport,

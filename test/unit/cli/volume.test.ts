@@ -179,7 +179,7 @@ test("a directory survives import and export; a broken download leaves nothing",
     "/rollouts": [service(1)],
   });
   t.match(await agent(`volume import db ${root}/in`), { code: 0, out: "db/data: imported on h2" });
-  t.match(await agent(`volume export db/data ${root}/out`), { code: 0, err: "db/data is in use" });
+  t.match(await agent(`volume export db/data ${root}/out`), { code: 0, out: "db/data: exported" });
   const out = (name: string): string => join(root, "out", name);
   t.ok(readFileSync(out("data")).equals(readFileSync(join(root, "in/data"))));
   t.match(statSync(out("data")), { mode: 0o100640, nlink: 2 });
@@ -348,4 +348,34 @@ test("a server is removed through another one", async (t) => {
   const endpoints = `${removed.endpoint},${other.endpoint.replace("127.0.0.1", "localhost")}`;
   t.match(await removed(`machine remove h1 --endpoint ${endpoints}`), { code: 0 });
   t.same([removed.changes, other.changes], [[], ["DELETE /hosts/h1"]]);
+});
+
+test("an export reads the restore point that its flags name, or is refused", async (t) => {
+  const root = t.testdir();
+  const day = (number: number): number => Date.UTC(2026, 2, number);
+  const backups = [
+    { volume: "db/data", time: day(4), kind: "dump", snapshot: "d4" },
+    { volume: "db/data", time: day(2), kind: "files", snapshot: "b2" },
+  ];
+  const sends = (text: string): Reply[] => [(_, response) => response.end(text)];
+  const agent = await scripted(t, {
+    "/volumes/db/data": [volume({ standby: {} })],
+    "/volumes/db/data/restore-points": [[200, { points: [{ kind: "snapshot", time: day(5) }] }]],
+    "/backup/list": [[200, { id: "1", isDone: true, notes: [], problems: [], backups }]],
+    [`/volumes/db/data/snapshots/${day(5)}/archive`]: sends("snapshot"),
+    "/backup/archives/b2": sends("backup"),
+  });
+  const exported = async (flags: string): Promise<string> => {
+    const { code, err } = await agent(`volume export db/data ${root}/a.tar ${flags}`);
+    return code === 0 ? readFileSync(`${root}/a.tar`, "utf8") : err;
+  };
+  for (const [flags, wanted] of [
+    ["--at 2026-03-06", /^snapshot$/],
+    ["--at 2026-03-03", /^backup$/],
+    ["--at 2026-03-06 --backup", /agent backup dump db\/data --at 2026-03-04/],
+    ["--at 2026-03-01", /no snapshot or backup that old/],
+    ["--backup --copy 1", /cannot be combined/],
+  ] as const)
+    t.match(await exported(flags), wanted, flags);
+  t.match(await agent("volume restore db/data --copy 1 --backup"), { err: "cannot be combined" });
 });

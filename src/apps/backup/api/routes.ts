@@ -19,6 +19,7 @@ import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { volumeNote } from "../../volumes/api/notes.ts";
+import { sendArchive } from "../../volumes/api/routes.ts";
 import { removalMax } from "../core/removal.ts";
 import type { BackupOperations } from "../shell/operations.ts";
 import * as schemas from "./schemas.ts";
@@ -27,6 +28,7 @@ export interface BackupRoutesModules {
   readonly leader: LeaderCommands<BackupOperations>;
   /** Resolves when the first bytes have arrived. */
   readonly dump: (snapshot: string) => Promise<Readable>;
+  readonly archive: (snapshot: string) => Promise<Readable>;
 }
 
 const route = routesWith<BackupRoutesModules>();
@@ -195,6 +197,19 @@ export const backupRoutes = {
         return reply.type("application/octet-stream").send(output);
       },
     }),
+    route("GET /argosy/v1/backup/archives/:snapshot", {
+      summary: "Export the backup of a volume's files as a tar archive",
+      description:
+        "The server restores it to its disk first. The connection is reset if the archive is incomplete.",
+      roles: operators,
+      audit: () => true,
+      response: text("", "A POSIX tar archive"),
+      responseType: "application/x-tar",
+      errors: { 404: "Not found", 409: "Backups are not set up" },
+      options: () => ({ exposeHeadRoute: false }),
+      event: ({ params }) => `backup ${params.snapshot.slice(0, 8)} exported`,
+      handle: async ({ params }, { archive }, reply) => sendArchive(reply, await archive(params.snapshot)),
+    }),
     route("POST /argosy/v1/volumes/:id/backup", {
       summary: "Start backing up a volume, with the other volumes of its replica",
       ...starting,
@@ -213,7 +228,9 @@ export const backupRoutes = {
           to: where(optional(text("h2", "A host name or machine ID")), { maxLength: 256 }),
           only: optional(flag(false, "Leave out the other volumes of the replica")),
           backupOnly: optional(flag(false, "Use a backup, although a snapshot may be closer to `at`")),
-          from: where(optional(text("db.shop/data", "Use a snapshot of this volume")), { maxLength: 256 }),
+          from: where(optional(text("db.shop/data", "Use a snapshot or backup of this volume")), {
+            maxLength: 256,
+          }),
         },
         { to: "h2" },
       ),

@@ -67,6 +67,7 @@ export const job = view<views.JobView>("BackupJob", {
       kind: choice("files", "dump", "store", "images"),
       snapshot: text("409b81ab", "The ID of the restic snapshot, or the name of a pool's snapshot"),
       bytes: optional(integer(2 ** 30, "The size of its files")),
+      backupOf: optional(text("db.shop/data", "Set if a restore uses the backup of another volume")),
       snapshotOf: optional(
         text("db.shop/data", "Set if a restore has read this volume in a pool's snapshot"),
       ),

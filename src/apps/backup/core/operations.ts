@@ -61,9 +61,19 @@ export function backupView({
   snapshot,
   host,
   snapshotOf,
+  backupOf,
   bytes,
 }: BackupView): BackupView {
-  return { volume, time, kind, snapshot, host, ...(snapshotOf && { snapshotOf }), ...(bytes && { bytes }) };
+  return {
+    volume,
+    time,
+    kind,
+    snapshot,
+    host,
+    ...(snapshotOf && { snapshotOf }),
+    ...(backupOf && { backupOf }),
+    ...(bytes && { bytes }),
+  };
 }
 
 /** Never empty for an operation that has failed or was cancelled. */

@@ -2,10 +2,13 @@
 import type { Cluster } from "../../services/core/observe.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
+import { projectOfVolume } from "../../spec/grant.ts";
+import { projectOf } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
 import {
   assertNotTied,
+  assertReachable,
   findVolume,
   groupOf,
   isLive,
@@ -95,6 +98,55 @@ export function planRestore(
   return { volumes: group, to, backups, others };
 }
 
+/** Fills the volume from a backup of `from`. The replica's other volumes get those of the same names in that project. Throws ServiceError. */
+export function planRestoreFrom(
+  text: string,
+  { from, at, only }: RestoreRequest & { readonly from: string },
+  listed: readonly Backup[],
+  cluster: Cluster,
+): RestorePlan {
+  const { catalog } = cluster;
+  const all = underPresentIds(listed, catalog.allVolumes()).filter(({ isExtra }) => !isExtra);
+  const volume = findVolume(text, catalog);
+  const known = matchingVolume(from, catalog);
+  const source = known ? volumeId(known) : (listedId(from, all) ?? volumeId(findVolume(from, catalog)));
+  if (source === volumeId(volume)) return planRestore(text, { at, only }, listed, cluster);
+  if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; restore into a named volume`);
+  assertReachable(volume.machine, volume.host, cluster);
+  if (!all.some((each) => each.volume === source))
+    throw conflict(`${source} has no backup; see agent backup list`);
+  const newest = backupOf(source, all, at ?? null);
+  if (newest.kind === "dump")
+    throw conflict(
+      `the backup of ${source} from ${isoTime(newest.time)} is the output of a backup command; read it with agent backup dump ${source} --at ${isoTime(newest.time)}`,
+    );
+  const project = projectOfVolume(source);
+  const together = all.filter(
+    (each) => each.time === newest.time && each.kind === "files" && projectOfVolume(each.volume) === project,
+  );
+  const backupFor = (each: Volume): Backup | undefined => {
+    if (each === volume) return newest;
+    if (only || isHostPath(each) || project === projectOf(volume.owner)) return undefined;
+    const [namesake, second] = together.filter(
+      (backup) => !backup.volume.includes(":") && nameInBackup(backup.volume) === each.name,
+    );
+    return second ? undefined : namesake;
+  };
+  const own = writtenWith(volume, catalog);
+  const volumes = own.filter(backupFor);
+  const backups = volumes.map((each) => ({
+    ...backupFor(each)!,
+    volume: volumeId(each),
+    backupOf: backupFor(each)!.volume,
+  }));
+  return { volumes, to: volume.machine, backups, others: own.filter((each) => !volumes.includes(each)) };
+}
+
+/** The directory in a backup of the volume with this ID: `data` for `db.shop/data@2`. */
+export function nameInBackup(id: string): string {
+  return id.slice(id.lastIndexOf("/") + 1).replace(/@\d+$/, "");
+}
+
 /** `text` may be an ID that the volume had before it was removed and created again. Throws ServiceError. */
 function volumeToRestore(text: string, backups: readonly FoundBackup[], cluster: Cluster): Volume {
   const known = matchingVolume(text, cluster.catalog);
@@ -141,10 +193,10 @@ export function chooseAgain({ task, to, generations, wasLive }: RestorePart, clu
   return { volumes, to };
 }
 
-export function usingText({ volume, time, snapshot, snapshotOf }: BackupView): string {
+export function usingText({ volume, time, snapshot, snapshotOf, backupOf: source }: BackupView): string {
   if (snapshotOf)
     return `${volume}: using the snapshot of ${snapshotOf === volume ? "" : `${snapshotOf} from `}${isoTime(time)}`;
-  return `${volume}: using the backup of ${isoTime(time)} (snapshot ${snapshot.slice(0, 8)})`;
+  return `${volume}: using the backup of ${source ? `${source} from ` : ""}${isoTime(time)} (snapshot ${snapshot.slice(0, 8)})`;
 }
 
 export function planLines({ backups, others, volumes }: RestorePlan, host: string): string[] {
@@ -154,7 +206,7 @@ export function planLines({ backups, others, volumes }: RestorePlan, host: strin
   };
   const pooled = volumes.find(({ subvolume }) => subvolume);
   const warnings =
-    pooled && backups.some((each) => !("snapshotOf" in each))
+    pooled && backups.some((each) => !each.snapshotOf && !each.backupOf)
       ? [
           `warning: this restores a backup, not a snapshot; agent volume restore-points ${volumeId(pooled)} lists both`,
         ]

@@ -1,6 +1,5 @@
 /** Decides whether a restore reads a snapshot in a project's pool instead of a backup, and what it then replaces. */
 
-import type { Snapshot } from "../../replicas/core/pool-layout.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -16,7 +15,6 @@ import {
 } from "../../volumes/core/groups.ts";
 import { pooledVolumes } from "../../volumes/standby/core/project.ts";
 import type { RestorePlan } from "./restore.ts";
-import { isoTime } from "./snapshots.ts";
 import type { RestoreRequest } from "./views.ts";
 
 /** The volume whose snapshots the request may use. Throws ServiceError. */
@@ -28,10 +26,12 @@ export function snapshotSourceOf(
   if (from !== undefined) {
     if (to !== undefined)
       throw conflict("--from cannot be combined with --to; restore first, then use agent volume move ID");
-    const source = findVolume(from, cluster.catalog);
-    if (!source.subvolume)
-      throw conflict(`${volumeId(source)} has no snapshots, because its project has no Standby`);
-    return source;
+    const source = backupOnly ? undefined : matchingVolume(from, cluster.catalog);
+    if (!source?.subvolume) return undefined;
+    if (isLive(source.machine, cluster)) return source;
+    throw conflict(
+      `${source.host} has the snapshots of ${volumeId(source)}, and is down; pass --backup to use a backup`,
+    );
   }
   const volume = at === undefined || backupOnly ? undefined : matchingVolume(text, cluster.catalog);
   if (!volume?.subvolume) return undefined;
@@ -42,20 +42,6 @@ export function snapshotSourceOf(
     );
   }
   return to === undefined || machineNamed(to, cluster) === volume.machine ? volume : undefined;
-}
-
-/** As for backups, `at` includes the whole of its second. */
-export function chooseSnapshot(snapshots: readonly Snapshot[], at: number | undefined): Snapshot | undefined {
-  return snapshots.findLast(({ time }) => at === undefined || time <= at - (at % 1000) + 999);
-}
-
-export function noSnapshotError(source: Volume, [oldest]: readonly Snapshot[]): Error {
-  const id = volumeId(source);
-  return conflict(
-    oldest
-      ? `${id} has no snapshot that old; its oldest is from ${isoTime(oldest.time)}; see agent volume restore-points ${id}`
-      : `${id} has no snapshot yet; see agent volume status ${id}`,
-  );
 }
 
 /** The replica's other volumes get the source's volumes of the same names. Throws ServiceError. */

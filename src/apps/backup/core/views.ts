@@ -47,7 +47,7 @@ export interface RestoreRequest {
   readonly to?: string | undefined;
   /** Leaves out the other volumes of the replica. */
   readonly only?: boolean | undefined;
-  /** Reads the snapshots of this volume. */
+  /** Reads the snapshots or backups of this volume. */
   readonly from?: string | undefined;
   readonly backupOnly?: boolean | undefined;
 }
@@ -66,6 +66,8 @@ export interface ServiceRestoreRequest {
 export interface BackupView extends Pick<Backup, "volume" | "time" | "kind" | "snapshot" | "host"> {
   /** Set if `snapshot` is one of a pool: the volume to read there. */
   readonly snapshotOf?: string;
+  /** Set if the backup is that of another volume. */
+  readonly backupOf?: string;
   /** Of the files, if it is known. */
   readonly bytes?: number;
 }

@@ -192,7 +192,7 @@ export class Capture {
   }
 }
 
-async function updateCtimes(list: string, signal: AbortSignal): Promise<void> {
+export async function updateCtimes(list: string, signal: AbortSignal): Promise<void> {
   const file = new URL("./ctimes/worker.ts", import.meta.url);
   const thread = startThread({
     name: "ctimes",
@@ -214,19 +214,19 @@ function clonesOf(path: string): string {
   return `${dirname(path)}/.backup`;
 }
 
-function stamp(ms: number): string {
+export function stamp(ms: number): string {
   return `@${(ms / 1000).toFixed(3)}`;
 }
 
 /** A time after every earlier change of a file, and before every later one. The kernel's file clock lags by up to 10 ms. */
-async function settledTime(): Promise<number> {
+export async function settledTime(): Promise<number> {
   const time = Date.now() + 1;
   await delay(12);
   return time;
 }
 
 /** Of the files that these processes have mapped as shared and writable. */
-async function mappedInodes(pids: readonly number[]): Promise<string[]> {
+export async function mappedInodes(pids: readonly number[]): Promise<string[]> {
   const inodes = new Set<string>();
   for (const pid of pids) {
     const maps = await readFile(`/proc/${pid}/maps`, "latin1").catch(() => "");

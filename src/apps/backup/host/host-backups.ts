@@ -60,7 +60,12 @@ export interface HostRequests {
     readonly tags: readonly string[];
   };
   readonly load: Dump & { readonly volume: VolumeName; readonly snapshot: string };
-  readonly restore: { readonly staged: Generation; readonly snapshot: string };
+  /** `savedName` is that of the volume in the backup, if it is another one. */
+  readonly restore: {
+    readonly staged: Generation;
+    readonly snapshot: string;
+    readonly savedName?: string | undefined;
+  };
 }
 
 export type HostRequest = {
@@ -94,6 +99,11 @@ export class HostBackups {
     await killChecks(`${runDirectory}/`);
     await rm(runDirectory, { recursive: true, force: true }).catch(() => {});
     return new HostBackups(host);
+  }
+
+  /** For another pause of replicas, which must not overlap that of a backup. */
+  betweenBackups<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#captures.run(work);
   }
 
   /** Rejects with ServiceError. */
@@ -257,12 +267,12 @@ export class HostBackups {
   }
 
   async #restore(
-    { staged, snapshot }: HostRequests["restore"],
+    { staged, snapshot, savedName: name = staged.name }: HostRequests["restore"],
     restic: Restic,
     transfer: Transfer,
   ): Promise<void> {
     const directories = await this.#host.replicas.directories();
-    const { name, generation } = staged;
+    const { generation } = staged;
     // restic stops by itself when the disk fills.
     await directories.fill(staged, generation, { isFresh: true, signal: transfer.signal }, async (path) => {
       await restic.restore(snapshot, path, transfer.progress);

@@ -19,6 +19,7 @@ import { locationOfVolume, outermostPaths } from "../core/directories.ts";
 import type { BackupIntent } from "../core/operations.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
+import { nameInBackup } from "../core/restore.ts";
 import type { Waiting } from "../core/time-slices.ts";
 import type { BackupView } from "../core/views.ts";
 import { type Job, Jobs, jobLimits } from "./jobs.ts";
@@ -155,10 +156,15 @@ export class BackupLeader {
       const repository = await this.open();
       const filled: Volume[] = [];
       for (const volume of task.volumes) {
-        const snapshot = backups.find((backup) => backup.volume === volumeId(volume))?.snapshot;
+        const { snapshot, backupOf } = backups.find((backup) => backup.volume === volumeId(volume)) ?? {};
         if (!snapshot) continue;
+        const savedName = backupOf && nameInBackup(backupOf);
         if (!isHostPath(volume))
-          await repository.onHost(to, { type: "restore", staged: task.staged(volume), snapshot }, task);
+          await repository.onHost(
+            to,
+            { type: "restore", staged: task.staged(volume), snapshot, savedName },
+            task,
+          );
         filled.push(volume);
       }
       const paths = outermostPaths(filled).map((volume) => ({

@@ -11,6 +11,7 @@ import { outcomeLines } from "../../volumes/core/describe.ts";
 import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";
 import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
+import { chooseSnapshot, noSnapshotError } from "../../volumes/standby/core/history.ts";
 import { lostDirectoryLines } from "../core/directories.ts";
 import {
   backupLimits,
@@ -26,14 +27,10 @@ import {
   chooseAgain,
   planLines,
   planRestore,
+  planRestoreFrom,
   type RestorePlan,
 } from "../core/restore.ts";
-import {
-  chooseSnapshot,
-  noSnapshotError,
-  planSnapshotRestore,
-  snapshotSourceOf,
-} from "../core/snapshot-restore.ts";
+import { planSnapshotRestore, snapshotSourceOf } from "../core/snapshot-restore.ts";
 import { type Backup, backupsOf, chooseBackups } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
 import { problemLengthMax } from "./jobs.ts";
@@ -92,6 +89,7 @@ export class VolumeRestore {
       volume,
       to,
       only,
+      from,
       requestedAt,
       at = this.#isInherited ? requestedAt : undefined,
     } = record.request;
@@ -104,6 +102,8 @@ export class VolumeRestore {
     if (volume === null) return this.#planAll(at, backups);
     const backupTime = snapshot && chooseBackups(backups, [snapshot.source], at ?? null)?.[0]?.time;
     if (snapshot && snapshot.time >= (backupTime ?? 0)) await this.#addPart(snapshot.plan);
+    else if (from !== undefined)
+      await this.#addPart((cluster) => planRestoreFrom(volume, { from, at, only }, backups, cluster));
     else await this.#addPart((cluster) => planRestore(volume, { at, to, only }, backups, cluster));
   }
 
@@ -125,13 +125,13 @@ export class VolumeRestore {
     if (!source) return null;
     const snapshots = await leader.modules.standbys!.snapshotsOf(source, signal);
     const snapshot = chooseSnapshot(snapshots, at);
-    const mayUseBackup = request.from === undefined && Boolean(settingsIn(leader.registry));
+    const mayUseBackup = Boolean(settingsIn(leader.registry));
     if (!snapshot && mayUseBackup) return null;
     if (!snapshot) throw noSnapshotError(source, snapshots);
     return {
       source: volumeId(source),
       time: snapshot.time,
-      isBest: !mayUseBackup || at! - snapshot.time <= snapshotGapMs,
+      isBest: !mayUseBackup || at === undefined || at - snapshot.time <= snapshotGapMs,
       plan: (cluster) => planSnapshotRestore(volume, source, snapshot, request.only === true, cluster),
     };
   }

@@ -4,6 +4,7 @@ import {
   chmod,
   lstat,
   mkdir,
+  mkdtemp,
   opendir,
   readdir,
   readFile,
@@ -55,6 +56,8 @@ export interface FillOptions {
   readonly bytes?: number | undefined;
   readonly signal: AbortSignal;
 }
+
+const scratchName = ".exports";
 
 export class VolumeDirectories {
   readonly root: string;
@@ -183,10 +186,24 @@ export class VolumeDirectories {
     return this.#recovered;
   }
 
+  /** Runs `work` with an empty directory for the files of an export, and deletes that afterwards. */
+  async withScratch<Result>(work: (path: string) => Promise<Result>): Promise<Result> {
+    await this.recover().catch(() => {});
+    await mkdir(join(this.root, scratchName), { recursive: true, mode: 0o700 });
+    const path = await mkdtemp(`${join(this.root, scratchName)}/`);
+    try {
+      return await work(path);
+    } finally {
+      await this.removeTree(path);
+    }
+  }
+
   async #recover(): Promise<void> {
     for (const owner of ((await unlessMissing(readdir(this.root))) ?? []).filter(isDirectoryName))
       for (const side of (await readdir(join(this.root, owner)).catch(() => [])).map(parseSide))
         if (side?.kind === "filling") await this.#abandon({ owner, name: side.name }, side.generation);
+    if (await unlessMissing(lstat(join(this.root, scratchName))))
+      await this.removeTree(join(this.root, scratchName));
   }
 
   async #abandon(volume: VolumeName, generation: number): Promise<void> {

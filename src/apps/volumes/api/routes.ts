@@ -11,6 +11,7 @@ import { operationId } from "../../operations/api/schemas.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed, force } from "../../services/api/schemas.ts";
+import { ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfVolume } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { VolumeView } from "../core/views.ts";
@@ -147,11 +148,12 @@ export const volumeRoutes = {
     }),
     route("GET /argosy/v1/volumes/:id/archive", {
       summary: "Export a volume as a tar archive",
-      description: "The connection is reset if the archive is incomplete.",
+      description:
+        "It shows one instant, for which the replicas may pause. The connection is reset if the archive is incomplete.",
       roles: operators,
       permission: "agent",
       audit: () => true,
-      query: { copy, stop: optional(flag(false, "Stop the replicas meanwhile, for a consistent archive")) },
+      query: { copy, stop: optional(flag(false, "Stop the replicas meanwhile, instead of pausing them")) },
       response: text("", "A POSIX tar archive"),
       responseType: tarType,
       errors,
@@ -159,6 +161,25 @@ export const volumeRoutes = {
       event: ({ params }) => volumeNote("export", [params.id]),
       async handle({ params, query }, { volumes }, reply) {
         const request = { copy: query.copy ? Number(query.copy) : null, stop: query.stop === "true" };
+        return sendArchive(reply, await volumes.download(params.id, request));
+      },
+    }),
+    route("GET /argosy/v1/volumes/:id/snapshots/:time/archive", {
+      summary: "Export a volume's newest snapshot up to a time as a tar archive",
+      description:
+        "The time is in milliseconds since 1970. The connection is reset if the archive is incomplete.",
+      roles: operators,
+      permission: "agent",
+      audit: () => true,
+      response: text("", "A POSIX tar archive"),
+      responseType: tarType,
+      errors,
+      options: () => ({ exposeHeadRoute: false }),
+      event: ({ params }) => volumeNote("export", [params.id]),
+      async handle({ params }, { volumes }, reply) {
+        if (!/^\d{1,15}$/.test(params.time))
+          throw new ServiceError("services.invalid", "invalid time; see agent volume restore-points ID");
+        const request = { copy: null, stop: false, at: Number(params.time) };
         return sendArchive(reply, await volumes.download(params.id, request));
       },
     }),
@@ -251,7 +272,7 @@ function viewFor(grant: Grant | undefined, volume: VolumeView): VolumeView {
   return { ...volume, services: volume.services.filter((name) => hasProject(grant, projectOf(name))) };
 }
 
-function sendArchive(reply: FastifyReply, archive: Readable): FastifyReply {
+export function sendArchive(reply: FastifyReply, archive: Readable): FastifyReply {
   // A client that has already left would never close the stream.
   if (reply.raw.destroyed) archive.destroy();
   return reply.type(tarType).send(archive);

@@ -15,11 +15,11 @@ import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
 import { Snapshots } from "../standby/host/snapshots.ts";
+import { type ExportModules, exportInstant } from "./instant-export.ts";
 import { digestStaged, importArchive, receiveChanged, receiveRemoved } from "./receiver.ts";
 import type { Operation, RequestOf, ResultOf } from "./requests.ts";
 import { asServiceError, type Call } from "./respond.ts";
 import {
-  type DiskModules,
   digestSource,
   exportArchive,
   listChanges,
@@ -31,7 +31,7 @@ import {
 } from "./sender.ts";
 import { Writers } from "./writers.ts";
 
-export interface HostVolumesModules extends DiskModules {
+export interface HostVolumesModules extends ExportModules {
   readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused" | "saveImageData">;
   readonly cluster: ClusterView;
   readonly images?: () => Promise<PinnedImages>;
@@ -83,6 +83,7 @@ export class HostVolumes {
     import: (request, call, modules) =>
       this.#write(request, call, (own) => importArchive(request, own, modules)),
     export: exportArchive,
+    "export-instant": exportInstant,
     list: listChanges,
     "send-removed": sendRemoved,
     "send-changed": sendChanged,

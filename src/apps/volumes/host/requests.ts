@@ -114,6 +114,7 @@ const operations = {
   delete: [fields({ ...directory, state: oneOf("staged", "any") }), nothing],
   import: [fields(directory), nothing],
   export: [fields(directory), nothing],
+  "export-instant": [fields(readable), nothing],
   /** Begins a pass. It has only the changes since the pass `base`, if the source still has that listing. */
   list: [
     fields({ ...source, base: orNull(pass), isFinal: flag }),

@@ -25,7 +25,7 @@ export interface DiskModules extends ScriptModules {
 type Source = RequestOf<"digest-source">;
 
 /** Covers file systems that keep times in whole seconds, and a write that is under way during the listing. */
-const recentMs = 2000;
+export const recentMs = 2000;
 
 export async function listChanges(
   request: RequestOf<"list">,

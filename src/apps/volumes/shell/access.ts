@@ -102,7 +102,8 @@ export class VolumeAccess {
 
   download(id: string, request: DownloadRequest): Promise<Readable> {
     const query = `stop=${request.stop}${request.copy === null ? "" : `&copy=${request.copy}`}`;
-    const path = `/argosy/v1/volumes/${encodeURIComponent(id)}/archive?${query}`;
+    const resource = request.at === undefined ? `archive?${query}` : `snapshots/${request.at}/archive`;
+    const path = `/argosy/v1/volumes/${encodeURIComponent(id)}/${resource}`;
     return this.#stream({ method: "GET", path }, (archives) => archives.download(id, request));
   }
 

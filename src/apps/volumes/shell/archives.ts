@@ -1,18 +1,23 @@
 /** The tar streams of imports and exports, on the leader. */
 import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
+import { unlessAgentError } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import { sleep } from "../../../base/sleep.ts";
+import type { Catalog } from "../../services/core/catalog.ts";
 import { conflict } from "../../spec/errors.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { directoryOf } from "../core/commands.ts";
-import { assertReachable, findVolume } from "../core/groups.ts";
+import { assertReachable, findVolume, writersOf } from "../core/groups.ts";
 import { advance, directoryAt } from "../core/tasks.ts";
+import type { Standbys } from "../standby/shell/standbys.ts";
 import type { RunningTask, TaskRequest, VolumeLeader } from "./leader.ts";
 
 export interface DownloadRequest {
   readonly copy: number | null;
   readonly stop: boolean;
+  /** The newest snapshot up to this time, instead of the present files. */
+  readonly at?: number;
 }
 
 const uploadWaitMs = 60_000;
@@ -20,11 +25,13 @@ const pollMs = 20;
 
 export class Archives {
   readonly #leader: VolumeLeader;
+  readonly #standbys: Standbys;
   /** The imports that wait for their archive, by task. */
   readonly #waiting = new Map<number, (tar: Readable) => Promise<void>>();
 
-  constructor(leader: VolumeLeader) {
+  constructor(leader: VolumeLeader, standbys: Standbys) {
     this.#leader = leader;
+    this.#standbys = standbys;
   }
 
   /** Waits for the upload, and unpacks it into the staged directory. */
@@ -60,8 +67,9 @@ export class Archives {
     await unpack(tar);
   }
 
-  async download(id: string, { copy, stop }: DownloadRequest): Promise<Readable> {
+  async download(id: string, { copy, stop, at }: DownloadRequest): Promise<Readable> {
     const leader = this.#leader;
+    if (at !== undefined) return this.#standbys.exportSnapshot(findVolume(id, leader.cluster.catalog), at);
     const { volume, place } = await leader.awaitingHosts(() => {
       const volume = findVolume(id, leader.cluster.catalog);
       if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; copy it on ${volume.host}`);
@@ -70,6 +78,8 @@ export class Archives {
       return { volume, place };
     });
     await leader.settle(place.machine, [volume]);
+    if (!stop && copy === null && mayBeWritten(volume, leader.cluster.catalog))
+      return this.#instantOf(volume);
     if (!stop || copy !== null) return leader.modules.hosts.export(directoryAt(volume, place), leader.signal);
     const opened = Promise.withResolvers<Readable>();
     const choose: TaskRequest["choose"] = ({ cluster }) => {
@@ -88,4 +98,18 @@ export class Archives {
     });
     return opened.promise;
   }
+
+  /** A new snapshot pauses nothing. A pool that cannot take one, as with a nested subvolume, is exported like any directory. */
+  async #instantOf(volume: Volume): Promise<Readable> {
+    const { modules, signal } = this.#leader;
+    const fromPool = volume.subvolume ? await unlessAgentError(this.#standbys.exportPresent(volume)) : null;
+    return fromPool ?? modules.hosts.exportInstant(directoryAt(volume, volume), signal);
+  }
+}
+
+function mayBeWritten(volume: Volume, catalog: Catalog): boolean {
+  const mayRun = (name: string): boolean =>
+    catalog.unitsOf(name).length > 0 ||
+    catalog.specsInUse(catalog.state(name)!).some(({ replicas }) => replicas !== 0);
+  return writersOf(volume, catalog).some(mayRun);
 }

@@ -63,12 +63,12 @@ export class VolumeOperations {
   readonly standbys: Standbys;
   readonly #surveys = new Map<string, Promise<void>>();
 
-  constructor(leader: VolumeLeader, archives: Archives) {
+  constructor(leader: VolumeLeader) {
     this.leader = leader;
-    this.archives = archives;
     this.standbys = new Standbys(leader, (choose, record) =>
       leader.replace({ kind: "move", choose, record }, (task) => this.#copy(task)),
     );
+    this.archives = new Archives(leader, this.standbys);
     const { operations } = leader.controller;
     for (const kind of ["move", "reset", "revert", "import", "promote", "remove-volume"] as const)
       operations.handle<Command, TaskProgress>(kind, (operation) => this.#finish(operation));
@@ -295,5 +295,5 @@ type Choose = TaskRequest["choose"];
 export function openOperations(controller: Controller, modules: VolumeModules): VolumeOperations {
   const leader = new VolumeLeader(controller, modules);
   maintain(leader);
-  return new VolumeOperations(leader, new Archives(leader));
+  return new VolumeOperations(leader);
 }

@@ -63,6 +63,8 @@ export interface VolumeHosts {
   import(to: Directory, tar: Readable, transfer: Transfer): Promise<void>;
   /** A tar stream of an active or kept directory. It fails, and does not just end, if the archive is incomplete. */
   export(from: Directory, signal: AbortSignal): Promise<Readable>;
+  /** As `export`, for a snapshot or for a directory that replicas write to. The latter pauses them briefly. */
+  exportInstant(from: Directory, signal: AbortSignal): Promise<Readable>;
   /** Has the host rename its directories of the volume to match the records of `revision` or later. It also does so before a launch. */
   settle(machine: string, volume: VolumeName, revision: number, signal: AbortSignal): Promise<void>;
   /** Succeeds if the directory does not exist. The host refuses while a replica uses it. `staged` never deletes other data. */

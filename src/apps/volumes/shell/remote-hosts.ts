@@ -1,10 +1,9 @@
 /** VolumeHosts over the agents' client ports. Workers accept calls only from servers, so a server relays the data between two of them. */
-import { once } from "node:events";
-import { PassThrough, Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
 import { type VolumeName, volumeId } from "../../spec/volumes.ts";
-import { malformed } from "../host/frames.ts";
 import type { HostVolumes } from "../host/host-volumes.ts";
+import { relay, streamOf } from "../host/relay.ts";
 import {
   checkedRequest,
   checkedResult,
@@ -23,9 +22,6 @@ export interface RemoteHostsModules {
   readonly servers: () => Promise<readonly string[]>;
 }
 
-type Write = (bytes: Buffer) => Promise<void>;
-
-const exportBufferBytes = 256 * 1024;
 /** Node allows 16 KiB for the request line and all headers. */
 const queryLengthMax = 12_000;
 
@@ -119,26 +115,12 @@ export class RemoteVolumeHosts implements VolumeHosts {
     await this.#call(to.machine, "import", bare(to), { signal, input: input() });
   }
 
-  /** Resolves with the first data, so that a missing directory is an error and not a broken stream. */
   export(from: Directory, signal: AbortSignal): Promise<Readable> {
-    const closed = new AbortController();
-    const either = AbortSignal.any([signal, closed.signal]);
-    const body = new PassThrough({ highWaterMark: exportBufferBytes })
-      .on("error", () => {})
-      .on("close", () => closed.abort());
-    return new Promise((resolve, reject) => {
-      const write: Write = (bytes) => {
-        resolve(body);
-        return writeTo(body, bytes, either);
-      };
-      this.#call(from.machine, "export", bare(from), { signal: either, write }).then(
-        () => resolve(body.end()),
-        (error: Error) => {
-          reject(error);
-          body.destroy(error);
-        },
-      );
-    });
+    return streamOf((call) => this.#call(from.machine, "export", bare(from), call), signal);
+  }
+
+  exportInstant(from: Directory, signal: AbortSignal): Promise<Readable> {
+    return streamOf((call) => this.#call(from.machine, "export-instant", bare(from), call), signal);
   }
 
   async copy(
@@ -267,34 +249,6 @@ export class RemoteVolumeHosts implements VolumeHosts {
       throw onHost(this.#options.name, error);
     }
   }
-}
-
-/** Rejects with the first failure, which ends the other side. The receiver's input ends only after the sender has succeeded. */
-async function relay(
-  send: (call: Call) => Promise<unknown>,
-  receive: (call: Call) => Promise<unknown>,
-  { signal, progress }: Call,
-): Promise<void> {
-  const failed = new AbortController();
-  const either = AbortSignal.any([signal, failed.signal]);
-  const pipe = new PassThrough({ objectMode: true, highWaterMark: 2 });
-  const write: Write = (bytes) => {
-    progress?.(bytes.length);
-    return writeTo(pipe, bytes, either);
-  };
-  const sides = [
-    send({ signal: either, write }).then(() => pipe.end()),
-    receive({ signal: either, input: pipe.iterator({ destroyOnReturn: false }) }).then(() => {
-      if (!pipe.writableEnded) throw malformed();
-    }),
-  ];
-  await Promise.all(sides.map((side) => side.catch((error: unknown) => failed.abort(error))));
-  pipe.destroy();
-  either.throwIfAborted();
-}
-
-async function writeTo(stream: PassThrough, bytes: Buffer, signal: AbortSignal): Promise<void> {
-  if (!stream.write(bytes)) await once(stream, "drain", { signal });
 }
 
 /** Callers pass whole records, which must not end up in a URL. */

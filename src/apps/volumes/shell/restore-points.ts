@@ -1,6 +1,5 @@
 /** Lists and measures a volume's snapshots and kept copies. */
 import { AgentError } from "../../../base/errors.ts";
-import { hostName } from "../../services/core/observe.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { Place, Volume } from "../../spec/volumes.ts";
 import { isLive } from "../core/groups.ts";
@@ -27,12 +26,9 @@ export async function restorePointsOf(
       .catch((error: unknown) => (error instanceof AgentError ? {} : Promise.reject(error)));
   };
   // The standby's snapshots can be restored after its promotion.
-  const machine = [volume.machine, leader.cluster.catalog.standby(projectOf(owner))?.standby].find(
-    (id) => volume.subvolume && id && isLive(id, leader.cluster),
-  );
-  const source = machine ? { ...volume, machine, host: hostName(machine, leader.cluster) } : volume;
-  const snapshots = machine
-    ? await leader.briefly(machine, measureMs, (signal) => standbys.snapshotsOf(source, signal))
+  const source = standbys.snapshotSourceOf(volume);
+  const snapshots = source
+    ? await leader.briefly(source.machine, measureMs, (signal) => standbys.snapshotsOf(source, signal))
     : [];
   const points: RestorePoint[] = [];
   for (const copy of volume.copies) {
@@ -44,10 +40,10 @@ export async function restorePointsOf(
     points.push({
       kind: "snapshot",
       time,
-      host: source.host,
+      host: source!.host,
       sizeBytes: null,
       ownBytes: null,
-      ...(await measure(source, snapshot)),
+      ...(await measure(source!, snapshot)),
     });
   return points.sort((a, b) => a.time - b.time);
 }

@@ -203,6 +203,7 @@ test("--at", async (t) => {
   t.equal(at("2026-01-05 01:00"), start + hour);
   t.equal(at("2026-01-05T02:00:00+01:00"), start + hour);
   t.equal(at("90m"), start - 90 * minute);
+  t.equal(at("7d"), start - 7 * day);
   for (const text of ["", "yesterday", "2026-02-30", "2026-13-01", "-1h", "1790000000"])
     t.throws(() => at(text), /--at/, text);
 });

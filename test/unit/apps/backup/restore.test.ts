@@ -1,7 +1,7 @@
 /** What a restore covers, and which backups it finds. */
 import { test } from "tap";
 import { listedId, underPresentIds } from "../../../../src/apps/backup/core/renames.ts";
-import { planRestore } from "../../../../src/apps/backup/core/restore.ts";
+import { planRestore, planRestoreFrom } from "../../../../src/apps/backup/core/restore.ts";
 import { volumeId } from "../../../../src/apps/spec/volumes.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
@@ -44,6 +44,25 @@ test("a reader adds nothing to a restore", async (t) => {
   await world.call("remove", "offsite");
   await world.pass();
   t.strictSame(covered("web/uploads"), ["web/uploads"], "the advice works");
+});
+
+test("another volume is filled from a backup", async (t) => {
+  const world = await servicesWorld(t, { h1: { offer } });
+  await world.deploy(spec("db", "good", { volumes: [mount("db", "data"), mount("db", "wal")] }));
+  const backups = [
+    backup("db.shop/data", 9000, { kind: "dump" }),
+    ...[5000, 1000].flatMap((time) => [backup("db.shop/data", time), backup("db.shop/wal", time)]),
+    backup("db/data", 1000),
+  ];
+  const used = (request) =>
+    planRestoreFrom("db/data", { from: "db.shop/data", ...request }, backups, world.cluster()).backups.map(
+      ({ volume, backupOf, time }) => `${volume} ${backupOf} ${time}`,
+    );
+  t.strictSame(used({ at: 6000 }), ["db/data db.shop/data 5000", "db/wal db.shop/wal 5000"]);
+  t.strictSame(used({ at: 2000, only: true }), ["db/data db.shop/data 1000"]);
+  t.throws(() => used({}), /output of a backup command/);
+  t.throws(() => used({ at: 0 }), /no backup that old/);
+  t.throws(() => used({ from: "db/wal" }), /db\/wal has no backup/, "the volume's own backup is not used");
 });
 
 test("the backups of a removed volume belong to its successor", async (t) => {

@@ -1,9 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { PassThrough } from "node:stream";
 import { test } from "tap";
 import { VolumeDirectories } from "../../../../src/apps/replicas/host/volume-directories.ts";
+import { unavailable } from "../../../../src/apps/spec/errors.ts";
 import { describeTree, realHosts, sh, skip } from "./real-hosts.ts";
 
 const { signal } = new AbortController();
@@ -169,4 +171,41 @@ test("the next agent deletes an unfinished transfer, and keeps a finished one", 
     t.strictSame(readdirSync(`${root}/db`), [".data.staged-7"]);
   };
   await t.rejects(crashed.fill(to, 8, { isFresh: true, signal }, restart), { code: "ENOENT" });
+});
+
+test("an export of a volume in use has the files of the pause", { skip }, async (t) => {
+  let atPause = "";
+  const pauseWriters = async ({ path }, signal, work) => {
+    sh(path, "if [ -d a ]; then mv a moved; echo more >>first; rm fifo; echo new >new; fi");
+    atPause = describeTree(path);
+    const result = await work(signal);
+    sh(path, "echo later >>new");
+    return result;
+  };
+  const { leader, base } = await setUp(t, oddTree, { pauseWriters });
+  await writeFile(`${base}/out.tar`, await leader.hosts.exportInstant(from, signal));
+  sh(
+    base,
+    "mkdir out; tar -C out -xf out.tar --numeric-owner --acls --xattrs --xattrs-include='*' --absolute-names",
+  );
+  t.equal(describeTree(`${base}/out`), atPause);
+  t.strictSame(readdirSync(`${base}/a/.exports`), [], "the copy is deleted");
+});
+
+test("an export that cannot pause the writers names --stop", { skip }, async (t) => {
+  const pauseWriters = () => Promise.reject(unavailable("the pause reached its limit"));
+  const { leader } = await setUp(t, "echo x >file", { pauseWriters });
+  await t.rejects(leader.hosts.exportInstant(from, signal), /pass --stop: the pause reached its limit/);
+});
+
+test("a request that is too long for a URL reaches its host", { skip }, async (t) => {
+  const { leader } = await realHosts(t);
+  const volumes = Array.from({ length: 256 }, (_, index) => ({
+    owner: "db.shop",
+    name: `volume-${index}`,
+    generation: 1,
+    hasData: index === 255,
+  }));
+  const request = { project: "shop", subvolume: 1, time: 1, volumes };
+  await t.rejects(leader.hosts.pool("a", "pool-snapshot", request, signal), /volume-255 is not in its pool/);
 });

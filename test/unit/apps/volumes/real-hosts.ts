@@ -26,7 +26,7 @@ export function sh(directory: string, script: string): string {
 }
 
 /** The hosts `a`, `b` and `leader`. Their clocks are ahead, so that no file counts as recently changed. */
-export async function realHosts(t: Test, { servers = [], aheadMs = 60_000 } = {}) {
+export async function realHosts(t: Test, { servers = [], aheadMs = 60_000, pauseWriters = undefined } = {}) {
   const base = mkdtempSync(`${tmpdir()}/volumes-`);
   const addresses = [];
   const open = async (name: string) => {
@@ -43,6 +43,7 @@ export async function realHosts(t: Test, { servers = [], aheadMs = 60_000 } = {}
       commands: new Commands(),
       logger: { ...silent, warn: ({ problem }) => t.comment(problem) },
       clock: { ...systemClock, wallMs: () => Date.now() + aheadMs },
+      pauseWriters,
       reached: async () => {},
       signal: new AbortController().signal,
     });

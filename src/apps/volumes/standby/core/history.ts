@@ -5,7 +5,8 @@
  * The time in a snapshot's name comes from a clock that does not step. The wall clock is `skewMs` ahead of it.
  */
 import { type Snapshot, sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
-import type { Volume } from "../../../spec/volumes.ts";
+import { conflict } from "../../../spec/errors.ts";
+import { type Volume, volumeId } from "../../../spec/volumes.ts";
 import { newestOf, type PoolReport } from "./pool.ts";
 
 const minuteMs = 60_000;
@@ -26,6 +27,20 @@ export function snapshotsOfVolume(
     .filter(({ time }) => time + Math.max(0, skewMs) >= createdAt)
     .map((each) => ({ ...each, time: each.time + skewMs }))
     .sort((a, b) => a.time - b.time);
+}
+
+/** As for backups, `at` includes the whole of its second. */
+export function chooseSnapshot(snapshots: readonly Snapshot[], at: number | undefined): Snapshot | undefined {
+  return snapshots.findLast(({ time }) => at === undefined || time <= at - (at % 1000) + 999);
+}
+
+export function noSnapshotError(source: Volume, [oldest]: readonly Snapshot[]): Error {
+  const id = volumeId(source);
+  return conflict(
+    oldest
+      ? `${id} has no snapshot that old; its oldest is from ${new Date(oldest.time).toISOString().slice(0, 19)}Z; see agent volume restore-points ${id}`
+      : `${id} has no snapshot yet; see agent volume status ${id}`,
+  );
 }
 
 /** The last moment at which little was being written. */

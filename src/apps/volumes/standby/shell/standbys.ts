@@ -1,5 +1,7 @@
 /** The standbys of all projects, on the leader. */
 
+import type { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { isGone } from "../../../../units/core/host-state.ts";
 import { registryKeys } from "../../../../units/core/registry.ts";
 import { put } from "../../../../units/core/registry-writes.ts";
@@ -15,9 +17,11 @@ import type { ServiceSpec } from "../../../spec/spec.ts";
 import type { FailoverObstacle } from "../../../spec/standby.ts";
 import { isRunning, type Volume, volumeId, volumesDirectory } from "../../../spec/volumes.ts";
 import { assertReachable, groupOf, isLive, targetFor } from "../../core/groups.ts";
+import { directoryAt } from "../../core/tasks.ts";
 import type { StandbyView } from "../../core/views.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
-import { snapshotsOfVolume } from "../core/history.ts";
+import { chooseSnapshot, noSnapshotError, snapshotsOfVolume } from "../core/history.ts";
+import { newestOf, outdatedIn } from "../core/pool.ts";
 import { type ChangeOperation, changeKinds, type Move } from "./changes.ts";
 import { assertHostsSuffice, problemOf } from "./hosts.ts";
 import { ProjectStandby } from "./project-standby.ts";
@@ -81,6 +85,41 @@ export class Standbys {
     assertReachable(volume.machine, volume.host, this.#leader.cluster);
     const { rounds } = this.of(volume);
     return snapshotsOfVolume(await rounds.inspect(volume.machine, signal), volume, rounds.history.skewMs);
+  }
+
+  /** The volume on the host whose snapshots can be read: the primary, or else the standby. Undefined if neither is up. */
+  snapshotSourceOf(volume: Volume): Volume | undefined {
+    const { cluster } = this.#leader;
+    const machine = [volume.machine, cluster.catalog.standby(projectOf(volume.owner))?.standby].find(
+      (id) => volume.subvolume && id && isLive(id, cluster),
+    );
+    return machine ? { ...volume, machine, host: hostName(machine, cluster) } : undefined;
+  }
+
+  /** A tar stream of the volume in its newest snapshot up to `at`. */
+  async exportSnapshot(volume: Volume, at: number): Promise<Readable> {
+    const source = this.snapshotSourceOf(volume) ?? volume;
+    const snapshots = await this.snapshotsOf(source, this.#leader.signal);
+    const snapshot = chooseSnapshot(snapshots, at);
+    if (!snapshot) throw noSnapshotError(source, snapshots);
+    return this.#export(source, snapshot.name);
+  }
+
+  /** A tar stream of the volume in a snapshot that is taken now. */
+  async exportPresent(volume: Volume): Promise<Readable> {
+    const report = await this.of(volume).rounds.snapshot(this.#leader.signal);
+    const newest = newestOf(report);
+    if (!newest || outdatedIn(report, [volume]).length > 0) throw noSnapshotError(volume, []);
+    return this.#export(volume, newest.name);
+  }
+
+  #export(volume: Volume, snapshot: string): Promise<Readable> {
+    const { modules, signal } = this.#leader;
+    const { rounds } = this.of(volume);
+    const opened = modules.hosts.exportInstant({ ...directoryAt(volume, volume), snapshot }, signal);
+    // The caller sees any failure, in the promise or in the stream.
+    rounds.pinning([snapshot], async () => finished(await opened)).catch(() => {});
+    return opened;
   }
 
   async failoverObstacle(project: string): Promise<FailoverObstacle | null> {
