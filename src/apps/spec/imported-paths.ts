@@ -11,9 +11,9 @@ export const configFile: RegExp =
 
 /** The directories of the Filesystem Hierarchy Standard, and of container engines, that hold the files of many programs. */
 const hostDirectory =
-  /^\/(bin|boot|etc|home(\/[^/]+)?|lib(64)?|media|mnt|opt|root|sbin|srv|tmp|usr(\/(bin|lib|local|share))?|var(\/(backups|cache|local|log|opt|spool|tmp|lib\/(docker|containers)(\/volumes)?))?)$/;
+  /^\/(bin|boot|etc|home(\/[^/]+)?|lib(64|\/modules)?|media|mnt|opt|root|sbin|srv|tmp|usr(\/(bin|lib|local|share))?|var(\/(backups|cache|local|log|opt|spool|tmp|lib\/(argosy|docker|containers)(\/(volumes|containers))?))?)$/;
 
-export function belongsToHost(path: string): boolean {
+export function isHostWide(path: string): boolean {
   return hostDirectory.test(path) || isBelow(volumesDirectory, path);
 }
 
@@ -38,7 +38,7 @@ export function importProblem(imported: readonly string[], uses: readonly PathUs
     const other = imported.find((each) => each !== path && (isBelow(each, path) || isBelow(path, each)));
     if (other && !readOnly) return `${path} and ${other} overlap; mount only the outer directory`;
     // A monitor that reads the whole host does not depend on one application's files.
-    if (other && !isExempt && !belongsToHost(path))
+    if (other && !isExempt && !isHostWide(path))
       return `${path} and ${other} overlap, so ${service} would read outdated files; mount ${other} instead, or add "SharedPaths: ${path}" to its x-argosy to keep the host's files`;
     if (imported.includes(path) && !isOneDirectory)
       return `each replica of ${service} may have its own ${path}; add the mount option sharing=shared`;
@@ -51,7 +51,7 @@ export function importAdvice(paths: readonly string[], file: readonly ServiceSpe
   const uses = file.flatMap(usesOf);
   const earlier = file.flatMap(({ volumes }) => volumes.flatMap(({ importFrom }) => importFrom ?? []));
   const added = paths.map(normalized);
-  const ofHost = added.find(belongsToHost);
+  const ofHost = added.find(isHostWide);
   if (ofHost)
     return `${ofHost} belongs to the whole host, so mount it read-only, or mount a directory of the application's own, or add "SharedPaths: ${ofHost}" to the service's x-argosy if it holds none of its data`;
   const single = added.find(isNamedLikeFile);
@@ -65,7 +65,7 @@ export function importAdvice(paths: readonly string[], file: readonly ServiceSpe
     ({ path, readOnly }) => !readOnly && isBelow(path, parent) && !wanted.includes(path),
   );
   // A top-level directory such as /data is rarely one application's.
-  const isOwn = !belongsToHost(parent) && parentOf(parent) !== "/" && !takesOthers;
+  const isOwn = !isHostWide(parent) && parentOf(parent) !== "/" && !takesOthers;
   const items = (isOwn ? [parent] : wanted).map((path) =>
     /^[\w/.@+-]+$/.test(path) ? path : `'${path.replaceAll("'", "''")}'`,
   );

@@ -8,6 +8,7 @@ import type { ServiceState, Version } from "../../services/core/records.ts";
 import { isUp, replicaSetOf } from "../../services/core/replica-set.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
+import { isHostWide } from "../../spec/imported-paths.ts";
 import { dataMountsOf, isReplicated, podMountPoint } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -205,7 +206,7 @@ function effectOnData(
   if (record?.state === "waiting") return { outcome: "waits", loses, advice: "run agent volume promote ID" };
   if (record?.state === "stale") return { outcome: "waits", loses, advice: repair };
   const path = volumes.find(isHostPath);
-  const addStandby = `${path ? `replace the host path ${path.name} with a named volume or list it in ImportPaths, and ` : ""}add x-argosy: { Standby: SIZE } at the top of the Compose file`;
+  const addStandby = `${path ? `replace the host path ${path.name} with a named volume${isHostWide(path.name) ? "" : " or list it in ImportPaths"}, and ` : ""}add x-argosy: { Standby: SIZE } at the top of the Compose file`;
   return {
     outcome: hasOthers ? "continues" : "stops",
     loses: volumes.map(sinceBackup),
