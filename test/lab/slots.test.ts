@@ -82,7 +82,7 @@ services:
     stop_grace_period: 0s
     volumes: ["data:/data", "/usr/bin/etcdctl:/usr/bin/etcdctl:ro"]
     deploy: {placement: {constraints: [node.hostname == h2]}}
-    x-argosy: {${quick}, StoreAccess: yes}
+    x-argosy: {${quick}, StoreAccess: yes, CachePaths: /var/lib/postgresql}
 `;
 
 const storeProgram = `[Service]

@@ -109,7 +109,7 @@ test("volumes", { skip }, async (t) => {
       });
     const hostOf = async (name: string) => (await cluster.service(name)).replicas[0].host;
     h1.write("/root/shop/compose.yaml", compose);
-    t.match(await cluster.agent("deploy shop/compose.yaml"), /cache: warning: .*\/data/);
+    t.match(await cluster.agent("deploy shop/compose.yaml"), /cache\/cache\.data/);
     t.equal(await get("8080/welcome"), "from the image\n");
     await get("8000/cgi-bin/visits");
     t.equal(
@@ -126,13 +126,12 @@ test("volumes", { skip }, async (t) => {
     await cluster.inside("cache", "redis-cli save");
     await cacheHost.must("pkill -KILL -x redis-server");
     t.equal(Number(await get("8000/cgi-bin/visits")), visits + 1, "the data survives a restart");
+    await cluster.inside("cache", "redis-cli save");
+    await cluster.agent("service restart cache");
+    t.equal(Number(await get("8000/cgi-bin/visits")), visits + 2, "and a new version");
     await cluster.agent("service remove app files cache");
     const dumps = `find ${volumesDir} /var/lib/argosy* /mnt/disk -name dump.rdb`;
-    const saved = await until(
-      "Redis' data is listed",
-      async () => /cache\/image-\S+/.exec(await cluster.agent("volume list"))?.[0],
-    );
-    await cluster.agent(`volume remove ${saved} --confirm ${saved}`);
+    await cluster.agent("volume remove cache/cache.data --confirm cache/cache.data");
     await until("Redis' data is deleted", async () => (await attempt(cacheHost, dumps)).stdout === "");
     t.equal(await run(cacheHost, "podman volume ls --quiet"), "");
     const { id, state } = await cluster.volume("uploads");

@@ -31,9 +31,9 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "image-volume-host-ignored",
     what: "a project starts on other hosts than those that have the data of its images' VOLUME",
-    file: `${core}/slots/controller.ts`,
-    find: "(isInUse ? undefined : data?.machine)",
-    replace: "undefined",
+    file: `${core}/slots/image-data.ts`,
+    find: "return isTaken ? undefined : data.machine;",
+    replace: "return undefined;",
     ...randomEdits,
     seedsMax: 2000,
     failure: /^image volume lost/,

@@ -660,3 +660,14 @@ test("random edits and faults", async (t) => {
   for (let seed = 1; seed <= repetitions(60); seed++)
     await t.resolves(runSequence(seed, root), `seed ${seed}`);
 });
+
+test("a project whose only data is in an image's VOLUME gets its standby, and keeps the data", async (t) => {
+  const file = { line, services: [], more: "  db: { image: box:volume-2 }" };
+  const project = await started(t, file);
+  await project.deploy(file);
+  const { primary, standby } = project;
+  t.match(project.catalog.volumesIn("shop"), [{ name: "db.b", subvolume: Number }]);
+  await fault(project, "power loss", primary, 60_000);
+  await project.pass(30_000);
+  t.same(project.writingHosts, [standby.name]);
+});

@@ -54,6 +54,7 @@ export const deployKeys: Readonly<Record<string, KeyReader>> = {
   Rebalance: optOut("rebalance"),
   Volume: adds("volumes", volume),
   SharedPaths: sets("sharedPaths", words),
+  CachePaths: sets("cachePaths", words),
   Backup: optOut("backup"),
   BackupExclude: sets("backupExclude", words),
   BackupCommand: sets("backupCommand", words),

@@ -279,6 +279,7 @@ function deploySettings(spec: ServiceSpec): Setting[] {
     deployKey("Deadline", time(changed("deadlineMs"))),
     deployKey("DrainFor", time(rollout.drainForMs)),
     deployKey("SharedPaths", spec.sharedPaths && words(spec.sharedPaths)),
+    deployKey("CachePaths", spec.cachePaths && words(spec.cachePaths)),
     deployKey("Backup", spec.backup),
     deployKey("BackupExclude", spec.backupExclude && words(spec.backupExclude)),
     deployKey("BackupCommand", backupCommand && words(backupCommand)),

@@ -136,7 +136,7 @@ function specsOf(
       const next = specs.map((spec, index) => (own.includes(drafts[index]!) ? marked[index]! : spec));
       if (!next.some((spec) => spec.standby))
         problems.note(
-          "Standby has no effect: no service has a volume, other than databases that replicate themselves",
+          "Standby has no effect unless an image has a VOLUME: no service mounts a volume, other than databases that replicate themselves",
         );
       specs = checkedSpecs(next);
     }
@@ -155,10 +155,11 @@ function specsOf(
 function standbyStatement(
   models: readonly ComposeServices[],
   specs: readonly ServiceSpec[],
-): Pick<Application, "readsStandby" | "removesStandby"> {
+): Pick<Application, "readsStandby" | "removesStandby" | "standby"> {
   if (models.some(({ standby }) => standby === "off")) return { readsStandby: true, removesStandby: true };
-  const hasNoEffect = models.some(({ standby }) => standby) && !specs.some(({ standby }) => standby);
-  return { readsStandby: !hasNoEffect };
+  const [stated] = models.flatMap(({ standby }) => (standby && standby !== "off" ? standby : []));
+  if (!stated || specs.some(({ standby }) => standby)) return { readsStandby: true };
+  return { readsStandby: false, standby: stated };
 }
 
 function hasProxyLabels(draft: Draft): boolean {

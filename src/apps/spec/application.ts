@@ -3,7 +3,7 @@ import { absolutePath } from "./container.ts";
 import { choice, flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { isProjectName, secretName } from "./names.ts";
 import { route, routeLimits } from "./route.ts";
-import { networkName, type ServiceSpec, serviceName } from "./spec.ts";
+import { networkName, type ServiceSpec, serviceName, standbySetting } from "./spec.ts";
 
 export const fileLimits = {
   /** Of one mounted file or directory: compressed, uncompressed, and in files. */
@@ -46,6 +46,9 @@ const application = object({
   readsStandby: flag
     .optional()
     .describe("A spec without `standby` is meant to have none. Otherwise it keeps the one that it has."),
+  standby: standbySetting
+    .optional()
+    .describe("The file's Standby if no spec has it. It applies to the volumes for an image's VOLUME."),
   removesStandby: flag.optional().describe("The file has Standby: off, without which no standby is removed"),
   services: list(serviceName, listMax).describe("All that the files define, also in inactive profiles"),
   sharedNetworks: list(networkName, listMax).describe("Networks that do not get the project's prefix"),

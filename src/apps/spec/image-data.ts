@@ -1,6 +1,6 @@
 /** What the leader and the hosts both know of the data in an image's VOLUME paths. See docs/internals/format-volumes.md. */
-import type { Build, ImagePin } from "./image.ts";
-import type { VolumeName } from "./volumes.ts";
+import type { ServiceSpec, VolumeSpec } from "./spec.ts";
+import { asPrefix, type VolumeName } from "./volumes.ts";
 
 /** The unit that has, or last had, the data of one slot. */
 export interface SlotData {
@@ -19,17 +19,58 @@ export function isSlotDataList(value: unknown): value is readonly SlotData[] {
   return Array.isArray(value) && value.every(isEntry);
 }
 
-/** The fields of a version that identify its image. */
-export interface ImageOfVersion {
-  readonly image?: ImagePin | undefined;
-  readonly builds?: readonly Build[];
+/** Every mount of a container but those of the image's VOLUME paths. */
+export function mountPoints({
+  volumes,
+  files = [],
+  container,
+}: Pick<ServiceSpec, "volumes" | "files" | "container">): Pick<VolumeSpec, "target" | "readOnly">[] {
+  return [
+    ...volumes,
+    ...(container?.remoteVolumes ?? []),
+    ...files.map(({ target }) => ({ target, readOnly: true })),
+    ...(container?.tmpfs ?? []).map((mount) => ({ target: mount.split(":")[0]!, readOnly: false })),
+  ];
 }
 
-/** Only then can a version take over the data. Another image may ship other files in its VOLUME, such as its code. */
-export function haveSameImage(one: ImageOfVersion | undefined, other: ImageOfVersion | undefined): boolean {
-  if (one?.image && other?.image) return one.image.digest === other.image.digest;
-  if (!one?.builds?.length || !other?.builds) return false;
-  return one.builds.every(({ digest }) => other.builds!.some((build) => build.digest === digest));
+/**
+ * The paths that an image declares with VOLUME and that need a directory of their own. Unlike in Docker, a writable mount also covers the
+ * paths below it: a volume on /var/lib/postgresql then holds the database, and is not shadowed by one that goes with the replica.
+ */
+export function uncoveredPaths(
+  declared: readonly string[],
+  mounts: readonly Pick<VolumeSpec, "target" | "readOnly">[],
+): string[] {
+  const isCovered = (path: string): boolean =>
+    mounts.some(({ target, readOnly }) =>
+      readOnly ? path === asPrefix(target) : path.startsWith(asPrefix(target)),
+    );
+  // podman's --volume cannot express the other characters.
+  const isMountable = (path: string): boolean =>
+    /^\/[^\p{Cc}:,]{2,256}$/u.test(path) && !/\/\.\.\/|^\/run\/secrets\//.test(path);
+  const paths = [...new Set(declared.map(asPrefix))].filter((path) => isMountable(path) && !isCovered(path));
+  return paths
+    .map((path) => path.slice(0, -1))
+    .sort()
+    .slice(0, imageVolumesMax);
+}
+
+const imageVolumesMax = 32;
+
+/** The VOLUME paths in an image's configuration, or in a list from another host. Both are input. */
+export function declaredPaths(volumes: unknown): string[] {
+  const paths = Array.isArray(volumes) ? volumes : Object.keys(volumes instanceof Object ? volumes : {});
+  return uncoveredPaths(
+    paths.filter((path) => typeof path === "string" && !/[\u2028\u2029]/.test(path)),
+    [],
+  );
+}
+
+/** Keeping `node_modules` would keep the modules of the first image for ever. */
+export function isCachePath({ cachePaths = [] }: Pick<ServiceSpec, "cachePaths">, path: string): boolean {
+  return (
+    path.endsWith("/node_modules") || cachePaths.some((each) => asPrefix(path).startsWith(asPrefix(each)))
+  );
 }
 
 /** Such as `image-3-1798946482.var.lib.mysql`: the volume that keeps what replica 3 has left in that path. */

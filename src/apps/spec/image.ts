@@ -28,6 +28,8 @@ export interface LocalBuild {
   readonly id: string;
   readonly digest: string;
   readonly createdAt: number;
+  /** The paths that it declares with VOLUME. */
+  readonly volumes?: readonly string[];
 }
 
 export interface HostBuild extends LocalBuild {

@@ -28,6 +28,7 @@ export interface ReplicaSettings
     | "mayComplete"
     | "primary"
     | "storeAccess"
+    | "cachePaths"
   > {
   readonly service: string;
   /** The unit's `Slot=`, which `settingsOf` adds. */

@@ -201,6 +201,11 @@ const replicaCount = integer(
 export const standbyBytes = { min: 2 ** 30, max: 2 ** 44 } as const;
 const standbySize = integer(standbyBytes.min, standbyBytes.max, "from 1G to 16T").example(20 * 2 ** 30);
 
+export const standbySetting = object({
+  sizeBytes: standbySize,
+  failover: choice("automatic", "manual").default("automatic"),
+});
+
 const service = object(
   {
     name: serviceName,
@@ -241,6 +246,11 @@ const service = object(
       .optional()
       .describe(
         "Directories that are the same on every host, so that a host path below them does not tie a replica to its host",
+      ),
+    cachePaths: list(absolutePath.example("/var/cache"), entriesMax)
+      .optional()
+      .describe(
+        "An image's VOLUME at or below these paths holds no data, and starts afresh with each replica",
       ),
     backup: choice("off").optional().describe("Leaves the service's volumes out of backups"),
     backupExclude: list(absolutePath.example("/cache"), entriesMax)
@@ -294,10 +304,7 @@ const service = object(
     replicaSet: text(/^\w[\w.-]{0,62}$/, 'a name of at most 63 letters, digits, ".", "-" and "_"', "orders")
       .optional()
       .describe("The services of a project with the same name here are members of one database"),
-    standby: object({
-      sizeBytes: standbySize,
-      failover: choice("automatic", "manual").default("automatic"),
-    })
+    standby: standbySetting
       .optional()
       .describe(
         "Keeps a copy of the volumes on a second host, with those of the project's other such services",

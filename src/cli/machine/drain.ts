@@ -16,7 +16,6 @@ import { forSteps, show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
-import { knownImageData, leftBehindWarning } from "../volume/image-data.ts";
 import { findMachine } from "./find.ts";
 import { type Occupant, occupantsOf, replicasOn } from "./occupants.ts";
 import { knownVolumes, moveVolumesOff } from "./volumes.ts";
@@ -42,12 +41,8 @@ export const handleDrain: Handler = async (given, terminal) => {
   const timeoutMs = durationMs("timeout", given.text("timeout")) || Number.POSITIVE_INFINITY;
   const client = await connect(given, terminal);
   const steps = forSteps(given, terminal);
-  // Before the replicas move.
-  const imageData = await knownImageData(client);
   const { code, results } = await setDraining(true, { client, given, terminal: steps });
   const accepted = results.filter(({ draining }) => draining);
-  const affected = imageData.filter(({ host }) => accepted.some(({ name }) => name === host));
-  for (const warning of new Set(affected.map(leftBehindWarning))) terminal.complain(warning);
   for (const { id } of given.flag("force") ? accepted : [])
     await client.call("POST /argosy/v1/machines/:id/stop-members", { params: { id: id! } });
   const movesVolumes = given.flag("move-volumes");

@@ -10,7 +10,6 @@ import { failure, usageError } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
 import { show, wantsJson } from "../output.ts";
 import { each } from "../unit/each.ts";
-import { leftBehindWarning } from "../volume/image-data.ts";
 import { followChanges } from "./follow.ts";
 import { listServices } from "./list.ts";
 import { ofService, serviceName, serviceOf, withProject } from "./names.ts";
@@ -113,8 +112,6 @@ export const handleRebalance: Handler = async (given, terminal) => {
   const response = await client.call("POST /argosy/v1/rebalance", {
     body: services.length > 0 ? { services } : {},
   });
-  for (const { service, host, imagePaths: paths } of response.moving)
-    if (paths) terminal.complain(leftBehindWarning({ service, host, paths }));
   const lines = response.moving.map(
     ({ service, unit, host }) => escaping`${service}: moving ${unit} off ${host}\n`,
   );

@@ -9,6 +9,7 @@
  */
 
 import { jsonOrNull } from "../../base/json.ts";
+import { tiesIn } from "./replica.ts";
 import { drainingKey } from "./report.ts";
 import { commonRequirementsOf, type Requirements, requirementsOf } from "./requirements.ts";
 import { type DesiredState, desiredStateOf, type LostMode, lostModeDefault, lostModeOf } from "./state.ts";
@@ -144,6 +145,8 @@ export class Registry {
   #metadata = new Map<string, Map<string, string>>();
   #undrains = new Map<string, number>();
   #records = new Map<string, StoredRecord>();
+  /** By service, the machine that each replica with data outside a volume is tied to. */
+  #ties = new Map<string, ReadonlyMap<string, string>>();
   #defaultLost: LostMode = lostModeDefault;
   #format = 0;
   #formatRevision = 0;
@@ -268,6 +271,7 @@ export class Registry {
     }
     for (const key of [...this.#records.keys(), ...fresh.#records.keys()]) touched.records.add(key);
     this.#records = fresh.#records;
+    this.#ties = fresh.#ties;
     this.#contents = fresh.#contents;
     this.#jobs = fresh.#jobs;
     this.#units = fresh.#units;
@@ -341,6 +345,7 @@ export class Registry {
       if (change.value === null) this.#records.delete(key);
       else this.#records.set(key, { value: change.value, revision: change.revision });
       touched.records.add(key);
+      if (first === "state") this.#takeTies(second, change.value, jobs);
     } else if (change.key === registryKeys.defaultLost()) {
       this.#defaultLost = lostModeOf(change.value ?? "") ?? lostModeDefault;
       touched.everywhere = true;
@@ -348,6 +353,15 @@ export class Registry {
       this.#format = formatIn(change.value);
       this.#formatRevision = change.value === null ? 0 : change.revision;
     } else if (change.key === registryKeys.engineLeader()) this.#takeEngine(change);
+  }
+
+  #takeTies(service: string, state: string | null, jobs: Set<string>): void {
+    const before = this.#ties.get(service);
+    const after = tiesIn(state);
+    for (const unit of [...(before?.keys() ?? []), ...after.keys()])
+      if (before?.get(unit) !== after.get(unit) && this.#jobs.has(unit)) jobs.add(unit);
+    if (after.size > 0) this.#ties.set(service, after);
+    else this.#ties.delete(service);
   }
 
   #takeContent(hash: string, value: string | null): void {
@@ -430,10 +444,12 @@ export class Registry {
       this.#lacking.set(keys.hash, (this.#lacking.get(keys.hash) ?? new Set()).add(name));
       return undefined;
     }
-    const requirements =
-      old?.content === content
-        ? old.requirements
-        : (content.requirements ?? requirementsOf(name, content.options));
+    const plain = old?.content === content && !old.requirements.replica ? old.requirements : undefined;
+    const stated = plain ?? content.requirements ?? requirementsOf(name, content.options);
+    const machineId = stated.machineId ?? this.#ties.get(stated.replica?.service ?? "")?.get(name) ?? null;
+    const tied = machineId === stated.machineId ? stated : { ...stated, machineId };
+    const isSame = old?.content === content && old.requirements.machineId === machineId;
+    const requirements = isSame ? old.requirements : tied;
     const { desired, order, target } = keys;
     return { name, content, requirements, desired, order, target };
   }

@@ -1,4 +1,5 @@
 /** The placement keys of [X-Replica], the section that the service controller adds to the units it creates. */
+import { jsonOrNull } from "../../base/json.ts";
 import type { UnitOption } from "./unit-file.ts";
 
 export const replicaSection = "X-Replica";
@@ -23,7 +24,7 @@ export interface ReplicaNeeds {
   readonly exclusive: readonly string[];
   /** The machines to choose last, because earlier replicas failed there. The first is the most recent. */
   readonly avoid: readonly string[];
-  /** The machine to choose first unless it is in `avoid`, because it has the data of the image's VOLUME. */
+  /** The machine to choose first unless it is in `avoid`, because the slot has written to a host path there. */
   readonly prefer?: string;
   /** A job: it is assigned only before it is launched, so it can never start on a second machine. */
   readonly once: boolean;
@@ -54,6 +55,19 @@ export interface MissingFeature {
 /** `KEY!=VALUE` asks for the absence of the feature `KEY=VALUE`. */
 export function offers({ features }: HostOffer, feature: string): boolean {
   return features.includes(feature.replace("!=", "=")) !== feature.includes("!=");
+}
+
+/**
+ * The machine of each replica that has data in its image's VOLUME, from the text of its service's state. It counts as the unit's
+ * `MachineID=`, because the data is known only once the replica runs, and a change of the unit's text would restart it.
+ */
+export function tiesIn(state: string | null): Map<string, string> {
+  const entries: unknown = state?.includes('"imageData"') && jsonOrNull(state)?.imageData;
+  const ties = new Map<string, string>();
+  for (const entry of Array.isArray(entries) ? entries : [])
+    if (typeof entry?.unit === "string" && typeof entry.machine === "string")
+      ties.set(entry.unit, entry.machine);
+  return ties;
 }
 
 /** Old units also name features of the release, which every host has. Their text cannot change without a restart. */

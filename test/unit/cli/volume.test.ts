@@ -307,19 +307,17 @@ test("the machine commands name the volumes of the host", async (t) => {
       }),
     ],
     "/machines/m1": [[200, { units: 0 }]],
-    "/projects": [[200, { projects: [{ imageData: [{ service: "cache", host: "h1", paths: ["/data"] }] }] }]],
     "/hosts/h1": [[200, {}]],
     "/leave": [[200, { left: true }]],
   });
   t.match(await agent("machine drain h1"), {
     code: 0,
     out: "To move db/data, db/wal@2 too, run agent machine drain h1 --move-volumes",
-    err: "a replica of cache that leaves h1 starts without its data in /data",
   });
   t.match(await agent("machine drain h1 --move-volumes"), {
     code: 1,
     out: "db/data: moved to h2\ndb/wal@2: moved to h2\n",
-    err: /\nagent: cannot move web:\/srv\/web off h1: it is a host path\n$/,
+    err: /^agent: cannot move web:\/srv\/web off h1: it is a host path\n$/,
   });
   const waited = await agent("machine drain h1 --move-volumes --wait -o json");
   t.match(waited, { code: 1, err: "machine h1 still has web:/srv/web;" });

@@ -3,6 +3,7 @@
 import { utf8 } from "../../../base/bytes.ts";
 import { limitedJsonOrNull } from "../../../base/json.ts";
 import { isDigest } from "../../spec/image.ts";
+import { declaredPaths } from "../../spec/image-data.ts";
 import { ImageError } from "./errors.ts";
 
 export const imageLimits = {
@@ -166,6 +167,10 @@ export function configuredArchitectures(bytes: Uint8Array): string[] {
   const { os, architecture } = jsonOf(bytes) ?? {};
   if (os && os !== "linux") return ["another operating system"];
   return wordOf(architecture) ? [architectureOf(architecture)] : [];
+}
+
+export function configuredVolumes(bytes: Uint8Array): string[] {
+  return declaredPaths((jsonOf(bytes)?.config as Json | null | undefined)?.Volumes);
 }
 
 export function runsOn(architectures: readonly string[], architecture: string): boolean {

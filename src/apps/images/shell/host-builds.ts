@@ -1,5 +1,6 @@
 /** Asks the hosts what their own podman has under a name. */
 import { architectureIn, type HostBuild, isDigest, isImageId } from "../../spec/image.ts";
+import { declaredPaths } from "../../spec/image-data.ts";
 import type { Peer } from "./peers.ts";
 
 interface HostCalls {
@@ -18,9 +19,19 @@ export async function buildsOnHosts(
     const architecture = architectureIn(peer.features ?? []);
     if (!peer.isLive || !architecture || !peer.features?.includes("podman")) return [];
     const response = await peers.call(peer, "build", image, responseMs).catch(() => null);
-    const { id, digest, createdAt } = (response ?? {}) as Record<string, unknown>;
+    const { id, digest, createdAt, volumes } = (response ?? {}) as Record<string, unknown>;
     if (!isImageId(id) || !isDigest(digest) || typeof createdAt !== "number") return [];
-    return [{ machine: peer.id, host: peer.name, architecture, id, digest, createdAt }];
+    return [
+      {
+        machine: peer.id,
+        host: peer.name,
+        architecture,
+        id,
+        digest,
+        createdAt,
+        volumes: declaredPaths(volumes),
+      },
+    ];
   };
   return (await Promise.all(hosts.map(ask))).flat();
 }

@@ -15,6 +15,7 @@ import { hasCode, ImageError } from "../core/errors.ts";
 import {
   architecturesOf,
   configuredArchitectures,
+  configuredVolumes,
   entryFor,
   hasSameEntries,
   nestedIndex,
@@ -24,7 +25,7 @@ import {
   wrongArchitecture,
 } from "../core/manifest.ts";
 import { imagesFromElsewhere, knownImages, knownUnder, pinOfTag } from "../core/records.ts";
-import type { ImageCache, Origin } from "./cache.ts";
+import { type ImageCache, type Origin, originOf } from "./cache.ts";
 import { mismatch } from "./content-store.ts";
 import type { Peer } from "./peers.ts";
 import type { ImageHost } from "./ports.ts";
@@ -32,6 +33,7 @@ import type { RegistryClient } from "./registry-client.ts";
 
 const outagesMax = 256;
 const resolveMs = 12_000;
+const configMs = 5000;
 /** The host runs podman to answer, and a late answer fails the deploy. */
 const probeMs = 10_000;
 /** From a lookup until its version is written. The tag may move meanwhile. */
@@ -101,7 +103,32 @@ export class Resolver {
       return failed(wrongArchitecture(pin.architectures, architectures).message);
     const isBuild =
       pin.source === "pushed" && pushedTag(this.#host.records.registry, pushedName(name))?.isBuild;
-    return { type: "found", pin: placed(pin), ...(isBuild && { isBuild }) };
+    const volumes = await this.#volumesOf(pin, image, architectures);
+    return {
+      type: "found",
+      pin: placed(pin),
+      ...(isBuild && { isBuild }),
+      ...(volumes.length > 0 && { volumes }),
+    };
+  }
+
+  /** None if the configuration cannot be read now. The replica then reports its paths, and keeps the data on its host. */
+  async #volumesOf(pin: ImagePin, image: string, architectures: readonly string[]): Promise<string[]> {
+    const origin = originOf(pin, image);
+    const signal = AbortSignal.any([this.#host.signal, AbortSignal.timeout(configMs)]);
+    try {
+      const root = await this.#host.store.document(pin.digest);
+      const entry =
+        root?.type === "index" ? architectures.map((each) => entryFor(root, each)).find(Boolean) : undefined;
+      const manifest = entry ? await this.#cache.document(entry, origin, signal) : root;
+      if (manifest?.type !== "manifest") return [];
+      return configuredVolumes(
+        await this.#cache.bytes(manifest.config, origin, entry?.digest ?? pin.digest, signal),
+      );
+    } catch (error) {
+      if (error instanceof AgentError || signal.aborted) return [];
+      throw error;
+    }
   }
 
   async #assertPublic(name: ImageName): Promise<void> {

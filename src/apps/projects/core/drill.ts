@@ -63,7 +63,6 @@ export function drillVersion(
     unitsOf: _units,
     checkedPorts: _ports,
     replaces: _replaces,
-    expires: _expires,
     sharesWith: _shares,
     ...rest
   } = version;

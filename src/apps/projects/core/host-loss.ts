@@ -146,11 +146,21 @@ function effectOn(
     return majorityAdvice && isServing && (isFenced || spec.storeAccess)
       ? { outcome: "stops", advice: majorityAdvice }
       : null;
+  const imageData = (state.imageData ?? [])
+    .filter((each) => each.machine === machine)
+    .flatMap(({ paths }) => paths);
+  const effectWithoutVolume = (): Effect =>
+    imageData.length > 0 && replicas.length === own.length
+      ? {
+          outcome: "stops",
+          advice: `mount a named volume on ${imageData[0]} of ${spec.name}, or list it in CachePaths=`,
+        }
+      : effectWithoutData(version, machine, replicas.length > own.length, cluster);
   const effect = isReplicated(spec)
     ? effectOnDatabase(state, machine, volumes, cluster)
     : volumes.length > 0
       ? effectOnData(spec, volumes, replicas.length > own.length, cluster)
-      : effectWithoutData(version, machine, replicas.length > own.length, cluster);
+      : effectWithoutVolume();
   const needsLeader =
     effect.outcome === "restarts" || (effect.outcome === "continues" && (isFenced || spec.primary));
   return {

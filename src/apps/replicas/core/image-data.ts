@@ -2,17 +2,17 @@
  * What becomes of the data in an image's VOLUME paths when the replica's unit is deleted.
  *
  * 1. It stays until the leader has recorded another replica for its slot (services/core/slots/image-data.ts).
- * 2. The next unit of that slot inherits it, if it has the same image and VOLUME paths.
+ * 2. The next unit of that slot inherits each path that it does not mount, also one that its image no longer declares.
  * 3. It seeds a named volume that another version in the slot mounts on the path or above it.
  * 4. What no replica has taken over is saved as a volume.
  */
 
 import { jsonOrNull } from "../../../base/json.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
-import { haveSameImage, type ImageOfVersion, isSlotDataList } from "../../spec/image-data.ts";
+import { isCachePath, isSlotDataList, mountPoints, uncoveredPaths } from "../../spec/image-data.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { asPrefix } from "../../spec/volumes.ts";
-import { type ImageVolume, mountPoints, type ReplicaUnit } from "./unit.ts";
+import type { ImageVolume, ReplicaUnit } from "./unit.ts";
 import type { ClusterView } from "./volume-gate.ts";
 
 /** Describes the directories of one unit. */
@@ -31,7 +31,7 @@ interface Target {
 }
 
 /** The fields that a host reads of a service's records. See docs/internals/format-services.md. */
-interface Stored extends ImageOfVersion {
+interface Stored {
   readonly imageData?: unknown;
   readonly stable?: Target | null;
   readonly target?: Target;
@@ -56,7 +56,7 @@ export function imageDataOf(
     origin: name,
     version: needs.version,
     slot: needs.slot ?? null,
-    targets: volumes.map(({ target }) => target),
+    targets: volumes.filter(({ isCache }) => !isCache).map(({ target }) => target),
   };
 }
 
@@ -68,9 +68,15 @@ export function serialOf(unit: string): number {
   return Number.parseInt(unit.split("@")[1]!, 10);
 }
 
-export function runsImageOf({ origin, version }: ImageData, other: number, cluster: ClusterView): boolean {
-  const recordOf = (number: number): Stored => stored(cluster, `versions/${serviceOfName(origin)}/${number}`);
-  return version === other || haveSameImage(recordOf(version), recordOf(other));
+/** Rule 2: the paths of the unit's directories. `declared` are those of its image. */
+export function ownPaths(unit: ReplicaUnit, declared: readonly string[], cluster: ClusterView): string[] {
+  const { settings } = unit;
+  const { imageData } = stored(cluster, `state/${settings.service}`);
+  const slot = imageDataOf(unit, [])?.slot;
+  const recorded = isSlotDataList(imageData) ? imageData.find((each) => each.slot === slot) : undefined;
+  const inherited = recorded?.paths.filter((path) => !isCachePath(settings, path)) ?? [];
+  const uncovered = uncoveredPaths([...declared, ...inherited], mountPoints(settings));
+  return [...new Set([...uncovered, ...(settings.container?.scratchPaths ?? [])])];
 }
 
 /** Rule 1, for the directories of the deleted `unit`. `hasOwn` is true for a unit that has directories on this host. */
@@ -87,8 +93,7 @@ export function isAwaited(
   if (!recorded) return lacksReplica(data, cluster, hasOwn);
   if (recorded.unit === unit) return recorded.machine === cluster.machine;
   // A successor that never became stable may have inherited the data.
-  const isSuccessor = serialOf(unit) > serialOf(recorded.unit) && !cluster.registry.units.has(recorded.unit);
-  return isSuccessor && (runsImageOf(data, recorded.version, cluster) || lacksReplica(data, cluster, hasOwn));
+  return serialOf(unit) > serialOf(recorded.unit) && !cluster.registry.units.has(recorded.unit);
 }
 
 /** For a slot without a record: its version runs, or would after a rollback, and lacks a replica. */

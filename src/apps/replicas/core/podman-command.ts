@@ -1,6 +1,7 @@
 /** The podman commands in the unit of a container. */
 
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
+import { mountPoints } from "../../spec/image-data.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type ContainerSpec, isNamedVolume, type SecretUse } from "../../spec/spec.ts";
@@ -10,7 +11,6 @@ import {
   containerNameOf,
   type Line,
   mountedVolumes,
-  mountPoints,
   type RenderHost,
   type ReplicaUnit,
   type RunFiles,

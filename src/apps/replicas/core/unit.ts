@@ -45,6 +45,8 @@ export interface ReplicaUnit {
 export interface ImageVolume {
   readonly source: string;
   readonly target: string;
+  /** It holds no data, and is deleted with the replica. */
+  readonly isCache?: true;
 }
 
 /** What a launch finds out. The unit is rendered again if it differs from what was assumed at the load. */
@@ -181,20 +183,6 @@ export function ownNames(settings: ReplicaSettings): string[] {
 
 export function mountedVolumes({ volumes }: ReplicaSettings): VolumeSpec[] {
   return volumes.filter(({ target }) => target !== podMountPoint);
-}
-
-/** Every mount of a container but those of the image's VOLUME paths. */
-export function mountPoints({
-  volumes,
-  files = [],
-  container,
-}: ReplicaSettings): Pick<VolumeSpec, "target" | "readOnly">[] {
-  return [
-    ...volumes,
-    ...(container?.remoteVolumes ?? []),
-    ...files.map(({ target }) => ({ target, readOnly: true })),
-    ...(container?.tmpfs ?? []).map((mount) => ({ target: mount.split(":")[0]!, readOnly: false })),
-  ];
 }
 
 /** The last value of a key in [Service]. */

@@ -6,7 +6,6 @@ import { contestedVolume, failsOver, isReplicated, mayHoldData, type Writer } fr
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { standbyOwner } from "../../spec/standby.ts";
 import {
-  asPrefix,
   isOwnerRecord,
   isSameName,
   mountVerdict,
@@ -129,27 +128,3 @@ function usesToo({ settings }: Unit, service: string, mount: VolumeSpec): boolea
       overlaps(nameOfMount(service, mount), nameOfMount(settings.service, other)),
   );
 }
-
-/**
- * The paths that an image declares with VOLUME and that need a directory of their own. Unlike in Docker, a writable mount also covers the
- * paths below it: a volume on /var/lib/postgresql then holds the database, and is not shadowed by one that goes with the replica.
- */
-export function uncoveredPaths(
-  declared: readonly string[],
-  mounts: readonly Pick<VolumeSpec, "target" | "readOnly">[],
-): string[] {
-  const isCovered = (path: string): boolean =>
-    mounts.some(({ target, readOnly }) =>
-      readOnly ? path === asPrefix(target) : path.startsWith(asPrefix(target)),
-    );
-  // podman's --volume cannot express the other characters.
-  const isMountable = (path: string): boolean =>
-    /^\/[^\p{Cc}:,]{2,256}$/u.test(path) && !/\/\.\.\/|^\/run\/secrets\//.test(path);
-  const paths = [...new Set(declared.map(asPrefix))].filter((path) => isMountable(path) && !isCovered(path));
-  return paths
-    .map((path) => path.slice(0, -1))
-    .sort()
-    .slice(0, imageVolumesMax);
-}
-
-const imageVolumesMax = 32;

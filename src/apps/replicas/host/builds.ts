@@ -3,6 +3,7 @@ import { createHash, type Hash } from "node:crypto";
 import { lstat, open, readdir, readlink } from "node:fs/promises";
 import type { Commands } from "../../../host/command/commands.ts";
 import { type LocalBuild, localNamesOf } from "../../spec/image.ts";
+import { declaredPaths } from "../../spec/image-data.ts";
 import { withImageRoot } from "./image-files.ts";
 import { podman } from "./programs.ts";
 
@@ -44,7 +45,12 @@ export class LocalBuilds {
       const digest = this.#digests.get(found.Id) ?? this.#digestOf(found);
       this.#digests.set(found.Id, digest);
       digest.catch(() => this.#digests.delete(found.Id));
-      return { id: found.Id, digest: await digest, createdAt: Date.parse(found.Created) || 0 };
+      return {
+        id: found.Id,
+        digest: await digest,
+        createdAt: Date.parse(found.Created) || 0,
+        volumes: declaredPaths(found.Config?.Volumes),
+      };
     }
     return null;
   }

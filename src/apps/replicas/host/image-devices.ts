@@ -1,9 +1,11 @@
 /** Without a device cgroup, a device file in an image opens that device of the host, such as its disk. */
+
 import { join } from "node:path";
 import { projectOfImage } from "../../spec/grant.ts";
+import { mountPoints } from "../../spec/image-data.ts";
 import { defaultProject } from "../../spec/names.ts";
 import { hasOwnCgroup } from "../core/podman-command.ts";
-import { mountPoints, type ReplicaUnit } from "../core/unit.ts";
+import type { ReplicaUnit } from "../core/unit.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { podmanDisablesCgroups } from "./programs.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";

@@ -4,10 +4,11 @@ import { join } from "node:path";
 import type { Commands } from "../../../host/command/commands.ts";
 import { replicaNeedsOf } from "../../../units/core/replica.ts";
 import { isImageId, localNamesOf } from "../../spec/image.ts";
+import { isCachePath, mountPoints, uncoveredPaths } from "../../spec/image-data.ts";
 import { imageCheckOf } from "../core/image-check.ts";
+import { ownPaths } from "../core/image-data.ts";
 import { type ImageMetadata, metadataProblem } from "../core/image-metadata.ts";
-import { type LaunchFacts, mountPoints, type ReplicaUnit } from "../core/unit.ts";
-import { uncoveredPaths } from "../core/volume-gate.ts";
+import type { LaunchFacts, ReplicaUnit } from "../core/unit.ts";
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";
 import { imageVolumeOf } from "./image-volumes.ts";
@@ -98,17 +99,19 @@ export async function fetchImage(
   if (found === null) return { problem: `failed to inspect image ${exact}; remove it with podman rmi` };
   const problem = isUntrusted && metadataProblem(found);
   if (problem) return { problem };
-  const declared = Object.keys(found.Config?.Volumes ?? {});
-  const paths = [...declared, ...(await missingWorkingDirectory(unit, found, host.commands))];
+  const paths = ownPaths(unit, Object.keys(found.Config?.Volumes ?? {}), host.cluster);
+  const missing = await missingWorkingDirectory(unit, found, host.commands);
   const stored = await storedConfig(found).catch(() => null);
-  const volumes = [
-    ...new Set([...uncoveredPaths(paths, mountPoints(settings)), ...(settings.container.scratchPaths ?? [])]),
-  ];
+  const volumes = [...new Set([...paths, ...uncoveredPaths(missing, [])])];
+  const isCache = (path: string): boolean => !paths.includes(path) || isCachePath(settings, path);
   const refusal = isUntrusted && (await checkImageDevices(unit, { id: found.Id, volumes }, host));
   if (refusal) return refusal;
   return {
     image: exact === image ? null : exact,
-    imageVolumes: volumes.map((path) => imageVolumeOf(name, path, host)),
+    imageVolumes: volumes.map((path) => ({
+      ...imageVolumeOf(name, path, host),
+      ...(isCache(path) && { isCache: true as const }),
+    })),
     imageCheck: imageCheckOf(found.Healthcheck ?? stored?.Healthcheck, settings, stored?.Shell),
   };
 }

@@ -6,21 +6,13 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rename } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
 import { jsonOrNull } from "../../../base/json.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
 import { savedVolumeName } from "../../spec/image-data.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
-import {
-  type ImageData,
-  isAwaited,
-  isSameSlot,
-  isSuperseded,
-  runsImageOf,
-  serialOf,
-} from "../core/image-data.ts";
+import { type ImageData, isAwaited, isSameSlot, isSuperseded, serialOf } from "../core/image-data.ts";
 import type { ImageVolume } from "../core/unit.ts";
 import { hasFiles } from "./disks.ts";
 import { copyTree } from "./image-files.ts";
@@ -93,15 +85,24 @@ export function withPredecessors(
   });
 }
 
-/** The directories are renamed, so no two units ever have the same. */
+/** The directories are renamed, so no two units ever have the same. The description comes first, or a crash would leave them unsaved. */
 export function inheritImageData(own: ImageData, host: Host): Promise<void> {
   return withPredecessors(own, host, async (predecessors) => {
-    const fits = ({ data }: Predecessor): boolean =>
-      runsImageOf(own, data.version, host.cluster) && isDeepStrictEqual(data.targets, own.targets);
-    const earlier = predecessors.find(({ data }) => data.version === own.version) ?? predecessors.find(fits);
-    if (!earlier || hasDirectory(own.origin, host)) return;
-    await rename(join(directoryOf(host), earlier.name), join(directoryOf(host), own.origin));
-    await syncDirectory(directoryOf(host));
+    for (const target of own.targets) {
+      const sourceOf = (unit: string): string => imageVolumeOf(unit, target, host).source;
+      // No program has run on a directory that is still being filled from the image.
+      const earlier = predecessors.find(
+        ({ name }) => existsSync(sourceOf(name)) && !existsSync(`${sourceOf(name)}.image`),
+      );
+      if (!earlier || existsSync(sourceOf(own.origin))) continue;
+      const directory = join(directoryOf(host), own.origin);
+      await mkdir(directory, { recursive: true, mode: 0o700 });
+      const text = JSON.stringify({ ...own, origin: earlier.data.origin });
+      await replaceFile(descriptionOf(own.origin, host), text, { mode: 0o600 });
+      await syncDirectory(directoryOf(host));
+      await rename(sourceOf(earlier.name), sourceOf(own.origin));
+      for (const parent of [directory, dirname(sourceOf(earlier.name))]) await syncDirectory(parent);
+    }
   });
 }
 

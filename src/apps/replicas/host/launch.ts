@@ -7,8 +7,7 @@
  * The phases from `prepare` on are one step of the replica's queue, so a stop waits for them and then undoes them.
  */
 import { hasMembership } from "../../spec/membership.ts";
-import { isNamedVolume } from "../../spec/spec.ts";
-import { isSameSlot, runsImageOf } from "../core/image-data.ts";
+import { isSameSlot } from "../core/image-data.ts";
 import type { ReplicaMonitor } from "../core/monitor.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { type GateVerdict, gateVerdict } from "../core/volume-gate.ts";
@@ -139,14 +138,13 @@ export class Launch {
 
 /** A deleted replica that is still loaded, and whose image's VOLUME this one may inherit or seed a volume from. */
 function predecessorOf({ unit, host, resources }: LaunchContext): ReplicaUnit | undefined {
-  const { service, volumes } = unit.settings;
+  const { service } = unit.settings;
   const own = resources.imageData;
   const { units } = host.cluster.registry;
   if (!own || !units.has(unit.name)) return undefined;
   return host.local.all().find((other) => {
     if (other.unit.settings.service !== service || units.has(other.unit.name)) return false;
     const data = other.imageData;
-    if (!data?.targets.length || !isSameSlot(data, own)) return false;
-    return runsImageOf(own, data.version, host.cluster) || volumes.some(isNamedVolume);
+    return data !== null && data.targets.length > 0 && isSameSlot(data, own);
   })?.unit;
 }

@@ -294,7 +294,8 @@ export class Replica implements LocalReplica {
     const primaryFailure = this.#primary?.failure;
     const [address, address6] = this.#resources.addresses;
     const imageVolumes = this.#resources.record.imageVolumes
-      ?.map(({ target }) => target)
+      ?.filter(({ isCache }) => !isCache)
+      .map(({ target }) => target)
       .join(", ")
       .slice(0, problemLengthMax);
     return {

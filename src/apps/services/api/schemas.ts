@@ -192,7 +192,6 @@ export const rebalanced = view<views.RebalanceResponse>("RebalanceResponse", {
       service: name,
       unit,
       host,
-      imagePaths: optional(list(text("/data"), "The `VOLUME` paths whose data stays on that host")),
     }),
   ),
 });

@@ -23,11 +23,20 @@ const namedHostsMax = 5;
 export function machinesFor(version: Version, cluster: Cluster): string[] {
   const { spec } = version;
   const present = cluster.catalog.replicasOf(spec.name).flatMap(({ target }) => target ?? []);
-  if (keepsData(spec) && present.length > 0 && present.length === spec.replicas) return present;
+  const hasData = keepsData(spec) || cluster.catalog.state(spec.name)?.imageData !== undefined;
+  if (hasData && present.length > 0 && present.length === spec.replicas) return present;
   const eligible = eligibleHosts(version, cluster);
   if (eligible.length > 0) return eligible;
   // The replicas start once one of these is available again, for example after a drain.
   return [...cluster.table.machines.keys()].filter((id) => fits(spec, id, cluster));
+}
+
+/** The machines that lacked the version's image at its deploy, if only the hosts' own podman has it. */
+export function hostsWithoutBuild({ image, builds }: Version, { table }: Cluster): string[] {
+  if (image || !builds) return [];
+  return [...table.machines.keys()]
+    .filter((id) => !builds.some(({ ids }) => Object.hasOwn(ids, id)))
+    .slice(0, idsMax);
 }
 
 /** Takes the newest build of each architecture. Throws `services.invalid` if the replicas need hosts that have another. */

@@ -34,6 +34,8 @@ import {
 import { skippedMembers } from "./replica-set.ts";
 import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
+import { withoutLeftImageData } from "./slots/image-data-refusals.ts";
+import { forRollback } from "./slots/image-volumes.ts";
 import { recordImports } from "./slots/imported-paths.ts";
 import { assertNoLoss, lossesOf, lossesText } from "./slots/losses.ts";
 import { Placement } from "./slots/placement.ts";
@@ -151,10 +153,11 @@ interface RollbackChoices {
 
 /** A rollout to the old version itself, so that replicas which still run it are kept. The number of replicas stays. */
 export function decideRollback(
-  version: Version,
+  earlier: Version,
   cluster: Cluster,
   { force = false, leavesData = false, oldSecrets = [] }: RollbackChoices = {},
 ): Outcome {
+  const version = forRollback(earlier, cluster);
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
   const { stable } = before;
@@ -199,7 +202,7 @@ export function decideRollback(
     assertReplaceable(withReplicas(version, replicas), cluster);
   }
   const state = {
-    ...before,
+    ...(leavesData ? withoutLeftImageData(before, spec, placement) : before),
     target: { version: version.version, replicas },
     rollout: { ...newRollout(cluster, [], false), ...startingPoint(before, version, cluster), skipped },
     failed: withTargetFailed(before),

@@ -18,6 +18,7 @@ import type { Target, Version } from "./records.ts";
 import { memberId } from "./replica-set.ts";
 import { launchOnData, positionOf } from "./slots/controller.ts";
 import { awaitsHandover } from "./slots/handover.ts";
+import { hostOfSlot, isTiedInVain, replacesImageData } from "./slots/image-data.ts";
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { misplacedVolumes } from "./standby.ts";
@@ -59,7 +60,7 @@ export function converge(plan: Plan, goal: Target, version: Version): Progress {
   const wanted = hosts?.length ?? (goal.replicas as number);
   const slots = hosts
     ? slotsOfHosts(plan, version, hosts)
-    : new Map(slotsUpTo(wanted).map((slot) => [slot, plan.placement.hostOf(version.spec, slot)]));
+    : new Map(slotsUpTo(wanted).map((slot) => [slot, hostOfSlot(version.spec, slot, plan.placement)]));
   const hasData = keepsData(version.spec);
   const step: Step = { plan, version, wanted, hosts, slots, hasData, current: [], outgoing: new Map() };
   for (const replica of plan.replicas) if (!originalOf(replica, plan.replicas)) classify(step, replica);
@@ -69,9 +70,11 @@ export function converge(plan: Plan, goal: Target, version: Version): Progress {
   const { defaultLost } = plan.cluster.catalog.registry;
   // A host port does not forbid starting first on another host.
   const isMoving = !hasOutdated && step.outgoing.size > 0 && hosts === null;
-  const stopFirst = isMoving
+  const cannotOverlap = isMoving
     ? forbidsOverlap(version.spec, defaultLost)
     : stopsFirst(version, defaultLost) || holdsOldVolume(step);
+  const stopFirst =
+    cannotOverlap || (step.outgoing.size > 0 && replacesImageData(version.spec, plan.cluster.catalog));
   removeOutgoing(step, stopFirst);
   createMissing(step, stopFirst);
   if (hasData) tieToVolumes(step);
@@ -123,6 +126,7 @@ function classify(step: Step, replica: Replica): void {
     if (step.slots.get(replica.slot) === pin) step.current.push(replica);
     else if (!outlastsEligibility(replica, plan)) plan.remove(replica, "the host is no longer eligible");
   } else if (isAwayFromData(step, replica)) plan.remove(replica, "its data is on another host");
+  else if (isTiedInVain(replica, version.spec, plan)) plan.remove(replica, "its host is gone");
   else if (hasOutdatedFence(step, replica)) outgoing.set(replica, "its standby has changed");
   else if (plan.state.evicted.includes(name)) outgoing.set(replica, "rebalancing");
   else step.current.push(replica);

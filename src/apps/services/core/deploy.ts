@@ -24,6 +24,7 @@ import { bindMounts } from "./slots/binding.ts";
 import type { Files } from "./slots/comparison.ts";
 import { type PathSearch, withoutEmptyCopies } from "./slots/first-hosts.ts";
 import { contested, withSharers } from "./slots/handover.ts";
+import { standbyOfDeploy, withImageVolumes, withPresentImageVolumes } from "./slots/image-volumes.ts";
 import { changesPool } from "./standby.ts";
 import { awaitedPortsOf } from "./template.ts";
 
@@ -51,10 +52,12 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
 /** A restart or an update of an image or a secret deploys a stored spec, whose mounts are bound already. */
 export function boundSpecs(
   specs: readonly ServiceSpec[],
-  facts: Files & Pick<DeployFacts, "cause">,
+  facts: Files & Pick<DeployFacts, "cause" | "grant">,
   cluster: Cluster,
 ): readonly ServiceSpec[] {
-  return facts.cause === "deploy" ? bindMounts(specs, facts, cluster) : specs;
+  if (facts.cause !== "deploy") return specs;
+  const standby = standbyOfDeploy(specs, facts, cluster.catalog);
+  return bindMounts(withPresentImageVolumes(specs, standby, cluster.catalog), facts, cluster);
 }
 
 function draftsOf(specs: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Draft[] {
@@ -64,10 +67,17 @@ function draftsOf(specs: readonly ServiceSpec[], facts: DeployFacts, cluster: Cl
     !facts.orphans?.includes(service) &&
     !catalog.state(service)?.removing &&
     !specs.some(({ name }) => name === service);
+  const standby = standbyOfDeploy(specs, facts, catalog);
   const draftOf = (spec: ServiceSpec, force: boolean): Draft => {
     const draft = changeOf(withoutEmptyCopies(spec, facts.paths), { ...facts, force }, cluster);
     if (draft.action === "none" || draft.action === "scale") return draft;
-    return { ...draft, version: withSharers(draft.version, specs, isBystander, catalog) };
+    const version = withImageVolumes(
+      draft.version,
+      { lookup: facts.images?.get(spec.name), standby },
+      cluster,
+    );
+    const diff = [...draft.diff, ...diffOf(draft.version.spec, version.spec)];
+    return { ...draft, diff, version: withSharers(version, specs, isBystander, catalog) };
   };
   const selected = specs.flatMap((spec) => {
     const replicas = facts.selection ? facts.selection.get(spec.name) : spec.replicas;
@@ -182,6 +192,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     lookup: facts.images?.get(name),
     pull: facts.pull?.get(name),
     isChanged: isChanged && !keepsReplicas,
+    hasImageData: before?.imageData !== undefined,
     released: () => releasedPin(spec, releasedImages(projectOf(name), catalog)),
   };
   const { pin, ...choice } = chooseImage(spec, running, request);

@@ -26,7 +26,6 @@ import {
 import { primariesOf, primaryFault } from "./primary.ts";
 import { goalOf, isInProgress, relevantRuns, type ServiceState, type Version } from "./records.ts";
 import { replicaSetOf, siblingsOf } from "./replica-set.ts";
-import { imageVolumeWarnings } from "./slots/image-data.ts";
 import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
 import type {
@@ -142,7 +141,6 @@ export function statusOf(state: ServiceState, cluster: Cluster): ServiceStatus {
       ...(endpoints ? warningsOf(endpoints, cluster) : []),
       ...awaitedOutages(state, cluster).map(({ problem }) => `the rollout waits, because ${problem}`),
       ...stoppingWarnings(state, replicas.length < summary.wanted, cluster),
-      ...imageVolumeWarnings(cluster.catalog.specsInUse(state).at(-1), replicas, cluster),
       ...memberWarnings(state, replicas, cluster),
       ...oneOffWarnings(state.name, cluster),
       ...(state.stoppedBy
@@ -289,7 +287,7 @@ function viewOf(replica: Replica, state: ServiceState, cluster: Cluster): Replic
 }
 
 function tieOf(
-  { version: number, pin, draining, health, report }: Replica,
+  { version: number, slot, pin, draining, health, report }: Replica,
   state: ServiceState,
   cluster: Cluster,
 ): string | null {
@@ -302,6 +300,8 @@ function tieOf(
   if (version.spec.standby && cluster.catalog.standby(projectOf(state.name))?.standby) return null;
   if (keepsData({ ...version.spec, replicas: goalOf(state)?.replicas ?? 1 }))
     return "its volume is on this host";
+  const data = state.imageData?.find((each) => each.slot === slot && each.machine === pin);
+  if (data && version.spec.replicas !== "all") return `its data in ${data.paths.join(", ")} is on this host`;
   if (pin !== null) return version.spec.replicas === "all" ? "Replicas=all" : `MachineID=${pin}`;
   if (state.rollout.phase === "paused") return "its rollout is paused";
   const goal = goalOf(state);

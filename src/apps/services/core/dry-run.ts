@@ -4,6 +4,7 @@ import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.
 import { autoReplacements } from "./rebalance.ts";
 import { type Target, type Version, withReplicas } from "./records.ts";
 import { areSiblings, byFrequency } from "./replica-set.ts";
+import { hostOfSlot, replacesImageData } from "./slots/image-data.ts";
 import type { Placement } from "./slots/placement.ts";
 import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
@@ -36,7 +37,7 @@ export function placementsOf(
     const length = replicas === "all" ? hosts.length : replicas;
     const avoid = siblingHosts(version);
     const machineOf = (index: number): string | undefined =>
-      hosts[index] ?? placement.hostOf(withReplicas(version, replicas).spec, index + 1);
+      hosts[index] ?? hostOfSlot(withReplicas(version, replicas).spec, index + 1, placement);
     units.push(
       Array.from({ length }, (_, index) => trialUnit(version, index, { machine: machineOf(index), avoid })),
     );
@@ -62,6 +63,7 @@ function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): S
     replicas !== 0 &&
     catalog.replicasOf(version.spec.name).length > 0;
   if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
+  if (replacesImageData(version.spec, catalog)) return [];
   const { machine, verdicts } = engine.tryPlacing({
     units: [trialUnit(version, 0)],
     without: autoReplacements(cluster),

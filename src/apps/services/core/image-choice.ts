@@ -7,8 +7,13 @@ import type { Version } from "./records.ts";
 
 /** What the name of an image means now. */
 export type ImageLookup =
-  /** `isBuild`: the tag was pushed by `agent deploy --build`, in any project. */
-  | { readonly type: "found"; readonly pin: ImagePin; readonly isBuild?: boolean }
+  /** `isBuild`: the tag was pushed by `agent deploy --build`, in any project. `volumes` are its VOLUME paths. */
+  | {
+      readonly type: "found";
+      readonly pin: ImagePin;
+      readonly isBuild?: boolean;
+      readonly volumes?: readonly string[];
+    }
   /** Each host looks the name up in its own podman. `problem` says why the cluster could not. */
   | { readonly type: "hosts"; readonly problem: string | null; readonly builds?: readonly HostBuild[] }
   | { readonly type: "failed"; readonly problem: string }
@@ -24,6 +29,8 @@ export interface ImageRequest {
   readonly pull?: PullPolicy | undefined;
   /** The deploy makes a new version anyway. */
   readonly isChanged: boolean;
+  /** A replica has data in a VOLUME of its image that is in no volume. */
+  readonly hasImageData?: boolean;
   /** What the name means in the project's last successful release. */
   readonly released?: () => ImagePin | undefined;
 }
@@ -39,7 +46,7 @@ export interface ImageChoice {
 export function chooseImage(
   spec: ServiceSpec,
   running: Version | null | undefined,
-  { lookup, pull, isChanged, released: findReleased }: ImageRequest,
+  { lookup, pull, isChanged, hasImageData, released: findReleased }: ImageRequest,
 ): ImageChoice {
   const image = spec.container?.image;
   if (image === undefined) return { pin: undefined, hasMoved: false, warnings: [] };
@@ -76,7 +83,8 @@ export function chooseImage(
   if (pull === "always") return { pin, hasMoved: true, warnings: [] };
   // A newer database may convert its files, which a rollback cannot undo. Changing a variable must not cause that.
   // Nor may the removal of a pushed tag, after which the name means whatever a stranger has published under it.
-  const holdsBack = pin.source === "registry" && (keepsData(spec) || current?.source === "pushed");
+  const holdsBack =
+    pin.source === "registry" && (keepsData(spec) || hasImageData || current?.source === "pushed");
   if (isChanged && !holdsBack) return { pin, hasMoved: false, warnings: [] };
   if (!current && pin.source === "registry")
     return isChanged

@@ -16,6 +16,7 @@ import { type Draft, type Outcome, planCounts, scaleDraft } from "./project-plan
 import { countOf, emptyProject, type ProjectRecord, prunedService, storedProject } from "./project-record.ts";
 import { protectionWarnings } from "./protection.ts";
 import type { ServiceState, Version } from "./records.ts";
+import { forRollback } from "./slots/image-volumes.ts";
 
 export function assertNamedProject(project: string): void {
   if (project === defaultProject)
@@ -194,7 +195,7 @@ function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft
   const { name } = state;
   const deployed = deployedSpec(name, cluster);
   const running = cluster.catalog.version(name, state.stable!.version)!;
-  const version = undo.version ? earlierVersion(undo, cluster.catalog) : running;
+  const version = undo.version ? forRollback(earlierVersion(undo, cluster.catalog), cluster) : running;
   const count = undo.replicas ?? countOf(state);
 
   const replicas = isStopped(state) ? 0 : count;

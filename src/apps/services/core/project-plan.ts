@@ -42,7 +42,8 @@ import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
 import { recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
-import { expiringWith } from "./slots/image-data.ts";
+import { replacesImageData } from "./slots/image-data.ts";
+import { withoutLeftImageData } from "./slots/image-data-refusals.ts";
 import { recordImports } from "./slots/imported-paths.ts";
 import { assertNoLoss, type Change, startEmptyAdvice } from "./slots/losses.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
@@ -208,7 +209,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     unchanged.flatMap((name) => deployedAs(name, cluster)?.spec ?? []),
   );
   const edits = [
-    ...wanted.flatMap((draft) => editsOf(draft, names, facts, cluster)),
+    ...wanted.flatMap((draft) => editsOf(draft, names, facts, placement)),
     ...stopped.map((draft) => editOf(draft, names, facts.cause, cluster)),
   ];
   if (facts.grant) assertNetworksUnchanged(edits, pruned, cluster.catalog);
@@ -220,7 +221,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   }
   return {
     changes,
-    edits: edits.map((edit) => withExpiry(withSkipped(edit, skipped.get(edit.state.name)), specs, cluster)),
+    edits: edits.map((edit) => withSkipped(edit, skipped.get(edit.state.name))),
     volumes: placement.records,
     plan,
   };
@@ -253,7 +254,9 @@ function deployedAs(name: string, { catalog }: Cluster): Version | undefined {
 
 function transitionOf(draft: Draft, { name, data = [] }: ServiceChange, cluster: Cluster): Transition {
   const after = goalOfDraft(draft);
-  const order = stopsFirst(after, cluster.catalog.registry.defaultLost) ? "stop-first" : "start-first";
+  const stops =
+    stopsFirst(after, cluster.catalog.registry.defaultLost) || replacesImageData(after.spec, cluster.catalog);
+  const order = stops ? "stop-first" : "start-first";
   return {
     name,
     before: deployedAs(name, cluster),
@@ -346,14 +349,6 @@ function withSkipped(edit: Edit, skipped: Rollout["skipped"]): Edit {
   return skipped ? { ...edit, state: { ...edit.state, rollout: { ...edit.state.rollout, skipped } } } : edit;
 }
 
-/** Records what the command's warning has named, so that nothing else is deleted. */
-function withExpiry(edit: Edit, specs: readonly ServiceSpec[], { catalog }: Cluster): Edit {
-  if (!edit.version) return edit;
-  const { expires: _earlier, ...version } = edit.version;
-  const expires = expiringWith(version, specs, catalog);
-  return { ...edit, version: { ...version, ...(expires.length > 0 && { expires }) } };
-}
-
 function goalOfDraft({ version, replicas }: Draft): Version {
   return withReplicas(version, replicas);
 }
@@ -362,13 +357,18 @@ function goalOfDraft({ version, replicas }: Draft): Version {
 function editsOf(
   draft: Draft,
   names: readonly string[],
-  { cause, provenance }: PlanFacts,
-  cluster: Cluster,
+  { cause, provenance, application, leavesData }: PlanFacts,
+  placement: Placement,
 ): Edit[] {
+  const { cluster } = placement;
   const isChanged = draft.action !== "none";
-  const edit = isChanged
+  const planned = isChanged
     ? editOf(draft, names, cause, cluster)
     : unchangedEdit(draft.before!, cause, cluster);
+  const edit =
+    application?.startEmpty || leavesData
+      ? { ...planned, state: withoutLeftImageData(planned.state, goalOfDraft(draft).spec, placement) }
+      : planned;
   if (provenance && JSON.stringify(provenance) !== JSON.stringify(edit.state.provenance))
     return [{ ...edit, state: { ...edit.state, provenance } }];
   return edit.state === draft.before ? [] : [edit];

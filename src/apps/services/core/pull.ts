@@ -7,6 +7,7 @@ import { architectureIn, buildsKey } from "../../spec/image.ts";
 import { hostName, isHealthy, problemOf, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Version } from "./records.ts";
+import { replacesImageData } from "./slots/image-data.ts";
 import { needsOf, stopsFirst } from "./template.ts";
 
 export type PullState =
@@ -16,12 +17,9 @@ export type PullState =
 export function pullImages(plan: Plan, version: Version): PullState {
   const { container } = version.spec;
   const { rollout, pulledFor } = plan.state;
-  if (
-    !container ||
-    pulledFor === rollout.id ||
-    !stopsFirst(version, plan.cluster.catalog.registry.defaultLost)
-  )
-    return { type: "done" };
+  const { catalog } = plan.cluster;
+  const stops = stopsFirst(version, catalog.registry.defaultLost) || replacesImageData(version.spec, catalog);
+  if (!container || pulledFor === rollout.id || !stops) return { type: "done" };
   const needs = needsOf(version);
   const hosts = hostsWithout(version, plan).filter((id) => {
     const offer = plan.cluster.table.machines.get(id)?.report.machine.offer;

@@ -45,11 +45,10 @@ export function decideRebalance(
     version?.spec.mode === "service" && isSettled && isMovable && slotPathsOf(version.spec).length === 0
       ? crowdedReplicas(version, replicas, cluster)
       : [];
-  const moving = [...underWay, ...crowded].map(({ name: unit, machine, report }) => ({
+  const moving = [...underWay, ...crowded].map(({ name: unit, machine }) => ({
     service: name,
     unit,
     host: hostName(machine ?? "", cluster),
-    ...(report?.imageVolumes && { imagePaths: report.imageVolumes.split(", ") }),
   }));
   if (crowded.length === 0) return { edits: [], moving };
   const units = moving.map(({ unit }) => unit);
@@ -141,7 +140,7 @@ export function startAutoMove(plan: Plan, version: Version): void {
   }
 }
 
-/** Rule 1. A pin excludes Replicas=all, and `imageVolumes` includes anonymous volumes. */
+/** Rule 1. A pin excludes Replicas=all, and data in an image's VOLUME. */
 function mayMove({ state, replicas, hasStopping, cluster }: Plan, { spec, version }: Version): boolean {
   const { registry } = cluster.catalog;
   const isMovable = (replica: Replica): boolean =>
@@ -149,7 +148,6 @@ function mayMove({ state, replicas, hasStopping, cluster }: Plan, { spec, versio
     replica.pin === null &&
     replica.condition === "live" &&
     replica.report?.health === "stable" &&
-    !replica.report.imageVolumes &&
     !state.evicted.includes(replica.name) &&
     registry.lostOf(replica.unit) === "run";
   if (spec.rebalance === "off" || !isIdle(state) || hasStopping) return false;

@@ -73,8 +73,8 @@ export interface Version extends Writer {
   readonly checkedPorts?: readonly number[];
   /** The version that was deployed when this one was created. Absent in old records. */
   readonly replaces?: number | undefined;
-  /** The saved copies of the image's VOLUME that its command has named. They are deleted once it is deployed. */
-  readonly expires?: readonly string[] | undefined;
+  /** The targets of the mounts that stand for a VOLUME of the image, and that the file does not have (slots/image-volumes.ts). */
+  readonly imageVolumes?: readonly string[] | undefined;
 }
 
 /** The version that the units of this version name. */

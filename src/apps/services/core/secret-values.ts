@@ -3,6 +3,7 @@ import { conflict } from "../../spec/errors.ts";
 import type { Cluster } from "./observe.ts";
 import { type Draft, withNewVersion } from "./project-plan.ts";
 import { isInProgress, type ServiceState, type Version } from "./records.ts";
+import { copyOfVersion } from "./version-copy.ts";
 import type { Edit } from "./writes.ts";
 
 /** The version of each secret's present value, by name. */
@@ -26,28 +27,12 @@ export function oldSecretWarnings(names: readonly string[], service: string): st
   );
 }
 
-/**
- * A copy under a free number, or `version` itself if it has no old value. The copy keeps the time, which says with which other versions
- * it may share a volume. Like any new version, it inherits the limits of the last deployer.
- */
-export function withCurrentSecrets(
-  version: Version,
-  current: CurrentSecrets,
-  { catalog, wallMs }: Cluster,
-): Version {
+/** A copy, or `version` itself if it has no old value. */
+export function withCurrentSecrets(version: Version, current: CurrentSecrets, cluster: Cluster): Version {
   if (oldSecretsOf(version, undefined, current).length === 0) return version;
-  const { unitsOf: _unitsOf, expires: _expires, restrictions: _restrictions, ...rest } = version;
-  const state = catalog.state(version.spec.name);
-  const kept = catalog.keptVersions(version.spec.name);
-  const { restrictions } = kept.at(-1) ?? version;
   const pins = Object.entries(version.secretVersions).map(([name, pin]) => [name, current.get(name) ?? pin]);
   return {
-    ...rest,
-    version: Math.max(version.version, (state?.versions.at(-1) ?? 0) + 1),
-    copiedAt: wallMs,
-    cause: `version ${version.version} with the current secrets`,
-    ...(restrictions && { restrictions }),
-    ...(kept.some(({ confined }) => confined) && { confined: true }),
+    ...copyOfVersion(version, `version ${version.version} with the current secrets`, cluster),
     secretVersions: Object.fromEntries(pins),
   };
 }

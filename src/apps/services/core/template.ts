@@ -101,6 +101,7 @@ function replicaOptions(
       ...(mayComplete && { mayComplete }),
       ...(spec.primary && !oneOff && { primary: spec.primary }),
       ...(spec.storeAccess && { storeAccess: true }),
+      ...(spec.cachePaths && { cachePaths: spec.cachePaths }),
       ...(version.confined && { confined: true }),
       ...(needs.lowPriority && { lowPriority: true }),
       ...(pullOnly && { mode: "job", pullOnly }),

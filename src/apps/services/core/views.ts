@@ -212,8 +212,6 @@ export interface RebalanceResponse {
     readonly service: string;
     readonly unit: string;
     readonly host: string;
-    /** The VOLUME paths whose data stays on that host. */
-    readonly imagePaths?: readonly string[];
   }[];
 }
 

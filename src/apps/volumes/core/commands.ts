@@ -4,6 +4,7 @@ import { assertIdle } from "../../services/core/guards.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { isUp, replicaSetOf, type SetMember, stopRefusal } from "../../services/core/replica-set.ts";
+import { assertNoImageDataOn } from "../../services/core/slots/image-data-refusals.ts";
 import { latestSpec, Placement } from "../../services/core/slots/placement.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
@@ -63,6 +64,7 @@ export function chooseMove(id: string, request: MoveRequest, { cluster, records 
     );
   for (const state of usersOfAll(volumes, catalog)) {
     assertIdle(state, cluster);
+    assertNoImageDataOn(volume.machine, state, cluster);
     const version = catalog.goalVersion(state);
     if (version && isBusy(state.runs[0], version))
       throw conflict(`the job ${state.name} is running; try again when it has ended`);

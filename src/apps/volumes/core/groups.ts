@@ -3,7 +3,7 @@
 import { isLate, isReporting } from "../../../units/core/host-state.ts";
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
-import { type Cluster, hostName, obstacleText, replicasOf } from "../../services/core/observe.ts";
+import { type Cluster, hostName, obstacleText } from "../../services/core/observe.ts";
 import type { ServiceState } from "../../services/core/records.ts";
 import { siblingHosts, siblingsOf } from "../../services/core/replica-set.ts";
 import { followsRecords, latestSpec } from "../../services/core/slots/placement.ts";
@@ -226,15 +226,6 @@ export function hasLiveStandby({ owner, subvolume }: Volume, cluster: Cluster): 
 
 export function usersOfAll(volumes: readonly Volume[], catalog: Catalog): ServiceState[] {
   return [...new Set(volumes.flatMap((volume) => usersOf(volume, catalog)))];
-}
-
-/** A replica that leaves its host loses the VOLUME paths of its image that it does not mount. */
-export function imageDataWarnings(volumes: readonly Volume[], cluster: Cluster): string[] {
-  return usersOfAll(volumes, cluster.catalog).flatMap(({ name }) => {
-    const paths = replicasOf(name, cluster).find(({ machine }) => machine === volumes[0]!.machine)?.report
-      ?.imageVolumes;
-    return paths ? `the data of ${name} in ${paths} is in no volume, and does not move` : [];
-  });
 }
 
 /** Siblings may be unrelated databases, so sharing a host is allowed. */

@@ -28,7 +28,6 @@ import type { Choice } from "../core/commands.ts";
 import {
   activeUsersOf,
   assertReachable,
-  imageDataWarnings,
   isLive,
   LateHostError,
   siblingWarnings,
@@ -450,8 +449,7 @@ function startOf(
   cluster: Cluster,
 ): TaskStart {
   const users = new Set(volumes.flatMap((volume) => activeUsersOf(volume, cluster.catalog)));
-  const warnings = kind === "move" || kind === "failover" ? imageDataWarnings(volumes, cluster) : [];
-  warnings.push(...siblingWarnings(volumes, to, cluster));
+  const warnings = siblingWarnings(volumes, to, cluster);
   for (const path of kind === "restore" ? volumes.filter(isHostPath) : [])
     if (path.machine !== to && path.lastBackupAt === null)
       warnings.push(`its replicas wait until you have copied ${path.name} to ${hostName(to, cluster)}`);

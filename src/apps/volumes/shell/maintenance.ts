@@ -2,11 +2,8 @@
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { within } from "../../../base/within.ts";
-import type { Cluster } from "../../services/core/observe.ts";
 import { namesUnder, recordKeys } from "../../services/core/records.ts";
-import { expiredVolumes } from "../../services/core/slots/image-data.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
-import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { isLive } from "../core/groups.ts";
 import { type FoundDirectory, recordSurvey } from "../core/survey.ts";
 import type { VolumeLeader } from "./leader.ts";
@@ -45,7 +42,7 @@ export function maintain(leader: VolumeLeader): void {
   maintainImageData(leader);
 }
 
-/** Lists the volumes that hosts save from an image's VOLUME, without waiting for the hourly survey, and deletes those that have expired. */
+/** Lists the volumes that hosts save from an image's VOLUME, without waiting for the hourly survey. */
 function maintainImageData(leader: VolumeLeader): void {
   const watched = new Map<string, { owner: string; unit: string; machine: string; surveys: number }>();
   const { catalog } = leader.cluster;
@@ -75,27 +72,9 @@ function maintainImageData(leader: VolumeLeader): void {
       if (!isUp || ++left.surveys === 2) watched.delete(key);
       if (isUp) await survey(leader, left.machine, left.owner);
     }
-    for (const service of [...catalog.names]) await deleteExpired(leader, service);
     return checkMs;
   };
   new TaskLoop({ action: "maintain volumes", step }, { ...leader.modules, signal: leader.signal });
-}
-
-/** The record goes first, so that no deploy can mount the volume meanwhile. If the directory stays, a survey lists it again. */
-async function deleteExpired(leader: VolumeLeader, service: string): Promise<void> {
-  const expiredIn = (cluster: Cluster): Volume[] =>
-    expiredVolumes(service, cluster.catalog).filter(({ machine }) => isLive(machine, cluster));
-  if (expiredIn(leader.cluster).length === 0) return;
-  const volumes = await leader.step(({ cluster, records, write }) => {
-    const expired = expiredIn(cluster);
-    for (const volume of expired) {
-      records.delete(volume);
-      write.event(service, `deleted ${volumeId(volume)}, an older saved copy of the image's VOLUME`);
-    }
-    return expired;
-  });
-  for (const { name, machine, generation } of volumes)
-    await leader.modules.hosts.delete({ owner: service, name, machine, generation }, "any", leader.signal);
 }
 
 /** Records the volumes that live hosts have and the store does not know, without measuring them. */

@@ -95,7 +95,11 @@ test("a lookup ignores other platforms, rejects artifacts, and survives the regi
     signal: new AbortController().signal,
     peers: { call: async () => null },
   };
-  const cache = { root: (wanted) => store.document(wanted), document: async () => parseDocument(own) };
+  const cache = {
+    root: (wanted) => store.document(wanted),
+    document: async () => parseDocument(own),
+    bytes: async () => json({ config: { Volumes: { "/data/": {}, "/a:b": {} } } }),
+  };
   const lookUp = (bytes: Buffer | null) => {
     const resolve = async () =>
       bytes
@@ -106,6 +110,7 @@ test("a lookup ignores other platforms, rejects artifacts, and survives the regi
   const [wider, moved] = [own, newer].map((each) => indexOf([each, "linux/x86_64"], [arm, "linux/arm64"]));
   t.match(await lookUp(wider), { type: "found", pin: { digest: digestOf(first) } });
   t.match(await lookUp(moved), { type: "found", pin: { digest: digestOf(moved) } });
+  t.same((await lookUp(moved)).volumes, ["/data"]);
   t.match(await lookUp(null), { type: "known", pin: { digest: digestOf(first) } });
   const outcomes = [
     () => Promise.reject(new ImageError("images.unreachable", "down")),

@@ -1,4 +1,5 @@
 import { test } from "tap";
+import { ownPaths } from "../../../../src/apps/replicas/core/image-data.ts";
 import { ImageVolumeCollector, imageVolumeOf } from "../../../../src/apps/replicas/host/image-volumes.ts";
 import { LocalReplicas } from "../../../../src/apps/replicas/host/local-replicas.ts";
 import { prepareMounts } from "../../../../src/apps/replicas/host/mounts.ts";
@@ -91,7 +92,7 @@ for (const [title, first, next, files] of [
   ["the same version and slot", {}, {}, "orders"],
   ["after a unit without a slot", { slot: 0 }, { slot: 2 }, "orders"],
   ["another slot", {}, { slot: 2 }, "sample"],
-  ["another version", {}, { version: 2 }, "sample"],
+  ["another version", {}, { version: 2 }, "orders"],
   ["a named volume", {}, named, "orders"],
   ["a named volume on a parent", { slot: 0 }, { version: 2, mount: "/app/" }, "conf data/orders"],
 ])
@@ -169,19 +170,31 @@ test("recorded data waits until a successor elsewhere is recorded", async (t) =>
   t.equal(host.files("v/db/image-1-*"), "orders");
 });
 
-for (const [digest, files] of [
-  ["same", "orders"],
-  ["other", "sample"],
-])
-  test(`a version with the ${digest} image finds ${files}, and its rollback the data`, async (t) => {
-    const host = await afterFirstReplica(t);
-    await host.rollOut(1, 2, recorded);
-    host.registry.records.set("versions/db/1", { value: '{"image":{"digest":"same"}}' });
-    host.registry.records.set("versions/db/2", { value: JSON.stringify({ image: { digest } }) });
-    t.equal(host.files(await host.launch(2, { version: 2 })), files);
-    await host.remove(2);
-    t.equal(host.files(await host.launch(3)), "orders");
-  });
+test("a rollback gets the data back from the version that failed", async (t) => {
+  const host = await afterFirstReplica(t);
+  await host.rollOut(1, 2, recorded);
+  host.run(`touch ${await host.launch(2, { version: 2 })}/later`);
+  await host.remove(2);
+  t.equal(host.files(await host.launch(3)), "later orders");
+});
+
+test("a replica keeps the paths of its slot that its image no longer declares, except for caches", async (t) => {
+  const host = hostOf(t);
+  await host.rollOut(1, 2, recorded);
+  const pathsOf = (slot: number, more = {}) =>
+    ownPaths(
+      {
+        name: "db@2.service",
+        options: host.assign(2, { slot }),
+        settings: { ...settings, service: "db", container, volumes: [], ...more },
+      },
+      ["/new"],
+      { registry: host.registry },
+    );
+  t.same(pathsOf(1), ["/app/data", "/new"]);
+  t.same(pathsOf(2), ["/new"]);
+  t.same(pathsOf(1, { cachePaths: ["/app"] }), ["/new"]);
+});
 
 test("neither an empty directory nor one that has seeded a volume is saved", async (t) => {
   const host = await afterFirstReplica(t);

@@ -1,9 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { test } from "tap";
 import { hostNameOf } from "../../../../src/apps/replicas/core/unit.ts";
-import { gateVerdict, uncoveredPaths } from "../../../../src/apps/replicas/core/volume-gate.ts";
+import { gateVerdict } from "../../../../src/apps/replicas/core/volume-gate.ts";
 import { LocalReplicas } from "../../../../src/apps/replicas/host/local-replicas.ts";
 import { ReplicaDriver } from "../../../../src/apps/replicas/host/replica-driver.ts";
+import { uncoveredPaths } from "../../../../src/apps/spec/image-data.ts";
 import { settingsOptions } from "../../../../src/apps/spec/replica-unit.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { sleep } from "../../../../src/base/sleep.ts";

@@ -332,7 +332,7 @@ test("a start waits until the replica with the image's data has stopped", async 
   await world.pass();
   t.equal(await world.services(), "cache:1x0");
   await world.pass(140_000, 500);
-  t.equal(await world.services(), "cache:1x1", "but not for ever");
+  t.equal(await world.services(), "cache:1x0", "however long that takes");
 });
 
 test("a removal with its volumes waits for a host that is slow to save the image's data", async (t) => {
@@ -397,37 +397,6 @@ test("a second start still waits for the dependency, and a removal keeps the ord
   for (let i = 0; i < 2; i++)
     t.match(await world.run("switchProject", false), { problem: /web.shop stays stopped/ });
   t.same((await world.run("removeProject", {})).log, ["web.shop: removed", "db.shop: removed"]);
-});
-
-test("saved image data is deleted only by a deploy that names it, and never after a move", async (t) => {
-  const world = await shopWorld(t);
-  await world.deploy([spec("db")]);
-  const names = [1, 2, 3, 4].map((serial) => `image-${serial}-179894648${serial}.data`);
-  const saved = () =>
-    world
-      .cluster()
-      .catalog.allVolumes()
-      .map(({ name }) => name)
-      .sort();
-  for (const [index, name] of names.entries()) {
-    world.disks.disk(index === 0 ? "h1" : "h2", { owner: "db.shop", name }).active = { rows: ["row"] };
-    await Promise.all([world.volumes().find(), world.pass(1000)]);
-  }
-  const deploy = async (command) => {
-    const response = await world.begin([spec("db", command)]);
-    await world.finish(response);
-    await world.pass(10_000, 500);
-    return response.changes[0].warnings.join();
-  };
-  t.equal(await deploy("good 2"), "");
-  await world.finish(world.volume("move", `db.shop/${names[0]}`, { to: "h2" }));
-  for (const name of names) await world.volume("status", `db.shop/${name}`, true);
-  t.match(await deploy("good 3"), new RegExp(`VOLUME: db.shop/${names[2]}$`));
-  t.same(saved(), names.toSpliced(2, 1));
-  world.disks.disk("h2", { owner: "db.shop", name: names[3] }).active.rows.push("the largest now");
-  await world.volume("status", `db.shop/${names[3]}`, true);
-  await world.pass(10_000, 500);
-  t.same(saved(), names.toSpliced(2, 1));
 });
 
 test("a removal waits for the last processes, and a cancelled one names what it has removed", async (t) => {

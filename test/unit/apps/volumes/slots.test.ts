@@ -238,7 +238,7 @@ test("the data in an image's VOLUME is not dropped in silence by a rename, a hos
   await pass();
   for (const next of [service("pg", "data"), service("db", "/data")])
     await t.rejects(apply([next], { prune: true }), /db has the data of \/mnt\/data on h1/);
-  t.match(await volume("move", "db/logs", { dryRun: true }), { warnings: [/does not move/] });
+  await t.rejects(volume("move", "db/logs", { dryRun: true }), /in no volume, so it cannot move/);
 });
 
 test("100 services find the files in their host paths", async (t) => {
@@ -277,7 +277,7 @@ test("an anonymous volume stays when the file asks for a second replica", async 
   t.equal(await seenBy("db"), "db-1 db-2");
 });
 
-test("a stopped slot returns to the data in its image's VOLUME, unless that host is drained", async (t) => {
+test("a stopped slot returns to the data in its image's VOLUME, also on a drained host", async (t) => {
   const { apply, drain, running, pass, hostsOf, call } = await open(t);
   const scale = async (count) => {
     for (const each of running.values()) each.set({ health: "stable", imageVolumes: "/mnt/data" });
@@ -294,30 +294,27 @@ test("a stopped slot returns to the data in its image's VOLUME, unless that host
   t.equal(hostsOf("db"), "h2");
   await scale(0);
   for (const host of ["h1", "h2"]) await drain(host);
-  t.match(await scale(1), { warnings: [/starts without its data in \/mnt\/data, because h2/] });
+  await scale(1);
+  t.equal(hostsOf("db"), "h2");
   await scale(0);
   await drain("h1", "false");
-  t.match(await apply([service("db", "data")]), [{ data: [{ outcome: "seeded", host: "h3" }] }]);
+  t.match(await apply([service("db", "data")]), [{ data: [{ outcome: "seeded", host: "h2" }] }]);
 });
 
-test("a deploy names the saved volumes that expire, and spares the largest and a mounted one", async (t) => {
+test("a saved volume outlasts any number of deploys, and can be mounted", async (t) => {
   const { apply, disks, pass, volume, seenBy } = await open(t);
-  const names = [1, 2, 3, 4].map((serial) => `image-${serial}-1798946482.data`);
+  const names = [1, 2, 3].map((serial) => `image-${serial}-1798946482.data`);
   await apply([service("db")]);
-  for (const [index, name] of names.entries())
-    disks.disk("h2", { owner: "db", name }).active = { rows: index === 1 ? ["many", "rows"] : ["row"] };
-  names.push("image-5-1798946482.data");
-  disks.disk("h3", { owner: "db", name: names[4] }).active = { rows: ["the", "largest", "of", "all"] };
+  for (const name of names) disks.disk("h2", { owner: "db", name }).active = { rows: [name] };
   await pass(60_000);
-  t.same((await apply([service("db", null, { cpuMillis: 10 })]))[0].warnings, []);
-  t.match((await apply([service("db", names[2])]))[0].warnings.at(-1), /deletes .*: db\/image-1-\d+.data$/);
+  for (const cpuMillis of [10, 20]) await apply([service("db", null, { cpuMillis })]);
+  await apply([service("db", names[0])]);
   await pass(10_000);
   t.same(
     (await volume("list")).volumes.map(({ name }) => name),
-    names.slice(1),
+    names,
   );
-  t.notOk(disks.disk("h2", { owner: "db", name: names[0] }).active);
-  t.equal(await seenBy("db"), "row");
+  t.equal(await seenBy("db"), names[0]);
 });
 
 test("a deploy names a writer of an inactive profile", async (t) => {

@@ -7,7 +7,6 @@ import type { Version } from "../records.ts";
 import type { DataChange } from "../views.ts";
 import type { Command, Entry } from "./comparison.ts";
 import { hostOfImageData, pathOf } from "./first-hosts.ts";
-import { imageDataWarnings } from "./image-data.ts";
 import { memberWarnings } from "./members.ts";
 import { notesOf } from "./notes.ts";
 import { slotsUpTo } from "./placement.ts";
@@ -40,11 +39,7 @@ export function compareData(version: Version, command: Command): DataReport {
     const host = directory?.host ?? (machine ? hostName(machine, cluster) : null);
     return { volume: id, target, slots, host, outcome: isSeeded ? "seeded" : outcome };
   });
-  const warnings = [
-    ...notesOf(comparison, command),
-    ...memberWarnings(comparison, command),
-    ...imageDataWarnings(version, command),
-  ];
+  const warnings = [...notesOf(comparison, command), ...memberWarnings(comparison, command)];
   return { ...(data.length > 0 && { data }), warnings: [...new Set(warnings)] };
 }
 

@@ -2,6 +2,7 @@
 import { keepsData, sharingOf, slotPathsOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { hostsWithoutBuild } from "../build-choice.ts";
 import { avoidedHosts } from "../moves.ts";
 import type { Replica } from "../observe.ts";
 import type { Plan } from "../plan.ts";
@@ -24,17 +25,16 @@ export function positionOf(
 ): Position | null {
   const { spec } = version;
   const avoid = avoidedHosts(plan.state);
-  const data = plan.state.imageData?.find((each) => each.slot === slot);
-  if (data && !avoid.includes(data.machine) && awaitsImageData(plan, version, data)) return null;
+  if (awaitsImageData(plan, spec, slot)) return null;
   if (machine !== undefined) return heldHosts(plan, spec).includes(machine) ? null : { slot, machine, avoid };
   // The choice of the project's primary causes the next plan.
   if (spec.standby) return null;
-  const isInUse = plan.replicas.some((each) => each.name === data?.unit && !plan.isLeaving(each));
-  const pathHost = slotPathsOf(spec).length > 0 ? plan.state.pathHosts?.[slot] : undefined;
-  const prefer = pathHost ?? (isInUse ? undefined : data?.machine);
+  const prefer = slotPathsOf(spec).length > 0 ? plan.state.pathHosts?.[slot] : undefined;
   if (!keepsData(spec)) return { slot, avoid, prefer };
-  const taken = hostsOfSiblings(plan);
-  if (!taken) return null;
+  const siblings = hostsOfSiblings(plan);
+  if (!siblings) return null;
+  // A replica with data cannot try another host.
+  const taken = [...hostsWithoutBuild(version, plan.cluster), ...siblings];
   const unsuitable = plan.placement.unsuitableHosts(spec, slot);
   if (unsuitable.length === 0) return { slot, prefer, avoid: [...new Set([...avoid, ...taken])] };
   const position = { slot, prefer, avoid: [...new Set([...unsuitable, ...taken])] };

@@ -5,8 +5,9 @@ import { dataMountsOf, slotPathsOf } from "../../../spec/mounts.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { asPrefix, isHostPath, type Volume } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
-import { type Cluster, replicasOf } from "../observe.ts";
+import type { Cluster } from "../observe.ts";
 import { VolumeRecords } from "../volume-records.ts";
+import { imageDataHost } from "./image-data.ts";
 import { fits, followsRecords, type Placement, type SlotMount, slotsUpTo } from "./placement.ts";
 import { adoptRemoved } from "./unrecorded.ts";
 
@@ -68,11 +69,11 @@ export function recordFirstHosts(
   for (const { spec, slot } of slots) {
     const mounts = placement.mountsOf(spec, slot);
     if (mounts.length === 0 || placement.hostOf(spec, slot)) continue;
-    const [withImageData] = mounts.flatMap((mount) =>
-      isHostPath(mount) ? [] : (hostOfImageData(spec.name, mount, cluster) ?? []),
-    );
+    const withImageData = imageDataHost(spec, slot, placement);
     const machine =
-      withImageData ?? hostInUse(spec, slot, placement) ?? hostWithFiles(spec, slot, search, placement);
+      (withImageData && !isGone(withImageData, cluster) ? withImageData : undefined) ??
+      hostInUse(spec, slot, placement) ??
+      hostWithFiles(spec, slot, search, placement);
     if (machine) placement.place(spec, slot, machine);
   }
 }
@@ -93,13 +94,9 @@ function releaseUnproven(spec: ServiceSpec, slot: number, placement: Placement):
 
 /** The host on which the slot has a VOLUME of its image that the mount covers. That data seeds a new volume. */
 export function hostOfImageData(service: string, mount: SlotMount, cluster: Cluster): string | undefined {
-  const isCovered = (path: string): boolean => asPrefix(path).startsWith(asPrefix(mount.target));
   const recorded = cluster.catalog.state(service)?.imageData?.find(({ slot }) => slot === mount.slot);
-  if (recorded?.paths.some(isCovered)) return recorded.machine;
-  const replica = replicasOf(service, cluster).find(
-    ({ slot, report }) => slot === mount.slot && report?.imageVolumes?.split(", ").some(isCovered),
-  );
-  return replica?.machine ?? undefined;
+  const isCovered = recorded?.paths.some((path) => asPrefix(path).startsWith(asPrefix(mount.target)));
+  return recorded && isCovered && !isGone(recorded.machine, cluster) ? recorded.machine : undefined;
 }
 
 /** A slot gets its first volume on the host where it has written to a host path. The other hosts have the files of other slots. */

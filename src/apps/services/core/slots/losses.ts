@@ -3,6 +3,7 @@
  * that has left the cluster", or "no longer mounted where it was". Such a command needs the user's word.
  *
  * 1. A service keeps each directory that it writes to, in the same slot and at the same path, or hands it to a new user there.
+ *    It may give up the volume for an image's VOLUME by calling that a cache.
  * 2. A reader may drop a directory that another service still mounts.
  * 3. A service that leaves hands its directories to a successor. With --prune it may also leave them, unless empty ones take their place.
  * 4. The members of a database have each other's data, so some of them may go. A stop loses nothing.
@@ -22,6 +23,7 @@ import {
 } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { hostName } from "../observe.ts";
+import { isGivenUpAsCache } from "./image-volumes.ts";
 import { latestSpec, type Placement, slotsUpTo } from "./placement.ts";
 
 /** What a command changes. */
@@ -95,6 +97,7 @@ function lossesOfService(after: ServiceSpec, change: Change, placement: Placemen
   const present = presentUses(after.name, placement);
   const isKept = (use: Use): boolean => {
     const slot = successorOf(use, after);
+    if (isGivenUpAsCache(after, use.target, catalog)) return true;
     if (slot === null) return false;
     const next = usesIn(after, slot, placement);
     const hasData = (each: Use): boolean =>

@@ -1,24 +1,24 @@
 /** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
 
-import { isGone } from "../../../../units/core/host-state.ts";
 import { conflict, type ServiceError } from "../../../spec/errors.ts";
 import { dataMountsOf, mayHoldData, sharingProblem, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { isHostPath, isRunning, overlaps, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { invalid } from "../guards.ts";
-import { hostName } from "../observe.ts";
 import { hasSource, type Version } from "../records.ts";
-import type { Command, Comparison, Entry } from "./comparison.ts";
-import { hostOfImageData } from "./first-hosts.ts";
+import type { Command, Comparison } from "./comparison.ts";
 import { conflictsOf, isCopiedIn, otherWritersOf, writesTo } from "./handover.ts";
 import { assertFilesFound, assertPathsFollowed } from "./host-paths.ts";
+import { assertImageDataKept } from "./image-data-refusals.ts";
+import { assertImageVolumesFit } from "./image-volumes.ts";
 import { assertMembersApart, assertPrimaryKept } from "./members.ts";
 import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
 import { assertSharingStated, isStatedInVersion } from "./sharing.ts";
 
 export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
   const { before, after } = comparison;
+  assertImageVolumesFit(version, comparison, command);
   // No move would help with such a service, so this comes before the advice for any other.
   for (const spec of command.specs) {
     const sharing = sharingProblem(spec, spec.replicas);
@@ -38,6 +38,7 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
   if (command.application?.startEmpty || command.leavesData) return;
   assertNotEmpty(comparison, command);
   assertFilesFound(comparison, command);
+  assertImageDataKept(version, comparison, command);
 }
 
 function assertNoTask(spec: ServiceSpec, { placement: { records } }: Command): void {
@@ -156,8 +157,6 @@ function assertNotEmpty({ after, entries }: Comparison, command: Command): void 
         `volumes.${after.volumes.findIndex(({ target }) => target === entry.target)}`,
         `${problem}, or pass --start-empty`,
       );
-    const problem = !command.onlyScales && imageDataProblem(after.name, entry, command);
-    if (problem) throw refusal(problem);
     const found = command.placement.records
       .instances(entry)
       .find(({ copies }) => copies.some(({ cause }) => cause === "found"));
@@ -179,22 +178,4 @@ function assertNotEmpty({ after, entries }: Comparison, command: Command): void 
       `${cause}; stop its writers and run agent volume import ${exactName(entry.owner)}/${entry.name} ${quoted}`,
     );
   }
-}
-
-/** Only a named volume of the same service and host can start with the data in an image's VOLUME. */
-function imageDataProblem(
-  service: string,
-  entry: Entry,
-  { placement: { cluster }, application, orphans = [] }: Command,
-): string | null {
-  const pruned = application?.prune && !cluster.catalog.state(service) ? orphans : [];
-  for (const holder of [service, ...pruned]) {
-    const source = hostOfImageData(holder, entry, cluster);
-    if (!source) continue;
-    const subject = `${holder} has the data of ${entry.target} on ${hostName(source, cluster)}`;
-    if (holder !== service || isHostPath(entry) || source !== entry.machine)
-      return `${subject}, which ${entry.id} would not get; first mount a named volume there in a deploy of its own`;
-    if (isGone(source, cluster)) return `${subject}, which is down; wait until it is up`;
-  }
-  return null;
 }
