@@ -67,6 +67,24 @@ const regressions: Record<string, (Command | Step)[]> = {
     project("stop"),
     project("start"),
   ],
+  "the data in an image's VOLUME follows a restart, a rollback, other replicas and an image without it": [
+    deploy(withImageVolume),
+    { type: "restart", service: "web.shop" },
+    { type: "rollback", service: "web.shop" },
+    { type: "scale", service: "web.shop", replicas: 2 },
+    deploy(service("web", [], { release: 2, replicas: 2 })),
+  ],
+  "several replicas keep the data in their image's VOLUME through a lost host, a drain and new images": [
+    deploy({ ...withImageVolume, replicas: 2 }),
+    {
+      command: deploy({ ...withImageVolume, replicas: 2 }),
+      fault: { type: "power loss", host: "h1", afterMs: 0, forMs: 60_000 },
+    },
+    drain,
+    deploy({ ...withImageVolume, replicas: 2, release: 2 }),
+    deploy({ ...withImageVolume, replicas: 2, isBroken: true }),
+    deploy(service("web", [], { replicas: 2 })),
+  ],
   "a reader adds no volume to a restore": [
     deploy(web, service("db", ["data:/a"]), service("worker", ["data:/a:ro", "uploads:/b:ro"])),
     { type: "backup", volume: "web.shop/uploads" },
@@ -346,11 +364,11 @@ const regressions: Record<string, (Command | Step)[]> = {
       service("db", ["/srv/db:/a", "uploads:/b"], { replicas: 2 }),
     ),
   ],
-  "a deploy warns before an existing volume hides the data in an image's VOLUME": [
+  "a deploy is refused before an existing volume hides the data in an image's VOLUME": [
     deploy(service("db", ["data:/a"]), withImageVolume),
     deploy(service("db", ["data:/a"]), service("web", ["data:/b"], { hasImageVolume: true })),
   ],
-  "a deploy warns before a plain host path hides the data in an image's VOLUME": [
+  "a deploy is refused before a plain host path hides the data in an image's VOLUME": [
     deploy({ ...withImageVolume, replicas: 2 }),
     deploy(service("web", ["/srv/db:/b"], { hasImageVolume: true, replicas: 2 })),
   ],

@@ -3,6 +3,7 @@ import { test } from "tap";
 import { standbyFindings } from "../../src/apps/alerts/core/standby.ts";
 import { lossOutcomeText } from "../../src/apps/projects/core/status.ts";
 import { repetitions } from "../support/repetitions.ts";
+import { imagesWithVolumes } from "./edits/image-volumes.ts";
 import { Project } from "./standby/project.ts";
 import { runSequence } from "./standby/sequence.ts";
 
@@ -663,7 +664,9 @@ test("random edits and faults", async (t) => {
 
 test("a project whose only data is in an image's VOLUME gets its standby, and keeps the data", async (t) => {
   const file = { line, services: [], more: "  db: { image: box:volume-2 }" };
-  const project = await started(t, file);
+  const project = await Project.start(t.testdir(), imagesWithVolumes);
+  await project.deploy(file);
+  await project.pass(15_000);
   await project.deploy(file);
   const { primary, standby } = project;
   t.match(project.catalog.volumesIn("shop"), [{ name: "db.b", subvolume: Number }]);

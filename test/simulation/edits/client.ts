@@ -12,6 +12,7 @@ import { writeMetadata } from "../../../src/units/core/registry-writes.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { Result } from "./events.ts";
 import { allFeatures } from "./generator.ts";
+import { imagesWithVolumes, isImageVolume } from "./image-volumes.ts";
 import type { Driver } from "./sequence.ts";
 import { type Command, composeText, exact, type Interruption, type Program, secretName } from "./steps.ts";
 import { World } from "./world.ts";
@@ -31,6 +32,7 @@ const program: Program = {
 /** `root` is a directory for the Compose files. */
 export async function simulatedDriver(root: string, world = new World()): Promise<Driver> {
   const { clock, hosts, disks } = world;
+  world.images ??= imagesWithVolumes;
   world.electLeader();
   await null;
   await world.run(sleep(clock, 1000));
@@ -50,7 +52,9 @@ export async function simulatedDriver(root: string, world = new World()): Promis
     },
     events: async () => world.events.splice(0),
     volumes: async () =>
-      (await world.volumes.list()).volumes.filter(({ name }) => !name.startsWith("image-")),
+      (await world.volumes.list()).volumes.filter(
+        ({ name }) => !name.startsWith("image-") && !isImageVolume(name),
+      ),
     tokens: async () =>
       [...disks.all(), ...hosts.flatMap(({ paths }) => [...paths.values()])].flatMap(({ rows }) => rows),
     ports() {

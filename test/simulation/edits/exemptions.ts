@@ -6,15 +6,7 @@
  * and the model checks the `warning` of such an exemption. A warning excuses nothing outside these cases.
  */
 import type { Start } from "./events.ts";
-import {
-  type Command,
-  type ComposeFile,
-  isPath,
-  type Service,
-  type Sharing,
-  scales,
-  writes,
-} from "./steps.ts";
+import { type Command, type ComposeFile, isPath, type Service, type Sharing, writes } from "./steps.ts";
 
 interface Exemption {
   /** By page, relative to docs/. */
@@ -173,23 +165,6 @@ export const exemptions = {
     },
     applies: (sources: readonly string[], { hasFault }: { hasFault: boolean }) =>
       hasFault && sources.some(isPath),
-  },
-  /** After the command, a replica may start without the data in the VOLUME of its image. */
-  imageVolume: {
-    warning: /is in no volume/,
-    quotes: {
-      [reference]: ["Any other update, a change of host, or the removal of the service | Is saved."],
-    },
-    applies: (
-      { type }: Command,
-      { isUpdated, getsNewVolume }: { isUpdated: boolean; getsNewVolume: boolean },
-    ) => type === "move" || (isUpdated && !getsNewVolume && !scales(type)),
-  },
-  /** A replica may leave this host, and the data in the VOLUME of its image. */
-  imageVolumeHost: {
-    quotes: { [reference]: ["return to their hosts if those can take them"] },
-    applies: (host: string, { hasFault, drained }: { hasFault: boolean; drained: string | null }) =>
-      hasFault || host === drained,
   },
   /** A running writer that the file keeps in an inactive profile may write beside the file's other services. */
   inactiveProfile: {

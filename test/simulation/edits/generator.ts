@@ -107,13 +107,32 @@ const featureEdits: Partial<Record<Feature, (draft: Draft) => ComposeFile | unde
   readers: addReader,
   primaries: ({ file, service, replicas, random }) =>
     changed(file, service, { hasPrimary: !service.hasPrimary, ...(random.chance(0.5) && { replicas }) }),
-  "image volumes": ({ file, service, random }) =>
-    service.hasImageVolume
-      ? withMount(file, service, { source: random.pick(sources), target: imageVolumePath, readOnly: false })
-      : changed(file, service, { hasImageVolume: true, mounts: random.pick([service.mounts, []]) }),
+  "image volumes": editImageVolume,
   secrets: ({ file, service }) => changed(file, service, { hasSecret: !service.hasSecret }),
   ports: ({ file, service, random }) => changed(file, service, { port: random.pick(ports) }),
 };
+
+/** The image gets a VOLUME. Later it drops it or has a new release, or the file mounts the path or calls it a cache. */
+function editImageVolume({ file, service, replicas, random }: Draft): ComposeFile | undefined {
+  if (!service.hasImageVolume)
+    return changed(file, service, { hasImageVolume: true, mounts: random.pick([service.mounts, []]) });
+  if (random.chance(0.3))
+    return withMount(file, service, {
+      source: random.pick(sources),
+      target: imageVolumePath,
+      readOnly: false,
+    });
+  return changed(
+    file,
+    service,
+    random.pick([
+      { hasImageVolume: false },
+      { hasCache: !service.hasCache },
+      { release: service.release + 1 },
+      { replicas },
+    ]),
+  );
+}
 
 /** Like an exporter or a backup tool, it reads up to two of the file's volumes. */
 function addReader({ file, random }: Draft): ComposeFile {
@@ -218,7 +237,6 @@ function isValid(file: ComposeFile): boolean {
     areDistinct(service.mounts.flatMap(({ source, target }) => [source, target])) &&
     (!service.isJob ||
       (service.replicas === 1 && !service.hasPrimary && !service.port && !service.hasImageVolume)) &&
-    !(service.hasSecret && service.hasImageVolume) &&
     services.every(
       ({ name, profile }) => !profile || profile === service.profile || !service.dependsOn.includes(name),
     ) &&

@@ -10,7 +10,7 @@ import { drainingKey } from "../../../src/units/core/report.ts";
 import type { UnitOption } from "../../../src/units/core/unit-file.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
 import { openPorts, reachingIngress } from "../../support/route-checks.ts";
-import { ImageVolumes, seedPrefix } from "./image-volumes.ts";
+import { ImageVolumes, isImageVolume, seedPrefix } from "./image-volumes.ts";
 import { imageVolumePath, isPath } from "./steps.ts";
 import { clusterView, features, slotOf } from "./wiring.ts";
 import type { World } from "./world.ts";
@@ -200,17 +200,18 @@ export class Host {
     }));
     const own = this.imageVolumes.of(name)?.rows;
     const covering = directories[mounts.findIndex(({ target }) => target === imageVolumePath)]?.rows;
-    const seeded = covering?.flatMap((row) => row.split(seedPrefix)[1] ?? []);
+    const found = own ?? covering?.map((row) => row.replace(seedPrefix, "")) ?? [];
+    const hasImageVolume = mounts.some(({ source }) => isImageVolume(source));
     this.#world.events.push({
       type: "start",
       id,
       service: settings.service,
       slot: slotOf(unit, this.registry),
       host: this.name,
-      mounts,
+      mounts: mounts.filter(({ source }) => !isImageVolume(source)),
       isMember: Boolean(settings.primary),
       secret: settings.secrets[0]?.version,
-      imageData: { found: [...(own ?? seeded ?? [])], isMounted: !own },
+      imageData: { found: [...found], isMounted: !own && !hasImageVolume },
     });
     own?.push(id);
     replica.process = { id, directories };

@@ -1,4 +1,4 @@
-/** Checks that a replica finds what its predecessors wrote to the VOLUME of their image. */
+/** Checks that a replica finds what its predecessors wrote to the VOLUME of their image, unless a command has carried the user's word. */
 import { type Start, Violation } from "./events.ts";
 
 export class ImageModel {
@@ -18,6 +18,7 @@ export class ImageModel {
         "image volume lost",
         `${id} in slot ${slot} on ${host} lacks what ${last.id} wrote on ${last.host}`,
       );
+    // The other models follow a volume that the file mounts there.
     if (imageData && !imageData.isMounted) this.#last.set(key, start);
     else this.#last.delete(key);
   }

@@ -1,17 +1,19 @@
 /** One host's directories for the VOLUME of an image. The real rules decide which are inherited, copied and saved. */
+import { hash } from "node:crypto";
 import {
   type ImageData,
   imageDataOf,
   isAwaited,
   isSameSlot,
   isSuperseded,
+  ownPaths,
   pathsIn,
-  runsImageOf,
   serialOf,
 } from "../../../src/apps/replicas/core/image-data.ts";
 import type { ReplicaUnit } from "../../../src/apps/replicas/core/unit.ts";
-import { type ClusterView, uncoveredPaths } from "../../../src/apps/replicas/core/volume-gate.ts";
-import { savedVolumeName } from "../../../src/apps/spec/image-data.ts";
+import type { ClusterView } from "../../../src/apps/replicas/core/volume-gate.ts";
+import type { ImageLookup } from "../../../src/apps/services/core/image-choice.ts";
+import { isCachePath, savedVolumeName } from "../../../src/apps/spec/image-data.ts";
 import { serviceOfName } from "../../../src/apps/spec/replica-unit.ts";
 import type { VolumeName } from "../../../src/apps/spec/volumes.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
@@ -25,6 +27,26 @@ interface Directory extends Files {
 
 /** Marks the tokens that a named volume has from an image's VOLUME. */
 export const seedPrefix = "seed:";
+
+/** True for a volume that a deploy has added for the image's VOLUME. The generated files have no such name. */
+export function isImageVolume(name: string): boolean {
+  return /^\w+\.b(-\d+)?$/.test(name);
+}
+
+/** The leader knows the VOLUME of some images at the deploy, and that of the others only from the replicas. */
+async function lookUp(image: string): Promise<ImageLookup> {
+  if (!/volume-\d*[02468]/.test(image)) return { type: "hosts", problem: null };
+  const pin = {
+    digest: `sha256:${hash("sha256", image)}`,
+    source: "pushed",
+    size: 1,
+    architectures: [],
+  } as const;
+  return { type: "found", pin, volumes: [imageVolumePath] };
+}
+
+/** For `World.images`. */
+export const imagesWithVolumes = { lookUp, isBroken: () => false };
 
 export class ImageVolumes {
   /** By unit. */
@@ -46,20 +68,20 @@ export class ImageVolumes {
     const { container, volumes, service, mode } = unit.settings;
     const declared = container!.image.includes("volume") ? [imageVolumePath] : [];
     if (mode === "job" || declared.length + this.#directories.size === 0) return;
+    const paths = ownPaths(unit, declared, this.#cluster()).filter(
+      (path) => !isCachePath(unit.settings, path),
+    );
     const own = imageDataOf(
       unit,
-      uncoveredPaths(declared, volumes).map((target) => ({ source: "", target })),
+      paths.map((target) => ({ source: "", target })),
     )!;
     const { units } = this.#cluster().registry;
     const deleted = [...this.#directories].filter(
       ([name, { data }]) => serviceOfName(name) === service && !units.has(name) && isSameSlot(data, own),
     );
-    const fits = ({ version }: ImageData): boolean => runsImageOf(own, version, this.#cluster());
-    const hasNamedVolume = volumes.some(({ source }) => !isPath(source));
-    if (deleted.some(([name, { data }]) => this.#isLoaded(name) && (hasNamedVolume || fits(data))))
-      return "waiting for its predecessor to stop";
+    if (deleted.some(([name]) => this.#isLoaded(name))) return "waiting for its predecessor to stop";
     const predecessors = deleted
-      .filter(([name, { data }]) => !this.#isLoaded(name) && this.#isAwaited(name, data))
+      .filter(([name, { data }]) => this.#isAwaited(name, data))
       .sort(([a], [b]) => serialOf(b) - serialOf(a));
     for (const [index, { source, target, readOnly }] of volumes.entries()) {
       const [name, seed] =
@@ -69,10 +91,7 @@ export class ImageVolumes {
       seed.seededBy = name;
     }
     if (own.targets.length === 0 || this.#directories.has(unit.name)) return;
-    const [name, inherited] =
-      predecessors.find(([, { data }]) => data.version === own.version) ??
-      predecessors.find(([, { data }]) => fits(data)) ??
-      [];
+    const [name, inherited] = predecessors[0] ?? [];
     if (name) this.#directories.delete(name);
     this.#directories.set(unit.name, { data: own, rows: inherited?.rows ?? [] });
   }

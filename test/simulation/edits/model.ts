@@ -6,6 +6,7 @@
 import { type ProcessEvent, type Result, type SecretStatus, type Start, Violation } from "./events.ts";
 import { exemptions } from "./exemptions.ts";
 import { ImageModel } from "./image-model.ts";
+import { isImageVolume } from "./image-volumes.ts";
 import { PathModel } from "./path-model.ts";
 import { ProjectModel } from "./project-model.ts";
 import { SecretModel } from "./secret-model.ts";
@@ -14,7 +15,6 @@ import {
   activePart,
   type Command,
   type ComposeFile,
-  imageVolumePath,
   isPath,
   type Mount,
   mountText,
@@ -81,8 +81,6 @@ export class Model {
   readonly #images = new ImageModel();
   readonly #paths = new PathModel();
   readonly #served = new ServedModel();
-  /** Each service's warnings so far. A command prints them before it changes any replica. */
-  readonly #warnings = new Map<string, string[]>();
   readonly #versions = new Map<string, number>();
   readonly #volumes = new Map<string, Volume>();
   readonly #running = new Map<string, Start & { readonly outputs: string[][] }>();
@@ -111,13 +109,14 @@ export class Model {
     if (command.leavesData && result.outcome !== "refused") {
       this.#served.forget(() => true);
       this.#paths.forget(() => true);
+      this.#images.forget(() => true);
     }
-    for (const { name, warnings = [] } of result.changes ?? [])
-      this.#warnings.set(name, [...(this.#warnings.get(name) ?? []), ...warnings]);
     const removed = this.#removedBy(command, result);
-    const mayLose = this.#imageLosses(command, result);
+    const goals = result.outcome === "refused" ? undefined : this.goalsOf(command, result.changes?.[0]?.name);
+    if (command.type === "deploy")
+      this.#images.forget(({ service }) => goals?.get(service)?.hasCache === true);
     const finish = result.outcome === "refused" ? undefined : this.#begin(command, result);
-    this.observe(events, hasFault, mayLose);
+    this.observe(events, hasFault);
     finish?.();
     for (const name of removed) {
       for (const map of [this.services, this.previous, this.#versions]) map.delete(name);
@@ -169,44 +168,8 @@ export class Model {
     );
   }
 
-  /** Selects the processes whose data in an image's VOLUME the command may delete. */
-  #imageLosses(command: Command, result: Result): (last: Start) => boolean {
-    const { outcome, changes = [] } = result;
-    const goals = this.goalsOf(command, changes[0]?.name);
-    const used = sourcesOf(this.files.flatMap(({ services }) => services));
-    const updated = this.#updatedBy(result);
-    return ({ service, slot }) => {
-      const goal = goals.get(service);
-      const mount = goal?.mounts.find(({ target }) => target === imageVolumePath);
-      return (
-        outcome !== "refused" &&
-        exemptions.imageVolume.applies(command, {
-          isUpdated:
-            outcome === "done" &&
-            updated.includes(service) &&
-            this.#warnings.get(service)!.some((text) => exemptions.imageVolume.warning.test(text)),
-
-          getsNewVolume:
-            mount !== undefined &&
-            slot <= goal!.replicas &&
-            (slot === 1 ||
-              (command.type === "deploy" &&
-                goal!.mounts.length === 1 &&
-                kindIn(command.file, mount.source) === "per-replica")) &&
-            !mount.readOnly &&
-            !isPath(mount.source) &&
-            !used.includes(mount.source),
-        })
-      );
-    };
-  }
-
-  observe(events: readonly ProcessEvent[], hasFault = false, mayLose = (_last: Start) => false): void {
+  observe(events: readonly ProcessEvent[], hasFault = false): void {
     this.#hadFault ||= hasFault;
-    this.#images.forget(
-      (last) =>
-        exemptions.imageVolumeHost.applies(last.host, { hasFault, drained: this.drained }) || mayLose(last),
-    );
     for (const event of events) {
       if (event.type === "start") {
         this.#paths.observe(event);
@@ -474,7 +437,16 @@ export class Model {
     for (const source of together)
       for (const other of groups.filter((group) => group.includes(source)).flat()) together.add(other);
     for (const id of ids) {
-      const isMountedTogether = together.has(parseId(id).source);
+      const { owner, source } = parseId(id);
+      const isOfWriter =
+        isImageVolume(source) &&
+        this.files.some(({ services }) =>
+          services.some(
+            (each) =>
+              owner.split(".")[0] === each.name && sourcesOf([each]).some((other) => together.has(other)),
+          ),
+        );
+      const isMountedTogether = together.has(source) || isOfWriter;
       if (!exemptions.restoredVolume.applies(id, command, { isMountedTogether, hasFault }))
         throw new Violation("data replaced", `the restore of ${command.volume} also replaces ${id}`);
     }
@@ -487,6 +459,8 @@ export class Model {
   #replace(id: string, command: Command): void {
     const { owner, source, slot } = parseId(id);
     this.#paths.forget((loss) => loss.source === source && projectOf(loss.last.service) === projectOf(owner));
+    if (command.type === "restore" && isImageVolume(source))
+      this.#images.forget(({ service }) => service === owner);
     if (command.type === "restore")
       this.#served.forget(({ mounts }) => mounts.some((each) => each.source === source));
     const directory = this.#directory(this.volume(owner, source), slot);

@@ -25,12 +25,26 @@ interface Case {
 
 export const needsMove = "volumes on two hosts";
 export const needsWord = "data left unused";
+export const needsWordForImage = "image's data left behind";
 export const needsSharing = "sharing not stated";
 
 const moves = ({ type }: Command): boolean => type === "move" || type === "drain";
 
 const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   [needsWord]: [/leave data unused|could start without its files/, mayLeaveData],
+  [needsWordForImage]: [
+    /has the data of \/b .* --start-empty/,
+    (given) => !given.command.leavesData && mayLeaveImageData(given),
+  ],
+  "image's data in no volume": [
+    /has the data of \/b .* cannot move/,
+    ({ command, model }) => moves(command) && hadImageVolume(model),
+  ],
+  "image's data on one host": [
+    /only one can (have its own data in \/b|use the volume \w+\.b)/,
+    ({ goals, model }) =>
+      hadImageVolume(model) && goals.some(({ replicas, mounts }) => replicas > 1 && mounts.length > 0),
+  ],
   [needsSharing]: [
     /does not say whether they share it/,
     ({ command, goals }) =>
@@ -72,10 +86,6 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "reader on a lost host": [
     /because of the read-only mounts/,
     ({ command, hasFault }) => command.type === "restore" && hasFault,
-  ],
-  "image volume not copied": [
-    /has the data of .* would not get/,
-    ({ goals }) => goals.some(({ mounts }) => mounts.some(({ target }) => target === imageVolumePath)),
   ],
   "empty primary": [
     /an empty replica could become the primary/,
@@ -123,7 +133,10 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   [needsMove]: [
     /agent volume move/,
     ({ goals, model }) =>
-      goals.length > 0 && [...goals, ...model.services.values()].some(({ mounts }) => mounts.length > 1),
+      goals.length > 0 &&
+      [...goals, ...model.services.values()].some(
+        ({ mounts }) => mounts.length + Number(hadImageVolume(model)) > 1,
+      ),
   ],
   "shared and per-replica": [/shared/, mixesKinds],
   "port in use": [/cannot publish port/, takesPort],
@@ -140,6 +153,24 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   ],
 };
 
+function hadImageVolume({ files }: Model): boolean {
+  return files.some(({ services }) => services.some(({ hasImageVolume }) => hasImageVolume));
+}
+
+/** A mount covers the path or needs another host, a new service takes over, a slot returns, or the data's host is down. */
+function mayLeaveImageData({ command, model, goals, hasFault }: Case): boolean {
+  const isChanged = (goal: Service): boolean => {
+    const before = model.services.values().find(({ name }) => name === goal.name);
+    return (
+      !before ||
+      goal.mounts.length > 0 ||
+      goal.replicas > before.replicas ||
+      (command.type !== "deploy" && Boolean(goal.hasCache))
+    );
+  };
+  return hadImageVolume(model) && (hasFault || goals.some(isChanged));
+}
+
 /** A mount or a slot goes, a service leaves or returns, or a host path is new while another host may have files there. */
 function mayLeaveData({ command, model, goals }: Case): boolean {
   if (command.leavesData || command.type === "restart") return false;
@@ -151,14 +182,20 @@ function mayLeaveData({ command, model, goals }: Case): boolean {
     return hasSlots && isDeepStrictEqual(before.mounts, goal.mounts);
   };
   const isNew = (goal: Service): boolean =>
-    goal.mounts.length > 0 && !present.some(({ name }) => name === goal.name);
+    (goal.mounts.length > 0 || goal.hasImageVolume === true) &&
+    !present.some(({ name }) => name === goal.name);
   const changesSharing =
     command.type !== "scale" &&
     [...model.files, ...(command.type === "deploy" ? [command.file] : [])].some(({ sharing }) =>
       Object.values(sharing).includes("shared"),
     );
   const isStopped = model.projects.stoppedFrom.size > 0;
-  return !present.every(keepsAll) || goals.some(isNew) || changesSharing || isStopped;
+  const leavesImageVolume =
+    hadImageVolume(model) &&
+    (goals.some(({ mounts }) => mounts.some(({ target }) => target === imageVolumePath)) ||
+      !isDeepStrictEqual(...[goals, present].map((all) => all.map(({ name }) => name).sort())) ||
+      command.type === "project rollback");
+  return leavesImageVolume || !present.every(keepsAll) || goals.some(isNew) || changesSharing || isStopped;
 }
 
 function takesPort(given: Case): boolean {

@@ -10,7 +10,7 @@ import {
   nextLeaderChange,
 } from "./generator.ts";
 import { Model } from "./model.ts";
-import { needsMove, needsSharing, needsWord, reasonFor } from "./refusals.ts";
+import { needsMove, needsSharing, needsWord, needsWordForImage, reasonFor } from "./refusals.ts";
 import {
   activePart,
   type Command,
@@ -51,7 +51,8 @@ const adviceMax = 12;
 
 /** The command with the flag or the line that its refusal names. */
 function withAdvice(command: Command, reason: string, problem: string): Command | null {
-  if (reason === needsWord) return { ...command, leavesData: true };
+  if (reason === needsWord || (reason === needsWordForImage && command.type !== "scale"))
+    return { ...command, leavesData: true };
   if (reason !== needsSharing || command.type !== "deploy") return null;
   const { file } = command;
   const source = /would write to (\S+),/.exec(problem)![1]!;

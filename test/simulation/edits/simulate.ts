@@ -76,6 +76,7 @@ function* simplifications(steps: readonly Step[]): Generator<Step[]> {
     { hasPrimary: undefined },
     { hasSecret: undefined },
     { hasImageVolume: undefined },
+    { hasCache: undefined },
   ])
     yield inServices(() => plain);
   for (const plain of [

@@ -25,6 +25,8 @@ export interface Service {
   readonly hasPrimary?: boolean;
   /** Its image declares `imageVolumePath` with VOLUME. */
   readonly hasImageVolume?: boolean;
+  /** Its file has `imageVolumePath` in CachePaths. */
+  readonly hasCache?: boolean;
   /** The host port that it publishes. */
   readonly port?: number;
   /** It mounts the cluster's only secret. */
@@ -124,6 +126,7 @@ export function composeText({ project, services, sharing }: ComposeFile, program
     const mounts = [...service.mounts.map(withSharing), ...program.mounts];
     const settings = isJob ? ["Mode: job"] : [...program.settings];
     if (hasPrimary) settings.push("Primary: tcp 80", "HealthyFor: 1s");
+    if (service.hasCache) settings.push(`CachePaths: ${imageVolumePath}`);
     const keys = [program.keys(service, project)];
     if (mounts.length > 0) keys.push(`volumes: [${mounts.join(", ")}]`);
     if (replicas !== 1) keys.push(`scale: ${replicas}`);

@@ -56,9 +56,10 @@ export class Project {
     this.#root = root;
   }
 
-  static async start(root: string): Promise<Project> {
+  static async start(root: string, images?: World["images"]): Promise<Project> {
     const project = new Project(root);
     const { world } = project;
+    world.images = images;
     world.electLeader();
     await null;
     await world.run(sleep(world.clock, 1000));
