@@ -31,9 +31,9 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "image-volume-host-ignored",
     what: "a project starts on other hosts than those that have the data of its images' VOLUME",
-    file: `${core}/slots/image-data.ts`,
-    find: "return isTaken ? undefined : data.machine;",
-    replace: "return undefined;",
+    file: `${core}/converge.ts`,
+    find: "hostOfSlot(version.spec, slot, plan.placement)",
+    replace: "plan.placement.hostOf(version.spec, slot)",
     ...randomEdits,
     seedsMax: 2000,
     failure: /^image volume lost/,

@@ -131,7 +131,7 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
       model.services.values().some(({ replicas }) => replicas === 0),
   ],
   [needsMove]: [
-    /agent volume move/,
+    /agent volume move [^\s,;]/,
     ({ goals, model }) =>
       goals.length > 0 &&
       [...goals, ...model.services.values()].some(
