@@ -191,7 +191,12 @@ export async function servicesWorld(
         const { service, volumes = [], primary } = settingsOf(parseUnitFile(texts.get(unit))) ?? {};
         if (primary) role.primary = false;
         const isTied = texts.get(unit).includes("Lost=wait");
-        const mounts = isTied ? volumes.map((mount) => disks.mount(host, nameOfMount(service, mount))) : [];
+        // As on a real host, a later slot of a plain host path does not wait for the volume of slot 1.
+        const keepsPaths = /^Slot=1$|the volume of/m.test(texts.get(unit));
+        const checked = volumes.filter(
+          ({ source, sharing }) => keepsPaths || sharing || !source.startsWith("/"),
+        );
+        const mounts = isTied ? checked.map((mount) => disks.mount(host, nameOfMount(service, mount))) : [];
         const problem = mounts.find((mount) => typeof mount === "string");
         if (problem) return set({ health: "starting", problem });
         running.set(unit, { host, set, setPrimary, mounts, state: () => ({ ...role, ...last }) });

@@ -58,8 +58,8 @@ export function offers({ features }: HostOffer, feature: string): boolean {
 }
 
 /**
- * The machine of each replica that has data in its image's VOLUME, from the text of its service's state. It counts as the unit's
- * `MachineID=`, because the data is known only once the replica runs, and a change of the unit's text would restart it.
+ * The machine of each replica that has data in its image's VOLUME or in a plain host path, from the text of its service's state. It counts as
+ * the unit's `MachineID=`, because the data is known only once the replica runs, and a change of the unit's text would restart it.
  */
 export function tiesIn(state: string | null): Map<string, string> {
   const entries: unknown = state?.includes('"imageData"') && jsonOrNull(state)?.imageData;
@@ -67,6 +67,9 @@ export function tiesIn(state: string | null): Map<string, string> {
   for (const entry of Array.isArray(entries) ? entries : [])
     if (typeof entry?.unit === "string" && typeof entry.machine === "string")
       ties.set(entry.unit, entry.machine);
+  const pathUnits: unknown = state?.includes('"pathUnits"') && jsonOrNull(state)?.pathUnits;
+  for (const [unit, machine] of Object.entries(pathUnits ?? {}))
+    if (typeof machine === "string") ties.set(unit, machine);
   return ties;
 }
 

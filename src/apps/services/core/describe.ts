@@ -302,6 +302,8 @@ function tieOf(
     return "its volume is on this host";
   const data = state.imageData?.find((each) => each.slot === slot && each.machine === pin);
   if (data && version.spec.replicas !== "all") return `its data in ${data.paths.join(", ")} is on this host`;
+  if (pin !== null && state.pathHosts?.[slot] === pin && state.pathUnits)
+    return "its host path is on this host";
   if (pin !== null) return version.spec.replicas === "all" ? "Replicas=all" : `MachineID=${pin}`;
   if (state.rollout.phase === "paused") return "its rollout is paused";
   const goal = goalOf(state);

@@ -156,6 +156,8 @@ export interface ServiceState {
   readonly imageData?: readonly SlotData[] | undefined;
   /** For each slot that has written to a host path, the machine on which it last ran. */
   readonly pathHosts?: Readonly<Record<number, string>> | undefined;
+  /** The machine that each replica stays on because of such a path, if that is no volume (slots/plain-paths.ts). */
+  readonly pathUnits?: Readonly<Record<string, string>> | undefined;
   /** Replicas that a rebalance is replacing. */
   readonly evicted: readonly string[];
   /** The automatic move in progress (rebalance.ts). Its original is also in `evicted`. */

@@ -6,6 +6,7 @@ import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { isUp, replicaSetOf, type SetMember, stopRefusal } from "../../services/core/replica-set.ts";
 import { assertNoImageDataOn } from "../../services/core/slots/image-data-refusals.ts";
 import { latestSpec, Placement } from "../../services/core/slots/placement.ts";
+import { assertNoPlainPathOn } from "../../services/core/slots/plain-paths.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
 import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
@@ -65,6 +66,7 @@ export function chooseMove(id: string, request: MoveRequest, { cluster, records 
   for (const state of usersOfAll(volumes, catalog)) {
     assertIdle(state, cluster);
     assertNoImageDataOn(volume.machine, state, cluster);
+    assertNoPlainPathOn(volume.machine, state, cluster);
     const version = catalog.goalVersion(state);
     if (version && isBusy(state.runs[0], version))
       throw conflict(`the job ${state.name} is running; try again when it has ended`);

@@ -1,6 +1,6 @@
 /** The commands that need the user's word, from the Compose file to the refusal. Random edits are in test/simulation/edits. */
 import { test } from "tap";
-import { servicesWorld } from "../../../support/services-world.ts";
+import { servicesWorld, spec } from "../../../support/services-world.ts";
 import { read } from "../formats/files.ts";
 
 const offer = { features: ["overlay", "systemd", "podman", "volumes"] };
@@ -105,6 +105,29 @@ test("several writers of a host path must say how they share it", async (t) => {
   t.match(await deploy(web("/srv/up:/up")), /sharing=shared.*sharing=per-replica.*SharedPaths/);
   for (const file of [web("/srv/up:/up:ro"), web("/srv/up:/up", "x-argosy: {SharedPaths: /srv}")])
     t.equal(await deploy(file), "ok");
+});
+
+test("replicas stay with a host path whose sharing was never stated", async (t) => {
+  const world = await open(t);
+  const web = (command = "good", more = {}) =>
+    spec("web", command, { replicas: 2, volumes: [{ source: "/srv/up", target: "/up" }], ...more });
+  await world.attempt("deploy", [web()], false);
+  await world.drain("h2");
+  await world.pass();
+  t.equal(world.hostsOf("web"), "h1 h2", "a drain");
+  await world.drain("h2", "false");
+  await world.attempt("deploy", [web("good 2")], false);
+  t.equal(world.hostsOf("web"), "h1 h2", "an update");
+  t.match(
+    await world.attempt("deploy", [web("good 2", { constraints: ["host!=h2"] })], false),
+    /--start-empty/,
+  );
+  t.match(await world.call("removalProblem", "h2", "h2"), /\/srv\/up on h2/);
+  world.powerOff("h2");
+  await world.pass(60_000);
+  t.equal(world.hostsOf("web"), "h1", "a lost host");
+  await world.attempt("deploy", [web("good 2", { sharedPaths: ["/srv"] })], false);
+  t.equal(world.hostsOf("web"), "h1 h3", "SharedPaths= lets it go");
 });
 
 test("a reader does not decide how the replicas of a writer share a volume", async (t) => {

@@ -12,6 +12,7 @@ import { type Position, trialUnit } from "../template.ts";
 import { awaitsImageData, recordImageData } from "./image-data.ts";
 import { recordPrimarySlot } from "./members.ts";
 import { slotsUpTo } from "./placement.ts";
+import { recordPathHosts } from "./plain-paths.ts";
 
 const roomCheckMs = 3000;
 const placementPollMs = 50;
@@ -42,17 +43,6 @@ export function positionOf(
   if (!unsuitable.includes(trial!.machine ?? "")) return position;
   plan.wakeIn(roomCheckMs);
   return null;
-}
-
-/** While a spare or a successor runs beside a replica, the record stays with the older one. */
-function recordPathHosts(plan: Plan): void {
-  for (const [slot, replicas] of Map.groupBy(plan.replicas, (each) => each.slot)) {
-    const { machine, report, version } = replicas[0]!;
-    const spec = plan.version(version)?.spec;
-    const hasWritten = spec && slotPathsOf(spec).length > 0 && report?.launched && !report.cannotStart;
-    if (hasWritten && machine && machine !== plan.state.pathHosts?.[slot])
-      plan.set({ pathHosts: { ...plan.state.pathHosts, [slot]: machine } });
-  }
 }
 
 /** Siblings choose their hosts one after the other. Null while the engine is placing one. */
@@ -89,7 +79,7 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
       if (volume) markUsed(plan, volume, ["healthy", "stable", "succeeded"].includes(health));
     }
   recordImageData(plan);
-  recordPathHosts(plan);
+  recordPathHosts(plan, goal);
   if (!goal || !keepsData(goal)) return;
   recordPrimarySlot(plan, goal);
   recordRunningPaths(plan, goal);

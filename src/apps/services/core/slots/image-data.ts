@@ -16,7 +16,7 @@ import {
   type SlotData,
   uncoveredPaths,
 } from "../../../spec/image-data.ts";
-import { keepsData, slotPathsOf } from "../../../spec/mounts.ts";
+import { keepsData } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { asPrefix } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
@@ -24,6 +24,7 @@ import type { Replica } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import { constraintsOf } from "../template.ts";
 import { fits, type Placement } from "./placement.ts";
+import { plainPathHost } from "./plain-paths.ts";
 
 /** Every host reads each write of a state. */
 export const recordedSlotsMax = 32;
@@ -116,14 +117,16 @@ export function imageDataHost(spec: ServiceSpec, slot: number, placement: Placem
   return isTaken ? undefined : data.machine;
 }
 
-/** The host that the slot's volumes or its image's data tie it to. */
+/** The host that the slot's volumes, its image's data or its host paths tie it to. */
 export function hostOfSlot(spec: ServiceSpec, slot: number, placement: Placement): string | undefined {
-  return placement.hostOf(spec, slot) ?? imageDataHost(spec, slot, placement);
+  const host = placement.hostOf(spec, slot) ?? imageDataHost(spec, slot, placement);
+  // A slot with volumes gets them on the host of its paths if it can (first-hosts.ts).
+  return host ?? (keepsData(spec) ? undefined : plainPathHost(spec, slot, placement.cluster));
 }
 
 /** The replica's unit names a lost host for the sake of data that has been given up since. */
 export function isTiedInVain({ slot, pin, isCompleted }: Replica, spec: ServiceSpec, plan: Plan): boolean {
   if (pin === null || isCompleted || !isGone(pin, plan.cluster)) return false;
-  if (keepsData(spec) || slotPathsOf(spec).length > 0 || constraintsOf(spec).machineId !== null) return false;
+  if (keepsData(spec) || constraintsOf(spec).machineId !== null) return false;
   return hostOfSlot(spec, slot, plan.placement) === undefined;
 }

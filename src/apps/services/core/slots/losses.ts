@@ -24,7 +24,7 @@ import {
 import type { Catalog } from "../catalog.ts";
 import { hostName } from "../observe.ts";
 import { isGivenUpAsCache } from "./image-volumes.ts";
-import { latestSpec, type Placement, slotsUpTo } from "./placement.ts";
+import { fits, latestSpec, type Placement, slotsUpTo } from "./placement.ts";
 
 /** What a command changes. */
 export interface Change {
@@ -124,8 +124,9 @@ function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement
   const inner = asPrefix(use.target).slice(asPrefix(next.target).length);
   if (!use.source.startsWith("/")) return inner === "" && isSameVolume(next.volume, use.volume);
   const path = next.volume?.imported?.path ?? next.source;
-  const machine = placement.hostOf(after, use.slot) ?? use.machine;
-  return asPrefix(path) + inner === asPrefix(use.source) && machine === use.machine;
+  const machine = placement.hostOf(after, use.slot) ?? use.machine!;
+  const isExcluded = slotPathsOf(after).length > 0 && fits(after, machine, placement.cluster) === false;
+  return asPrefix(path) + inner === asPrefix(use.source) && machine === use.machine && !isExcluded;
 }
 
 /** True if `next` is a new, empty directory that covers a part of `use`. */
