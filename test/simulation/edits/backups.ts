@@ -51,6 +51,8 @@ export class FakeRestic {
       return null;
     }
     if (call.type === "replace-path") {
+      const previous = paths.get(call.location.path);
+      if (previous) paths.set(`${call.location.path}.kept-${++this.#count}`, previous);
       paths.set(call.location.path, { rows: [...this.#staged.get(`${machine} ${call.location.path}`)!] });
       return { isReplaced: true, kept: null };
     }

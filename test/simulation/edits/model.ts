@@ -123,6 +123,8 @@ export class Model {
       this.projects.recordRemoval(name, command.type === "deploy");
       this.#images.forget(({ service }) => service === name);
       this.#served.forget(({ service }) => service === name);
+      // The removal is the user's word for the later slots, whose path may return as a shared one.
+      this.#paths.forget(({ last }) => last.service === name && last.slot > 1);
     }
     if (command.type === "project remove" && command.deletesVolumes)
       this.#deleteVolumes(command.project, result);

@@ -172,8 +172,9 @@ function mayLeaveImageData({ command, model, goals, hasFault }: Case): boolean {
 }
 
 /** A mount or a slot goes, a service leaves or returns, or a host path is new while another host may have files there. */
-function mayLeaveData({ command, model, goals }: Case): boolean {
+function mayLeaveData({ command, model, goals, hasFault }: Case): boolean {
   if (command.leavesData || command.type === "restart") return false;
+  if (hasFault && sourcesOf(goals).some(isPath)) return true;
   const present = [...model.services.values()];
   const keepsAll = (before: Service): boolean => {
     const goal = goals.find(({ name }) => name === before.name);
