@@ -85,6 +85,30 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy({ ...withImageVolume, replicas: 2, isBroken: true }),
     deploy(service("web", [], { replicas: 2 })),
   ],
+  "a member with data in its image's VOLUME stays stopped on a drained host": [
+    deploy({ ...withImageVolume, replicas: 2, hasPrimary: true }),
+    scale("web", 1),
+    { type: "drain", host: "h2" },
+    { type: "restart", service: "web.shop" },
+    scale("web", 2),
+  ],
+  "a reader that comes first in the file follows the host path of a job": [deploy(reader, migrate)],
+  "a slot does not leave a shared host path unasked": (["shared", "per-replica"] as const).map((kind) =>
+    deployAs({ sharing: { "/srv/db": kind } }, { ...db, replicas: 2 }),
+  ),
+  "a volume is not handed to a job, or to a service without replicas": [
+    deploy(web),
+    deploy({ ...web, mounts: [] }, { ...cron, replicas: 0 }),
+    deploy(web),
+    deploy({ ...web, mounts: [] }, { ...migrate, mounts: web.mounts }),
+  ],
+  "a rollback does not hand a volume to a stopped service": [
+    deploy(web, idle),
+    deploy({ ...web, mounts: [] }, { ...idle, mounts: web.mounts }),
+    project("stop"),
+    deployAs({}, { ...idle, mounts: web.mounts }),
+    project("rollback"),
+  ],
   "a reader adds no volume to a restore": [
     deploy(web, service("db", ["data:/a"]), service("worker", ["data:/a:ro", "uploads:/b:ro"])),
     { type: "backup", volume: "web.shop/uploads" },

@@ -138,6 +138,8 @@ test("the standby outlasts the last service that uses it", async (t) => {
   await project.pass(60_000);
   t.same([project.catalog.inProject("shop"), pooled(), project.record.state], [["kv.shop"], 2, "current"]);
   t.match(await project.deploy({ line: "", ...rest }), "has no Standby line");
+  const unset = `Standby: "\${STANDBY:-off}"`;
+  t.match(await project.deploy({ line: unset, ...rest }), "its variable is not set");
   await project.deploy({ line: off, ...rest });
   await project.pass(60_000);
   t.same([pooled(), project.record.standby], [0, null]);

@@ -300,8 +300,8 @@ export class Model {
     if (before && version !== this.#versions.get(name)) this.previous.set(name, before);
     this.#versions.set(name, version);
     this.services.set(name, service);
-    // The remaining members of a database have the data of the others.
-    if (service.hasPrimary && service.replicas > 0)
+    // served-model.ts checks whether a slot may go.
+    if (service.replicas > 0)
       this.#paths.forget(({ last }) => last.service === name && last.slot > service.replicas);
   }
 

@@ -5,21 +5,27 @@ import type { Service } from "./steps.ts";
 export class ServedModel {
   /** The process that last ran in each service and slot, while the cluster was settled. */
   readonly #last = new Map<string, Start>();
+  readonly #latest = new Map<string, Start>();
 
   forget(mayLoseData: (last: Start) => boolean): void {
     for (const [key, last] of this.#last) if (mayLoseData(last)) this.#last.delete(key);
   }
 
-  /** A slot that only reads its data may leave it to another service, also before the cluster has settled. */
-  observe({ service, slot, mounts }: Start): void {
-    const last = this.#last.get(`${service} ${slot}`);
-    if (!last) return;
-    const isRead = (target: string): boolean =>
-      mounts.some((each) => each.target === target && each.readOnly && each.found.includes(last.id));
-    this.#last.set(`${service} ${slot}`, {
-      ...last,
-      mounts: last.mounts.filter(({ target }) => !isRead(target)),
-    });
+  /** A mount may become read-only, or pass to another service, also before the cluster has settled. */
+  observe(start: Start): void {
+    this.#latest.set(`${start.service} ${start.slot}`, start);
+    for (const [key, last] of this.#last) {
+      const own = this.#latest.get(key)!;
+      const isAt = ({ mounts }: Start, target: string, readOnly = false): boolean =>
+        mounts.some(
+          (each) => each.target === target && each.found.includes(last.id) && (each.readOnly || !readOnly),
+        );
+      const isHandedOver = (target: string): boolean =>
+        !own.mounts.some((each) => each.target === target) &&
+        this.#latest.values().some((other) => other.service !== last.service && isAt(other, target));
+      const mounts = last.mounts.filter(({ target }) => !isAt(own, target, true) && !isHandedOver(target));
+      this.#last.set(key, { ...last, mounts });
+    }
   }
 
   /** `isShared` tells whether the remaining slots of a service have the same directory. */
@@ -32,14 +38,7 @@ export class ServedModel {
       const { replicas = 0, hasPrimary } = services.get(last.service) ?? {};
       const next = running.find(({ service, slot }) => service === last.service && slot === last.slot);
       if (next?.id === last.id) continue;
-      const isHandedOver = (target: string): boolean =>
-        !next?.mounts.some((mount) => mount.target === target) &&
-        running.some(
-          ({ service, mounts }) =>
-            service !== last.service &&
-            mounts.some((mount) => mount.target === target && mount.found.includes(last.id)),
-        );
-      const written = last.mounts.filter(({ readOnly, target }) => !readOnly && !isHandedOver(target));
+      const written = last.mounts.filter(({ readOnly }) => !readOnly);
       const lost = written.find(({ source, target }) =>
         next
           ? !next.mounts.some((mount) => mount.target === target && mount.found.includes(last.id))

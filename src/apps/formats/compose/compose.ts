@@ -151,7 +151,8 @@ function standbyOf(block: ComposeValue): ComposeServices["standby"] {
   entries.get("Standby")?.attempt((value) => {
     // Tools that read YAML 1.1 write off back as false.
     if (/^(off|false)$/i.test(value.text().trim())) {
-      setting = "off";
+      // A forgotten variable must not delete the snapshots, so its default counts as no line.
+      setting = value.lacksVariable ? undefined : "off";
       return;
     }
     const sizeBytes = /^\s*\d/.test(value.text()) ? Math.ceil(bytes(value.text()) / 2 ** 20) * 2 ** 20 : 0;

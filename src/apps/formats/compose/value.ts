@@ -32,6 +32,8 @@ export class ComposeValue {
   readonly problems: Problems;
   /** A variable that was not set when this value was read. */
   unsetVariable: string | undefined;
+  /** It names a variable that has no value, also one with a default. */
+  lacksVariable = false;
   /** The key with `*` for each name. */
   readonly #pattern: string;
   #entries: ReadonlyMap<string, ComposeValue> | undefined;
@@ -52,6 +54,7 @@ export class ComposeValue {
     return (name) => {
       const value = this.node.source.variables(name);
       this.problems.noteVariable(name, value);
+      this.lacksVariable ||= !value;
       this.unsetVariable ??= this.problems.incomplete.get(name);
       this.problems.spend(this.origin, "characters", value?.length ?? 0);
       return value;

@@ -9,6 +9,7 @@ import type { Plan } from "./plan.ts";
 import { primariesOf } from "./primary.ts";
 import { isInProgress, type ServiceState, type Version } from "./records.ts";
 import { awaitedMember, memberId, replicaSetOf, siblingsOf } from "./replica-set.ts";
+import { hostOfSlot } from "./slots/image-data.ts";
 import { slotsUpTo } from "./slots/placement.ts";
 
 /** The reports of a sibling's replicas do not cause a plan for this service. */
@@ -83,7 +84,7 @@ export function planDrains(plan: Plan, { spec }: Version): void {
     ([slot, machine]) =>
       stopsForDrain(started) &&
       isDrainedHost(machine, cluster.catalog) &&
-      plan.placement.hostOf(spec, Number(slot)) === machine,
+      hostOfSlot(spec, Number(slot), plan.placement) === machine,
   );
   if (staying.length < recorded.length)
     plan.set({ drained: staying.length > 0 ? Object.fromEntries(staying) : undefined });
@@ -103,7 +104,7 @@ function drainStopped(plan: Plan, spec: ServiceSpec): void {
   )
     return;
   const [member] = slotsUpTo(Number(spec.replicas)).flatMap((slot) => {
-    const machine = plan.placement.hostOf(spec, slot);
+    const machine = hostOfSlot(spec, slot, plan.placement);
     return machine && isDrainedHost(machine, plan.cluster.catalog) ? { slot, machine } : [];
   });
   if (member) plan.set({ drained: { [member.slot]: member.machine } });

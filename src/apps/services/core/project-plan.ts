@@ -233,14 +233,13 @@ function changeOf(
   { application, isRollback, orphans = [] }: PlanFacts,
   { catalog }: Cluster,
 ): Change {
-  const specs = drafts.map(({ version, replicas, stoppedFrom }) => ({
-    ...version.spec,
-    replicas: replicas || (stoppedFrom ?? 0),
-  }));
-  if (isRollback) return { specs, removed: orphans };
+  const specs = drafts.map((draft) => goalOfDraft(draft).spec);
+  const stoppedFrom = new Map(drafts.map((draft) => [draft.version.spec.name, draft.stoppedFrom]));
+  if (isRollback) return { specs, stoppedFrom, removed: orphans };
   const isOwn = (name: string): boolean => catalog.state(name)?.provenance?.source === application?.source;
   return {
     specs,
+    stoppedFrom,
     orphans: application?.prune ? orphans : orphans.filter(isOwn),
     returnsToPaths: application?.replace,
   };

@@ -24,7 +24,7 @@ export function assertNoStandby(project: string, catalog: Catalog): void {
   const mebibytes = (setting ?? catalog.standby(project)!).sizeBytes / 2 ** 20;
   const size = mebibytes % 1024 === 0 ? `${mebibytes / 1024}G` : `${mebibytes}M`;
   throw conflict(
-    `${project} has a standby, and the file has no Standby line; keep it with x-argosy: { Standby: ${size} }, or remove it and its snapshots with Standby: off`,
+    `${project} has a standby, and the file has no Standby line, or its variable is not set; keep it with x-argosy: { Standby: ${size} }, or remove it and its snapshots with Standby: off`,
   );
 }
 

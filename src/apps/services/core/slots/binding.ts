@@ -254,8 +254,11 @@ function mayBindPath({ spec, mount }: Use): boolean {
 function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: Cluster): Binding[] {
   const { catalog } = cluster;
   const bindings: Binding[] = [];
-  const precedence = (use: Use): number =>
-    earlierOwner(use, catalog) ? 3 : Number(isData(use.spec, use.mount)) + Number(pinsPath(use));
+  const precedence = (use: Use): number => {
+    if (earlierOwner(use, catalog)) return 4;
+    if (isData(use.spec, use.mount)) return pinsPath(use) ? 3 : 2;
+    return Number(isOutputOfJob(use));
+  };
   for (const use of uses.toSorted((a, b) => precedence(b) - precedence(a))) {
     const { spec, mount } = use;
     const path = nameOfMount(spec.name, mount);
@@ -277,12 +280,17 @@ function bindPaths(uses: readonly Use[], inherited: readonly Volume[], cluster: 
       beside.find(mayJoin)?.owner ??
       (inherited.find((each) => isFree(each) && usersOf(each, catalog).length > 0) ?? inherited.find(isFree))
         ?.owner ??
-      (isData(spec, mount) || (spec.mode === "job" && !mount.readOnly) ? spec.name : undefined);
+      (isData(spec, mount) || isOutputOfJob(use) ? spec.name : undefined);
     const binding = beside.find((each) => each.owner === owner);
     if (binding) binding.uses.push(use);
     else if (owner) bindings.push({ uses: [use], owner });
   }
   return bindings;
+}
+
+/** All runs of a job write to one directory. */
+function isOutputOfJob({ spec, mount }: Use): boolean {
+  return spec.mode === "job" && !mount.readOnly;
 }
 
 /** True if the mount would be data even if its service were not a database with several members. */

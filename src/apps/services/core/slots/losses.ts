@@ -30,6 +30,8 @@ import { fits, latestSpec, type Placement, slotsUpTo } from "./placement.ts";
 export interface Change {
   /** The services of the command, as it leaves them. */
   readonly specs?: readonly ServiceSpec[];
+  /** For those that stay stopped, the number of replicas that a start gives them. */
+  readonly stoppedFrom?: ReadonlyMap<string, ServiceSpec["replicas"] | undefined>;
   /** The services that its files no longer define. */
   readonly orphans?: readonly string[];
   /** The services that it removes, although the user has not asked for their removal. */
@@ -52,12 +54,15 @@ export interface Loss {
 /** One slot's mount of a directory. A host path that is no volume has no `volume`. */
 interface Use {
   readonly service: string;
-  readonly isJob: boolean;
+  /** False for a job, and for a service without replicas. */
+  readonly isServing: boolean;
   readonly slot: number;
   readonly source: string;
   readonly target: string;
   readonly readOnly: boolean;
   readonly volume: Volume | undefined;
+  /** The slot has, or gets, a directory of its own. */
+  readonly isOwn: boolean;
   /** The machine on which it has data, if it has any. */
   readonly machine: string | undefined;
 }
@@ -91,7 +96,8 @@ export function lossesText(losses: readonly Loss[]): string {
 }
 
 /** Rules 1, 2 and 4. */
-function lossesOfService(after: ServiceSpec, change: Change, placement: Placement): Loss[] {
+function lossesOfService(spec: ServiceSpec, change: Change, placement: Placement): Loss[] {
+  const after = { ...spec, replicas: spec.replicas || (change.stoppedFrom?.get(spec.name) ?? 0) };
   const { catalog } = placement.cluster;
   if (!catalog.state(after.name)?.stable) return lossesOfReturn(after, change, placement);
   const present = presentUses(after.name, placement);
@@ -123,6 +129,8 @@ function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement
   if (!isBelow(use.target, next.target)) return false;
   const inner = asPrefix(use.target).slice(asPrefix(next.target).length);
   if (!use.source.startsWith("/")) return inner === "" && isSameVolume(next.volume, use.volume);
+  const leavesSharedPath = use.volume !== undefined && use.volume.slot !== use.slot && next.isOwn;
+  if (leavesSharedPath) return false;
   const path = next.volume?.imported?.path ?? next.source;
   const machine = placement.hostOf(after, use.slot) ?? use.machine!;
   const isExcluded = slotPathsOf(after).length > 0 && fits(after, machine, placement.cluster) === false;
@@ -163,10 +171,9 @@ function lossesOfOrphan(name: string, change: Change, placement: Placement): Los
   return written.filter(isLost).map((use) => lossOf(use, placement));
 }
 
-/** A job does not serve what a service has served. */
 function isHandedOver(use: Use, change: Change, placement: Placement): boolean {
   return gainedUses(change, placement).some(
-    (each) => haveSameSource(each, use) && haveSameTarget(each, use) && (use.isJob || !each.isJob),
+    (each) => haveSameSource(each, use) && haveSameTarget(each, use) && (each.isServing || !use.isServing),
   );
 }
 
@@ -228,10 +235,12 @@ function presentUses(name: string, placement: Placement): Use[] {
   const { catalog } = placement.cluster;
   const state = catalog.state(name);
   if (!state?.stable || state.removing) return [];
-  return catalog
-    .specsInUse(state)
-    .flatMap((spec) => usesOf({ ...spec, replicas: spec.replicas || (state.stoppedFrom ?? 0) }, placement))
-    .filter(({ machine }) => machine !== undefined);
+  const uses = catalog.specsInUse(state).flatMap((spec) => {
+    if (spec.replicas !== 0) return usesOf(spec, placement);
+    const started = usesOf({ ...spec, replicas: state.stoppedFrom ?? 0 }, placement);
+    return started.map((use) => ({ ...use, isServing: false }));
+  });
+  return uses.filter(({ machine }) => machine !== undefined);
 }
 
 function usesOf(spec: ServiceSpec, placement: Placement): Use[] {
@@ -252,8 +261,18 @@ function usesIn(spec: ServiceSpec, slot: number, placement: Placement): Use[] {
     .filter(({ target }) => target !== podMountPoint)
     .map((mount) => {
       const { source, target, readOnly } = mount;
-      const volume = mounts.find((each) => isSameName(each, nameOfMount(spec.name, mount)))?.directory;
-      const use = { service: spec.name, isJob: spec.mode === "job", slot, source, target, readOnly, volume };
+      const data = mounts.find((each) => isSameName(each, nameOfMount(spec.name, mount)));
+      const volume = data?.directory;
+      const use = {
+        service: spec.name,
+        isServing: spec.mode === "service" && spec.replicas !== 0,
+        slot,
+        source,
+        target,
+        readOnly,
+        volume,
+        isOwn: data?.sharing === "per-replica",
+      };
       if (volume) return { ...use, machine: volume.hasData ? volume.machine : undefined };
       return { ...use, machine: paths.includes(mount) ? pathHost : undefined };
     });
