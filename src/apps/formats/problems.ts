@@ -107,6 +107,11 @@ export class Problems {
     this.#unset.add(variable);
   }
 
+  /** True if a file uses it without a default. */
+  isUnset(variable: string): boolean {
+    return this.#unset.has(variable);
+  }
+
   spend(position: Position, kind: keyof typeof budgets, amount = 1): void {
     const total = (this.#spent.get(kind) ?? 0) + amount;
     this.#spent.set(kind, total);

@@ -82,7 +82,7 @@ export async function readServiceFiles(
   if (names.length > 1) problems.note("the files have different names, so they go to the default project");
   const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
   const unsetValues = drafts.flatMap(({ name, unsetValues }) =>
-    unsetValues.map((each) => ({ service: name, ...each })),
+    unsetValues.map((each) => ({ service: name, ...each, isOptional: !problems.isUnset(each.variable) })),
   );
   const application: Application = {
     ...(names.length > 1

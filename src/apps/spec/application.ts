@@ -61,6 +61,7 @@ const application = object({
       field: choice("environment", "command", "entrypoint"),
       name: line.optional(),
       variable: line,
+      isOptional: flag.optional(),
     }),
     unsetValuesMax,
   )

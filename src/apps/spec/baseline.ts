@@ -32,6 +32,7 @@ const withAnyValue: readonly string[] = [
     shmBytes stopSignal extraHosts dnsSearch dnsOptions dockerResolver pidsLimit cpuShares cpuSet timeZone tty stdinOpen
     scratchPaths expandsSlot`,
   ),
+  ...settings("container.remoteVolumes.", "type=tmpfs device target readOnly"),
   ...settings("health.probe.", "type=http type=tcp type=exec port path command"),
   ...settings("primary.", "type=http type=tcp type=exec port path command"),
   ...settings("health.", "intervalMs timeoutMs retries startPeriodMs"),
@@ -81,6 +82,10 @@ export const allowedSettings: ReadonlyMap<string, Rule> = new Map([
     ),
     "container.tmpfs": matches(
       /^[^:]+([:,](r[ow]|U|(no)?(exec|tmpcopyup)|no(suid|dev|atime)|(size|mode|uid|gid|nr_inodes)=[\w%]+))*$/,
+    ),
+    // With `bind`, the device would be a host path.
+    "container.remoteVolumes.options": matches(
+      /^((^|,)(rw|(no)?exec|no(suid|dev|atime)|(size|mode|uid|gid|nr_inodes|nr_blocks)=[\w%]+))*$/,
     ),
     "container.ulimits": matches(/^(nofile|nproc|memlock|stack|core)=/),
     "container.userNamespace": matches(/^auto$/),

@@ -178,7 +178,7 @@ function mayLeaveData({ command, model, goals, hasFault }: Case): boolean {
   const present = [...model.services.values()];
   const keepsAll = (before: Service): boolean => {
     const goal = goals.find(({ name }) => name === before.name);
-    if (!goal) return "service" in command || before.mounts.length === 0;
+    if (!goal) return "service" in command || (before.mounts.length === 0 && !before.hasImageVolume);
     const hasSlots = goal.replicas === 0 || goal.replicas >= before.replicas;
     return hasSlots && isDeepStrictEqual(before.mounts, goal.mounts);
   };

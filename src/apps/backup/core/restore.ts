@@ -4,7 +4,7 @@ import { latestSpec } from "../../services/core/slots/placement.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOfVolume } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
-import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
+import { isHostPath, overlaps, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
 import {
   assertNotTied,
@@ -69,22 +69,34 @@ export function planRestore(
     (chooseBackups(all, [volumeId(each)], at ?? null) ?? chooseBackups(all, [volumeId(each)], null))?.[0]
       ?.kind === "files";
   const own = writtenWith(volume, catalog);
-  const wanted = own.filter((each) => each === volume || (!only && hasFiles(each)));
+  // The last backup of an excluded path may be very old, and would take the others back with it.
+  const isExcludedPath = (each: Volume): boolean => isHostPath(each) && policyOf(each, catalog) === "off";
+  const wanted = own.filter((each) => each === volume || (!only && hasFiles(each) && !isExcludedPath(each)));
   const choose = (volumes: readonly Volume[], limit: number | undefined): Backup[] => {
     const chosen = chooseBackups(files, volumes.map(volumeId), limit ?? null);
     if (chosen) return chosen;
     throw conflict(`no backup has all of ${idsOf(volumes)}; restore them one at a time with --only`);
   };
   const backups = choose(wanted, at);
+  const [common] = backups;
+  if (common!.time < newest.time && wanted.some((each) => each !== volume && isHostPath(each)))
+    throw conflict(
+      `the last backup that has all of ${idsOf(wanted)} is from ${isoTime(common!.time)}, but ${id} has a later one; pass --only for that, or --at ${isoTime(common!.time)}`,
+    );
   const isLeftOut = (each: Volume): boolean => !backups.some((backup) => backup.volume === volumeId(each));
   const to = placeFor(group, host, cluster);
   if (to === volume.machine) return { volumes: wanted, to, backups, others: own.filter(isLeftOut) };
   const tied = tiedByReaders(volume, catalog).filter((each) => !isHostPath(each));
   assertNotTied(volume, takesTied ? tied.filter((each) => !hasFiles(each)) : tied, cluster, !takesTied);
   for (const each of isLive(volume.machine, cluster) ? [] : group)
-    if (!own.includes(each) && isLeftOut(each) && hasFiles(each))
+    if (!own.includes(each) && isLeftOut(each) && hasFiles(each) && !isExcludedPath(each))
       backups.push(...choose(writtenWith(each, catalog).filter(hasFiles), takesTied ? at : undefined));
   const others = group.filter(isLeftOut);
+  assertPathsFree(
+    group.filter((each) => isHostPath(each) && !isLeftOut(each)),
+    to,
+    cluster,
+  );
   if (others.length > 0 && isLive(volume.machine, cluster))
     throw conflict(
       `${id} must stay with ${idsOf(others)}; restore it in place, then use agent volume move ${id}`,
@@ -96,6 +108,19 @@ export function planRestore(
       `${idsOf(lost)} cannot be restored along with ${id}; agent volume restore ${id} --only starts the replica's other volumes empty`,
     );
   return { volumes: group, to, backups, others };
+}
+
+/** A restored host path must not displace the files of another service on its new host. */
+function assertPathsFree(paths: readonly Volume[], machine: string, { catalog }: Cluster): void {
+  for (const path of paths) {
+    const other = catalog
+      .allVolumes()
+      .find((each) => each.machine === machine && each.hasData && isHostPath(each) && overlaps(each, path));
+    if (other)
+      throw conflict(
+        `${volumeId(path)} would replace the files of ${volumeId(other)} on ${other.host}; choose another host with --to`,
+      );
+  }
 }
 
 /** Fills the volume from a backup of `from`. The replica's other volumes get those of the same names in that project. Throws ServiceError. */

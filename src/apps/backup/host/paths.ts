@@ -31,6 +31,9 @@ export interface Replaced {
   readonly kept: string | null;
 }
 
+/** Workers can read the repository. */
+const homeDirectories = ["/root", "/home"];
+
 export class HostPath {
   /** Without links. */
   readonly path: string;
@@ -59,7 +62,11 @@ export class HostPath {
     const store = locationOf(repository);
     if (store.type === "directory" && areNested(path, await resolved(store.path)))
       throw conflict(`${given} overlaps the backup repository`);
-    if (areNested(path, await resolved(host.dataDir)) || isBelow(await resolved(local.root), path))
+    if (homeDirectories.includes(path))
+      throw conflict(`${given} has the keys of the host's users; mount a directory below it`);
+    const volumes = await resolved(local.root);
+    const leadsToVolume = isBelow(path, volumes) && !isBelow(given, local.root);
+    if (areNested(path, await resolved(host.dataDir)) || isBelow(volumes, path) || leadsToVolume)
       throw conflict(`${given} overlaps the agent's own files`);
     return found;
   }
@@ -102,6 +109,7 @@ export class HostPath {
       (point) => point !== this.path && isBelow(point, this.path),
     );
     if (inner) throw conflict(`${inner} is mounted in ${this.path}; unmount it, and run the command again`);
+    this.assertNoWriter();
     const staged = await this.#aside("restoring");
     await directories.removeTree(staged);
     await mkdir(dirname(staged), { recursive: true });
@@ -119,12 +127,14 @@ export class HostPath {
   async replace(): Promise<Replaced> {
     const staged = await this.#aside("restoring");
     try {
+      this.assertNoWriter();
+      if (!(await lstat(staged)).isDirectory())
+        throw conflict(`${staged} was replaced; run the command again`);
       const [entry, other] = await readdir(staged);
       if (!entry || other) throw unavailable("the snapshot is not that of a path; choose another with --at");
       if (entry === fileNames.nothing) return { isReplaced: false, kept: null };
       const restored = join(staged, entry);
       if ((await lstat(restored)).isSymbolicLink()) throw unavailable("the snapshot holds only a link");
-      this.assertNoWriter();
       const kept = await this.#aside(`before-restore-${Date.now()}`);
       const move = dirname(staged) === this.path ? replaceEntries : replaceWhole;
       const hadFiles = await move(this.path, restored, kept);

@@ -171,9 +171,10 @@ export class BackupLeader {
         location: locationOfVolume(volume),
         snapshot: backups.find((backup) => backup.volume === volumeId(volume))!.snapshot,
       }));
-      for (const path of paths) await repository.onHost(to, { type: "stage-path", ...path }, task);
-      // A host path has no generations, so it changes before the commit, while the task holds the replicas.
+      // A host path has no generations, so it changes before the commit, while the task holds the replicas. They stop first, because a
+      // container may be able to reach the staged files.
       if (paths.length > 0) await task.stopReplicas();
+      for (const path of paths) await repository.onHost(to, { type: "stage-path", ...path }, task);
       for (const { location } of paths) await repository.onHost(to, { type: "replace-path", location }, task);
       return filled;
     };

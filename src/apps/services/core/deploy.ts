@@ -1,6 +1,5 @@
 /** States the project that a deploy wants: a version for each of its specs. project-plan.ts decides how to get there. */
 
-import { formats } from "../../../base/format.ts";
 import { releasedPin } from "../../releases/core/images.ts";
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
 import { conflict } from "../../spec/errors.ts";
@@ -116,13 +115,6 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
       spec,
       "network",
       `${name} needs an overlay network, and this cluster has none; set Network=host`,
-    );
-  const sharesTmpfs = spec.container?.remoteVolumes?.some(({ type }) => type === "tmpfs");
-  if (sharesTmpfs && catalog.registry.format < formats.keptData)
-    throw invalid(
-      spec,
-      "volumes",
-      `${name} shares a tmpfs volume, which not all hosts support; finish agent upgrade first`,
     );
   if (spec.storeAccess && facts.lacksClusterKey)
     throw invalid(

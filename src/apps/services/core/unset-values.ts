@@ -16,13 +16,22 @@ export function assertNothingBlanked(deploy: ProjectDeploy, catalog: Catalog): v
     const live = catalog.stableVersion(name)?.spec;
     if (!spec || !live || deploy.selection?.has(name) === false) continue;
     const present = valueIn(live, unset);
-    if (present === "" || present === valueIn(spec, unset)) continue;
+    const next = valueIn(spec, unset);
+    // A file that expects the variable to be unset may change the rest of the value.
+    if (present === "" || present === next || (unset.isOptional && !isPartOf(next, present))) continue;
     throw invalid(
       spec,
       "container",
       `the variable ${unset.variable} is not set, which would blank a part of the live ${unset.name ?? unset.field} of ${name}; set it, or write ${unset.variable}= in .env if it should be empty`,
     );
   }
+}
+
+/** True if deleting characters of `whole` gives `part`. */
+function isPartOf(part: string, whole: string): boolean {
+  let matched = 0;
+  for (let index = 0; index < whole.length; index++) if (whole[index] === part[matched]) matched++;
+  return matched === part.length;
 }
 
 function valueIn({ container }: ServiceSpec, { field, name }: UnsetValue): string {

@@ -106,6 +106,12 @@ function dependsOnHosts(spec: ServiceSpec): boolean {
   return keepsData(spec) || spec.replicas === "all";
 }
 
+function settingOfKeptData({ backupExclude, cachePaths, container }: ServiceSpec): string | null {
+  if (backupExclude) return "BackupExclude=";
+  if (cachePaths) return "CachePaths=";
+  return container?.remoteVolumes?.some(({ type }) => type === "tmpfs") ? "a shared tmpfs volume" : null;
+}
+
 function isDeploy({ cause }: Intent): boolean {
   return cause === "deploy" || cause === "auto-update";
 }
@@ -246,12 +252,8 @@ export class Deploys {
     intent: Intent,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<GatheredFacts> {
+    await this.#assertSettingsKnown(specsOf(this.#controller.cluster), intent);
     const { cluster } = this.#controller;
-    if (
-      cluster.catalog.registry.format < formats.keptData &&
-      specsOf(cluster).some((each) => each.backupExclude)
-    )
-      throw conflict("BackupExclude= needs this release on every host; finish agent upgrade first");
     const machines = [...cluster.table.machines.values()];
     const hasOverlay =
       machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
@@ -273,6 +275,18 @@ export class Deploys {
       paths: await searchPaths(bound, cluster, this.#ports),
       agentPorts: this.#ports.agentPorts,
     };
+  }
+
+  /** A store without services has no format yet, and a dry run gives it none. */
+  async #assertSettingsKnown(specs: readonly ServiceSpec[], { dryRun }: Intent): Promise<void> {
+    const [setting] = specs.flatMap((spec) => settingOfKeptData(spec) ?? []);
+    if (!setting) return;
+    if (!dryRun) await this.#controller.migrate();
+    const { format } = this.#controller.cluster.catalog.registry;
+    if (format > 0 && format < formats.keptData)
+      throw conflict(
+        `${setting} needs this release on every host; finish agent upgrade, or try again in a minute`,
+      );
   }
 
   /** Plans against the present state, and writes the result in one transaction. */

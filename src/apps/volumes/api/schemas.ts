@@ -87,7 +87,7 @@ export const taskStart = view<views.TaskStart>("VolumeTaskStart", {
   volumes: list(id),
   services,
   host,
-  warnings: optional(list(text("the data of db in /cache is in no volume, and does not move"))),
+  warnings: optional(list(text("make sure that h2 is off"))),
 });
 
 export const restorePoints = object({

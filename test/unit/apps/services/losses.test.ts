@@ -51,10 +51,22 @@ test("an edit that leaves data unused is refused, and goes on with --start-empty
     "another host path": [onPath, { db: "volumes: [/srv/db:/app/db]" }],
     "a volume in place of a host path": [onPath, { db: "volumes: [data:/app/db]" }],
   };
+  edits["a volume in place of a shared path"] = [
+    { db: `${onPath.db}, x-argosy: {SharedPaths: /srv}` },
+    { db: "volumes: [data:/app/db]" },
+  ];
+  edits["another path on all hosts"] = [
+    { db: `${onPath.db}, deploy: {mode: global}` },
+    { db: "volumes: [/srv/db:/app/db], deploy: {mode: global}" },
+  ];
   for (const [title, [before, after]] of Object.entries(edits)) {
     const { deploy } = await open(t);
     await deploy(fileOf(before));
-    t.match(await deploy(fileOf(after), { prune: true }), /leave data unused: db.shop.*--start-empty/, title);
+    t.match(
+      await deploy(fileOf(after), { prune: true }),
+      /leave data unused: .*db.shop.*--start-empty/,
+      title,
+    );
     t.equal(await deploy(fileOf(after), { prune: true, startEmpty: true }), "ok");
   }
 });
@@ -174,6 +186,12 @@ test("a variable that is not set blanks no live value", async (t) => {
     t.match(await withEnv(""), /the variable PW is not set/, keys);
     t.equal(await withEnv("PW="), "ok");
   }
+});
+
+test("an optional variable that was never set does not keep its value from changing", async (t) => {
+  const { deploy } = await open(t);
+  for (const port of [80, 81])
+    t.equal(await deploy(fileOf({ db: `command: "serve ${port} \${EXTRA:-}"` })), "ok");
 });
 
 test("the users of a tmpfs volume run on one host, with one file system", async (t) => {

@@ -19,7 +19,7 @@ export function writesTo(spec: ServiceSpec, name: VolumeName): boolean {
   return writtenVolumesOf(spec).some((each) => overlaps(each, name));
 }
 
-function repositoryOf({ container }: ServiceSpec): string | undefined {
+export function repositoryOf({ container }: ServiceSpec): string | undefined {
   return container?.image.replace(/(:[^/@]*)?(@.*)?$/, "");
 }
 

@@ -87,7 +87,7 @@ export function assertImageDataKept(version: Version, comparison: Comparison, co
       throw invalid(
         after,
         "volumes",
-        `${after.name} has the data of ${paths.join(", ")} on ${hostName(machine, cluster)}, ${obstacle}, or ${command.onlyScales ? "deploy with" : "pass"} --start-empty`,
+        `${after.name} has the data of ${paths.join(", ")} on ${hostName(machine, cluster)}, ${obstacle}, or ${command.application || command.isRollback ? "pass" : "deploy with"} --start-empty`,
       );
   }
 }

@@ -10,9 +10,17 @@
  */
 import { isGone } from "../../../../units/core/host-state.ts";
 import { conflict } from "../../../spec/errors.ts";
-import { dataMountsOf, isBelow, isReplicated, podMountPoint, slotPathsOf } from "../../../spec/mounts.ts";
+import type { SlotData } from "../../../spec/image-data.ts";
+import {
+  dataMountsOf,
+  isBelow,
+  isData,
+  isReplicated,
+  podMountPoint,
+  slotPathsOf,
+} from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
-import type { ServiceSpec } from "../../../spec/spec.ts";
+import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import {
   asPrefix,
   isHostPath,
@@ -22,7 +30,10 @@ import {
   volumeId,
 } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
+import { belongsToHost } from "../directories.ts";
 import { hostName } from "../observe.ts";
+import { repositoryOf } from "./handover.ts";
+import { dataPathsOf } from "./image-data.ts";
 import { isGivenUpAsCache } from "./image-volumes.ts";
 import { fits, latestSpec, type Placement, slotsUpTo } from "./placement.ts";
 
@@ -45,7 +56,8 @@ export interface Change {
 export interface Loss {
   /** The ID of a volume, or a path. */
   readonly id: string;
-  readonly host: string;
+  /** Absent if it is unknown. */
+  readonly host?: string;
   /** Absent for a volume that no service mounts. */
   readonly service?: string;
   readonly target?: string;
@@ -75,10 +87,13 @@ export function lossesOf(change: Change, placement: Placement): Loss[] {
   const { specs = [], orphans = [], removed = [], machine } = change;
   const losses = [
     ...specs.flatMap((spec) => lossesOfService(spec, change, placement)),
-    ...[...new Set([...orphans, ...removed])].flatMap((name) => lossesOfOrphan(name, change, placement)),
+    ...[...new Set([...orphans, ...removed])].flatMap((name) => [
+      ...lossesOfOrphan(name, change, placement),
+      ...lossesOfOrphanImage(name, change, placement),
+    ]),
     ...(machine === undefined ? [] : lossesOfHost(machine, placement)),
   ];
-  return [...new Map(losses.map((loss) => [`${loss.id} ${loss.host}`, loss])).values()];
+  return [...new Map(losses.map((loss) => [`${loss.id} ${loss.host} ${loss.target}`, loss])).values()];
 }
 
 /** Throws ServiceError. `advice` names the flag that goes on. */
@@ -90,7 +105,7 @@ export function assertNoLoss(change: Change, placement: Placement, advice: strin
 export function lossesText(losses: readonly Loss[]): string {
   const texts = losses.slice(0, listedMax).map(({ id, host, service, target }) => {
     const user = target === undefined ? "" : ` (${target} in ${service})`;
-    return `${id} on ${host}${user}`;
+    return host === undefined ? `${id}${user}` : `${id} on ${host}${user}`;
   });
   return texts.join(", ") + (losses.length > listedMax ? ` and ${losses.length - listedMax} more` : "");
 }
@@ -113,7 +128,73 @@ function lossesOfService(spec: ServiceSpec, change: Change, placement: Placement
     if (use.readOnly) return isMounted(use, change, placement);
     return !next.some((each) => haveSameTarget(each, use)) && isHandedOver(use, change, placement);
   };
-  return present.filter((use) => !isKept(use)).map((use) => lossOf(use, placement));
+  return [
+    ...present.filter((use) => !isKept(use)).map((use) => lossOf(use, placement)),
+    ...lossesOfUnrecorded(after, catalog),
+    ...lossesOfImageSlots(after, placement),
+  ];
+}
+
+/** No record says where an NFS volume, a path in SharedPaths= or one of Replicas=all has data, so only the mounts are compared. */
+function lossesOfUnrecorded(after: ServiceSpec, catalog: Catalog): Loss[] {
+  const before = catalog.stableVersion(after.name)?.spec;
+  if (!before) return [];
+  const remoteOf = ({ container }: ServiceSpec): Pick<VolumeSpec, "source" | "target" | "readOnly">[] =>
+    (container?.remoteVolumes ?? []).flatMap((each) =>
+      each.type === "tmpfs" ? [] : { ...each, source: each.device },
+    );
+  const paths = before.volumes.filter(
+    (mount) => !isNamedVolume(mount) && !belongsToHost(mount.source) && !isData(before, mount),
+  );
+  const unrecorded = [...remoteOf(before), ...paths.filter((mount) => !slotPathsOf(before).includes(mount))];
+  const next = [
+    ...remoteOf(after),
+    ...after.volumes.map((mount) => ({ ...mount, source: mount.importFrom ?? mount.source })),
+  ];
+  return unrecorded
+    .filter(({ readOnly }) => !readOnly)
+    .filter(
+      ({ source, target }) =>
+        !next.some((each) => each.source === source && haveSameTarget(each, { target })),
+    )
+    .map(({ source, target }) => ({ id: source, service: after.name, target }));
+}
+
+/** The data in an image's VOLUME of the slots that go. image-data-refusals.ts checks those that stay. */
+function lossesOfImageSlots(after: ServiceSpec, placement: Placement): Loss[] {
+  const { stable, stoppedFrom } = placement.cluster.catalog.state(after.name)!;
+  const count = Number(after.replicas);
+  if (!(count > 0) || isReplicated(after)) return [];
+  const goes = ({ slot }: SlotData): boolean =>
+    slot > count && slot <= Number(stable!.replicas || stoppedFrom);
+  return imageLosses(after, goes, placement);
+}
+
+function imageLosses(spec: ServiceSpec, isLost: (data: SlotData) => boolean, { cluster }: Placement): Loss[] {
+  const recorded = cluster.catalog.state(spec.name)?.imageData ?? [];
+  return recorded.filter(isLost).flatMap(({ machine, paths }) =>
+    dataPathsOf(spec, paths).map((target) => ({
+      id: "the image's VOLUME",
+      host: hostName(machine, cluster),
+      service: spec.name,
+      target,
+    })),
+  );
+}
+
+/** A service that leaves cannot hand such data to a successor with its image. */
+function lossesOfOrphanImage(
+  name: string,
+  { specs = [], removed = [] }: Change,
+  placement: Placement,
+): Loss[] {
+  const { catalog } = placement.cluster;
+  const spec = latestSpec(name, catalog);
+  if (!spec) return [];
+  const isRenamed = specs.some(
+    (each) => !catalog.state(each.name)?.stable && repositoryOf(each) === repositoryOf(spec),
+  );
+  return imageLosses(spec, () => isRenamed || removed.includes(name), placement);
 }
 
 /** The slot that must have the data afterwards. Null if the service has no such slot. */
@@ -218,11 +299,8 @@ function lossesOfHost(machine: string, placement: Placement): Loss[] {
     .filter((use) => use.machine === machine && !use.volume);
   const inImages = catalog
     .states()
-    .flatMap(({ name, imageData = [] }) =>
-      imageData
-        .filter((data) => data.machine === machine)
-        .flatMap((data) => data.paths.map((target) => ({ id: `${name}'s ${target}`, host }))),
-    );
+    .flatMap(({ name }) => latestSpec(name, catalog) ?? [])
+    .flatMap((spec) => imageLosses(spec, (data) => data.machine === machine, placement));
   return [
     ...volumes.map((volume) => ({ id: volumeId(volume), host })),
     ...paths.map((use) => lossOf(use, placement)),
@@ -303,7 +381,7 @@ function haveSameSource(one: Use, other: Use): boolean {
   return other.volume ? isSameVolume(one.volume, other.volume) : one.source === other.source;
 }
 
-function haveSameTarget(one: Use, other: Use): boolean {
+function haveSameTarget(one: Pick<Use, "target">, other: Pick<Use, "target">): boolean {
   return asPrefix(one.target) === asPrefix(other.target);
 }
 

@@ -1,11 +1,13 @@
 /** Runs the changes of core/plan.ts as operations. Each repeats its task for as long as the change stays due. */
 import { backoffMs } from "../../../../base/backoff.ts";
 import type { RunningOperation } from "../../../operations/shell/runner.ts";
+import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { projectKinds } from "../../../services/core/project-operations.ts";
+import { assertNoImageDataOn } from "../../../services/core/slots/image-data-refusals.ts";
 import { conflict, ServiceError } from "../../../spec/errors.ts";
 import { isRunning, type KeptCopy } from "../../../spec/volumes.ts";
 import { copyLike } from "../../core/commands.ts";
-import { groupOf, isLive, targetFor } from "../../core/groups.ts";
+import { groupOf, isLive, targetFor, usersOfAll } from "../../core/groups.ts";
 import { advance } from "../../core/tasks.ts";
 import { noTask, type TaskProgress } from "../../core/views.ts";
 import type { DrainRequest } from "../../shell/drain.ts";
@@ -152,6 +154,11 @@ export class Changes {
       const change = due();
       if (change.type === "pool-move") return change;
       const volumes = groupOf(pooled()[0]!, cluster.catalog);
+      const { machine } = volumes[0]!;
+      // A host that shuts down or is faulty cannot wait for the user.
+      if (change.type === "handover" && isDrainedHost(machine, cluster.catalog))
+        for (const state of usersOfAll(volumes, cluster.catalog))
+          assertNoImageDataOn(machine, state, cluster);
       return {
         volumes,
         to: change.type === "return" ? change.copy.machine : targetFor(volumes, undefined, cluster),

@@ -3,6 +3,7 @@
 import { repeat } from "../../../../base/repeat.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { decideCancelAll } from "../../../services/core/project-commands.ts";
+import { assertNoImageDataOn } from "../../../services/core/slots/image-data-refusals.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { latestSpecsOf } from "../../../services/core/standby.ts";
 import { conflict, ServiceError } from "../../../spec/errors.ts";
@@ -127,7 +128,11 @@ export class Handover {
         throw conflict(
           `${this.#project} has changed hosts meanwhile; see agent project status ${this.#project}`,
         );
-      return pooledVolumes(this.#project, cluster.catalog);
+      const volumes = pooledVolumes(this.#project, cluster.catalog);
+      if (!request.force && isLive(primary, cluster))
+        for (const state of usersOfAll(volumes, cluster.catalog))
+          assertNoImageDataOn(primary, state, cluster);
+      return volumes;
     };
     const outdated = outdatedIn(report, pooledVolumes(this.#project, cluster.catalog));
     const isAbsent = (volume: Volume): boolean =>

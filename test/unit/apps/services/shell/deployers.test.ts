@@ -16,7 +16,6 @@ const deniedSettings = `network=host health.probe.type=notify sharedPaths storeA
   container.uidMaps container.gidMaps container.annotations
   container.hostNamespaces=pid container.hostNamespaces=ipc container.hostNamespaces=uts container.hostNamespaces=cgroupns
   container.remoteVolumes.type=nfs container.remoteVolumes.type=nfs4 container.remoteVolumes.type=cifs
-  container.remoteVolumes.type=tmpfs container.remoteVolumes.device container.remoteVolumes.options container.remoteVolumes.target container.remoteVolumes.readOnly
   volumes.importFrom volumes.options=shared volumes.options=rshared volumes.options=slave volumes.options=rslave`.split(
   /\s+/,
 );
@@ -104,6 +103,7 @@ test("a deployer reaches neither the host nor another project", async (t) => {
       { tmpfs: ["/a:dev"] },
       { image: "traefik" },
       { remoteVolumes: [{ type: "nfs", device: "a:/b", target: "/b" }] },
+      { remoteVolumes: [{ type: "tmpfs", device: "/etc", options: "bind", target: "/b" }] },
     ].map((container) => ({ container })),
     ...[{ source: "/etc" }, { owner: "db.other" }, { owner: "external.default" }].map((mount) => ({
       volumes: [{ ...data, ...mount }],
