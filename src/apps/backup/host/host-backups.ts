@@ -46,11 +46,10 @@ export interface HostRequests {
     readonly isLive: boolean;
     readonly freezeLimitMs: number;
   };
-  /** `isStopped`: no task will stop the writers, so it fails before the transfer if one runs. */
+  /** It fails before the transfer if a writer runs. */
   readonly "stage-path": {
     readonly location: Location;
     readonly snapshot: string;
-    readonly isStopped?: boolean;
   };
   readonly "replace-path": { readonly location: Location };
   /** Without `unit`, any replica of the service on that volume runs the command. */
@@ -127,7 +126,6 @@ export class HostBackups {
       if (call.type === "restore") await this.#restore(call, restic, transfer);
       else if (call.type === "stage-path") {
         const path = await HostPath.open(call.location, call.access, this.#host);
-        if (call.isStopped) path.assertNoWriter();
         await path.stage(call.snapshot, restic, transfer);
       } else if (call.type === "unlock") await restic.removeStaleLocks();
       else checkProbe(call.access, call.probe);

@@ -26,7 +26,7 @@ export function restoreDirectory(operation: RestoreOperation, leader: BackupLead
       total += bytes;
       show(`${id}: restoring`, total);
     };
-    const staging = { type: "stage-path", location, snapshot: backup.snapshot, isStopped: true } as const;
+    const staging = { type: "stage-path", location, snapshot: backup.snapshot } as const;
     await repository.onHost(machine, staging, { signal, progress });
     const result = await repository.onHost(machine, { type: "replace-path", location }, { signal, progress });
     const { isReplaced, kept } = (result ?? {}) as Partial<Replaced>;

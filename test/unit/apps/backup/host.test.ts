@@ -228,9 +228,12 @@ test("a host path is saved with a named volume while its writer is paused", need
 
   const saved = describeTree(`${base}/srv`);
   sh("echo two >srv/file");
-  await perform({ type: "stage-path", ...path, snapshot: snapshots[0] });
+  await t.rejects(perform({ type: "stage-path", ...path, snapshot: snapshots[0] }), /db is writing to it/);
   await t.rejects(perform({ type: "replace-path", ...path }), /db is writing to it/);
   running.clear();
+  sh("ln -s .backup .srv.argosy-restoring");
+  await t.rejects(perform({ type: "replace-path", ...path }), /was replaced/);
+  t.equal(read(`${base}/.backup/file`), "mine\n", "a planted link moves nothing");
   await perform({ type: "stage-path", ...path, snapshot: snapshots[0] });
   const { kept } = await perform({ type: "replace-path", ...path });
   t.equal(describeTree(`${base}/srv`), saved);
