@@ -116,7 +116,9 @@ export class Model {
     if (command.type === "deploy")
       this.#images.forget(({ service }) => goals?.get(service)?.hasCache === true);
     const finish = result.outcome === "refused" ? undefined : this.#begin(command, result);
+    this.#paths.isExcused = command.leavesData === true;
     this.observe(events, hasFault);
+    this.#paths.isExcused = false;
     finish?.();
     for (const name of removed) {
       for (const map of [this.services, this.previous, this.#versions]) map.delete(name);
@@ -300,6 +302,9 @@ export class Model {
     if (before && version !== this.#versions.get(name)) this.previous.set(name, before);
     this.#versions.set(name, version);
     this.services.set(name, service);
+    const losesSlots = service.replicas === 0 || service.hasPrimary;
+    if (losesSlots)
+      this.#served.forget((last) => last.service === name && last.slot > Math.max(1, service.replicas));
     // served-model.ts checks whether a slot may go.
     if (service.replicas > 0)
       this.#paths.forget(({ last }) => last.service === name && last.slot > service.replicas);
@@ -356,6 +361,9 @@ export class Model {
       ]);
       if (exemptions.readMembers.applies(source, file) && (kind || volume.kinds.size > 0))
         volume.kinds.add("per-replica");
+      // Readers alone all see the directory of slot 1.
+      if (isPath(source) && volume.kinds.size > 0 && !file.services.some((each) => writes(each, source)))
+        volume.kinds.add("shared");
       if (!kind) continue;
       if (file.sharing[source] || (isPath(source) && kind === "shared")) {
         if (isDone || hasData(volume))

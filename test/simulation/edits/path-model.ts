@@ -12,6 +12,9 @@ export class PathModel {
   /** The last writer of each service, slot and path. */
   readonly #last = new Map<string, PathLoss>();
 
+  /** The present command carries the user's word. */
+  isExcused = false;
+
   forget(isExempt: (loss: PathLoss) => boolean): void {
     for (const [key, loss] of this.#last) if (isExempt(loss)) this.#last.delete(key);
   }
@@ -22,7 +25,7 @@ export class PathModel {
       if (!isPath(source) || readOnly) continue;
       const key = `${service} ${slot} ${source}`;
       const earlier = this.#last.get(key);
-      if (earlier && !found.includes(earlier.last.id))
+      if (earlier && !found.includes(earlier.last.id) && !this.isExcused)
         throw new Violation(
           "host path left",
           `${id} in slot ${slot} on ${host} lacks what ${earlier.last.id} wrote to ${source} on ${earlier.last.host}`,

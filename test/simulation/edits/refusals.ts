@@ -187,8 +187,8 @@ function mayLeaveData({ command, model, goals, hasFault }: Case): boolean {
     !present.some(({ name }) => name === goal.name);
   const changesSharing =
     command.type !== "scale" &&
-    [...model.files, ...(command.type === "deploy" ? [command.file] : [])].some(({ sharing }) =>
-      Object.values(sharing).includes("shared"),
+    [...model.files, ...(command.type === "deploy" ? [command.file] : [])].some(
+      ({ sharing }) => Object.keys(sharing).length > 0,
     );
   const isStopped = model.projects.stoppedFrom.size > 0;
   const leavesImageVolume =

@@ -89,7 +89,7 @@ export function decideScale(name: string, replicas: unknown, cluster: Cluster, l
   }
   const outcome = planCounts([scaleDraft(before, replicas, cluster)], cluster);
   const placement = new Placement(cluster, new VolumeRecords(cluster.catalog));
-  if (!leavesData) assertNoLoss({ specs: [{ ...spec, replicas }] }, placement, "pass --leave-data to go on");
+  if (!leavesData) assertNoLoss({ specs: [{ ...spec, replicas }] }, placement, "--leave-data");
   return outcome;
 }
 
@@ -185,7 +185,7 @@ export function decideRollback(
       leavesData,
     },
   );
-  if (!leavesData) assertNoLoss({ specs: [spec] }, placement, "pass --start-empty to go on without it");
+  if (!leavesData) assertNoLoss({ specs: [spec] }, placement, "--start-empty");
   const report = {
     ...data,
     warnings: [
@@ -242,7 +242,7 @@ export function removalProblem(host: string, machine: string, cluster: Cluster):
   if (losses.length === 0) return null;
   const advice = isGone(machine, cluster)
     ? "wait until it is up, or restore each volume on another host with agent volume restore"
-    : `move its volumes with agent machine drain ${host} --move-volumes`;
+    : `move its named volumes with agent machine drain ${host} --move-volumes, and copy any other data yourself`;
   return `${host} has data that no other host has: ${lossesText(losses)}; ${advice}, or pass --leave-data to go on without it`;
 }
 

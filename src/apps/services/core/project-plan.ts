@@ -45,7 +45,7 @@ import { conflictsOf, contested } from "./slots/handover.ts";
 import { replacesImageData } from "./slots/image-data.ts";
 import { withoutLeftImageData } from "./slots/image-data-refusals.ts";
 import { recordImports } from "./slots/imported-paths.ts";
-import { assertNoLoss, type Change, startEmptyAdvice } from "./slots/losses.ts";
+import { assertNoLoss, type Change } from "./slots/losses.ts";
 import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertStandbyPossible } from "./standby.ts";
 import { decideStandbyRemoval } from "./standby-removal.ts";
@@ -186,7 +186,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     placement: placements?.get(draft) ?? [],
   }));
   if (!facts.leavesData && !facts.application?.startEmpty)
-    assertNoLoss(changeOf(wanted, facts, cluster), placement, startEmptyAdvice);
+    assertNoLoss(changeOf(wanted, facts, cluster), placement, "--start-empty", facts.cause === "deploy");
   const transitions: Transition[] = [
     ...drafts.flatMap((draft, index) =>
       draft.action === "none" || pruned.includes(changes[index]!.name)

@@ -87,7 +87,14 @@ export function planProject(
           `${spec.name} cannot connect to the outside or publish ports, because ${declarer} declared the network ${name} internal; add another network if it should`,
         );
     }
-  const provenance = { ...provenanceOf(application, project, catalog), ...(isolates && { isolates }) };
+  const stated = specs.flatMap(({ volumes }) =>
+    volumes.flatMap(({ source, sharing }) => (sharing ? source : [])),
+  );
+  const provenance = {
+    ...provenanceOf(application, project, catalog),
+    ...(stated.length > 0 && { statedSharing: [...new Set(stated)] }),
+    ...(isolates && { isolates }),
+  };
   return {
     project,
     application,

@@ -115,6 +115,8 @@ export interface Provenance {
   readonly directory: string;
   readonly path?: string;
   readonly services: readonly string[];
+  /** The volumes and host paths whose sharing the files state. A stored mount also has the sharing that the leader has chosen. */
+  readonly statedSharing?: readonly string[];
   /** The project has been deployed with -p. */
   readonly isolates?: boolean;
 }

@@ -124,6 +124,17 @@ export function assertStandbyPossible(
           "volumes",
           `Standby copies only the project's own named volumes, and ${spec.name} mounts ${id}; export its data, and import it into a named volume`,
         );
+      const isNew = specs.includes(spec) && !latestSpec(spec.name, catalog)?.standby;
+      const twin = catalog
+        .volumes(mount.owner)
+        ?.volumes.find((each) => isSameName(each, mount) && each.slot > 1);
+      // A host has one directory of a volume, so the pool could neither go to that host nor fail over to it.
+      if (isNew && twin)
+        throw invalid(
+          spec,
+          "standby",
+          `${spec.name} cannot get a standby while ${twin.host} has ${volumeId(twin)}; run one replica, export that volume if you need it, and delete it with agent volume remove ${volumeId(twin)}`,
+        );
       const other = all.find(
         (each) =>
           !each.standby &&

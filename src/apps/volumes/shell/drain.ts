@@ -5,6 +5,7 @@ import { drainingKey } from "../../../units/core/report.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { isDrainedHost } from "../../services/core/member-stops.ts";
 import { hostName } from "../../services/core/observe.ts";
+import { isImportedAway } from "../../services/core/slots/losses.ts";
 import { healthText, isBackUp } from "../../services/core/verdict.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -61,7 +62,9 @@ export async function drain(operation: Drain, leader: VolumeLeader, move: Move):
   });
   for (;;) {
     const { task, volumes } = operation.record.result;
-    const here = catalog.allVolumes().filter(({ machine }) => machine === request.machine);
+    const here = catalog
+      .allVolumes()
+      .filter((each) => each.machine === request.machine && !isImportedAway(each, catalog));
     const left = here.map(volumeId).filter((id) => !volumes.some(({ volume }) => volume === id));
     const next = task?.volumes[0] ?? left.sort()[0];
     if (next === undefined) break;

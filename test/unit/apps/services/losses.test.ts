@@ -39,6 +39,8 @@ test("an edit that leaves data unused is refused, and goes on with --start-empty
     "another target": [db, { db: "volumes: [data:/var]" }],
     "a tmpfs in its place": [db, { db: "tmpfs: /var/db" }],
     "a new volume inside it": [db, { db: "volumes: [data:/var/db, other:/var/db/tables]" }],
+    "a host path inside it": [db, { db: "volumes: [data:/var/db, /srv/tables:/var/db/tables]" }],
+    "a tmpfs inside it": [db, { db: `${db.db}, tmpfs: /var/db/tables` }],
     "a renamed service and volume": [db, { pg: "volumes: [other:/var/db]" }],
     "a renamed service with an anonymous volume": [
       { db: "volumes: [/var/db]" },
@@ -148,6 +150,25 @@ test("a reader does not decide how the replicas of a writer share a volume", asy
   t.match(await deploy(fileOf({ db: `${db.db}, scale: 3`, dump })), /does not say whether they share it/);
   t.equal(await deploy(fileOf({ ...db, dump })), "ok");
   t.match(await attempt("scale", "db.shop", 3), /does not say whether they share it/);
+  const global = (mount: string) => fileOf({ db: `volumes: ["${mount}"], deploy: {mode: global}` });
+  t.match(await deploy(global("data:/var/db"), { prune: true }), /only one of db.shop would have the data/);
+});
+
+test("a reader of a host path does not decide that either", async (t) => {
+  const { deploy, attempt } = await open(t);
+  const file = (option: string) =>
+    fileOf({ db: `volumes: ["/srv/db:/db${option}"]`, dump: "volumes: [/srv/db:/in:ro]" });
+  await deploy(file(""));
+  t.match(await attempt("scale", "db.shop", 2), /does not say whether they share it/);
+  await deploy(file(":sharing=shared"));
+  t.equal(await attempt("scale", "db.shop", 2), "ok");
+});
+
+test("a standby waits for the removal of the volumes of former replicas", async (t) => {
+  const { deploy, attempt } = await open(t);
+  await deploy(fileOf({ db: 'volumes: ["data:/var/db:sharing=per-replica"], scale: 2' }));
+  await attempt("scale", "db.shop", 1, true);
+  t.match(await deploy(`x-argosy: {Standby: 1G}\n${fileOf(db)}`), /agent volume remove db.shop\/data@2/);
 });
 
 test("another application writes to a host path only if it says so", async (t) => {

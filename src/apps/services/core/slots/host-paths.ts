@@ -86,6 +86,7 @@ function uncheckedHosts(spec: ServiceSpec, { unchecked }: PathSearch, cluster: C
   const isPinned =
     constraintsOf(spec).machineId !== null || spec.constraints?.some((each) => each.startsWith("host="));
   return [...new Set([...unchecked.keys(), ...lost.keys()])]
+    .filter((id) => !table.isRemoved(id))
     .filter((id) => {
       const machine = table.machines.get(id)?.report.machine ?? lost.get(id);
       return machine ? isEligible(spec, machine, catalog) : !isPinned;

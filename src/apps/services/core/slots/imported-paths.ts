@@ -23,7 +23,7 @@ import { fits, type Placement } from "./placement.ts";
 export function recordImports(spec: ServiceSpec, { placement, specs, paths, application }: Command): void {
   const { cluster, records } = placement;
   const present = latestSpecsOf(projectOf(spec.name), cluster.catalog);
-  if (!application?.replace) assertNotOutdated(spec, present, cluster.catalog);
+  if (!application?.replace) assertNotOutdated(spec, present, cluster);
   for (const mount of spec.volumes) {
     if (!mount.importFrom) continue;
     const name = nameOfMount(spec.name, mount);
@@ -94,8 +94,8 @@ export function importsIntoPool(machine: string, { table, catalog }: Cluster): b
   return catalog.registry.format >= formats.keptData && features.includes(poolFeature);
 }
 
-function assertNotOutdated(spec: ServiceSpec, present: readonly ServiceSpec[], catalog: Catalog): void {
-  for (const { owner, name, imported, hasData } of catalog.allVolumes()) {
+function assertNotOutdated(spec: ServiceSpec, present: readonly ServiceSpec[], cluster: Cluster): void {
+  for (const { owner, name, imported, hasData } of cluster.catalog.allVolumes()) {
     if (!imported || !hasData || projectOf(owner) !== projectOf(spec.name)) continue;
     const usesOriginal = ({ volumes, ...rest }: ServiceSpec): boolean => {
       const others = volumes.filter(({ source }) => source !== name);
@@ -104,7 +104,7 @@ function assertNotOutdated(spec: ServiceSpec, present: readonly ServiceSpec[], c
     };
     if (usesOriginal(spec) && !present.some(usesOriginal))
       throw conflict(
-        `${spec.name} would start on the outdated files in ${imported.path}, which the volume ${volumeId({ owner, name })} has replaced; keep ImportPaths and the mount of that path, or copy the data back with agent volume export ${volumeId({ owner, name })} and deploy with --replace`,
+        `${spec.name} would start on the outdated files in ${imported.path}, which the volume ${volumeId({ owner, name })} has replaced; keep ImportPaths and the mount of that path, or on ${hostName(imported.machine, cluster)} move ${imported.path} aside, run agent volume export ${volumeId({ owner, name })} ${imported.path} --stop there, and deploy with --replace`,
       );
   }
 }

@@ -11,6 +11,7 @@
 import { isGone } from "../../../../units/core/host-state.ts";
 import { conflict } from "../../../spec/errors.ts";
 import type { SlotData } from "../../../spec/image-data.ts";
+import { isNamedLikeFile } from "../../../spec/imported-paths.ts";
 import {
   dataMountsOf,
   isBelow,
@@ -61,6 +62,8 @@ export interface Loss {
   /** Absent for a volume that no service mounts. */
   readonly service?: string;
   readonly target?: string;
+  /** As a file writes it: SOURCE:TARGET. */
+  readonly mount?: string;
 }
 
 /** One slot's mount of a directory. A host path that is no volume has no `volume`. */
@@ -79,8 +82,6 @@ interface Use {
   readonly machine: string | undefined;
 }
 
-export const startEmptyAdvice = "mount it as before, or pass --start-empty to go on without it";
-
 const listedMax = 5;
 
 export function lossesOf(change: Change, placement: Placement): Loss[] {
@@ -96,10 +97,13 @@ export function lossesOf(change: Change, placement: Placement): Loss[] {
   return [...new Map(losses.map((loss) => [`${loss.id} ${loss.host} ${loss.target}`, loss])).values()];
 }
 
-/** Throws ServiceError. `advice` names the flag that goes on. */
-export function assertNoLoss(change: Change, placement: Placement, advice: string): void {
+/** Throws ServiceError. `flag` is the one that goes on. `hasFile` is true for a deploy, whose file can also keep the mount. */
+export function assertNoLoss(change: Change, placement: Placement, flag: string, hasFile = false): void {
   const losses = lossesOf(change, placement);
-  if (losses.length > 0) throw conflict(`this would leave data unused: ${lossesText(losses)}; ${advice}`);
+  if (losses.length === 0) return;
+  const mount = hasFile && losses.find((each) => each.mount)?.mount;
+  const advice = `${mount ? `keep using ${mount} as before, or ` : ""}pass ${flag} to go on without it`;
+  throw conflict(`this would leave data unused: ${lossesText(losses)}; ${advice}`);
 }
 
 export function lossesText(losses: readonly Loss[]): string {
@@ -123,7 +127,7 @@ function lossesOfService(spec: ServiceSpec, change: Change, placement: Placement
     const next = usesIn(after, slot, placement);
     const hasData = (each: Use): boolean =>
       slot === use.slot ? hasDataOf(each, use, after, placement) : each.source === use.source;
-    if (next.some(hasData)) return !next.some((each) => hides(each, use, present));
+    if (next.some(hasData)) return !isCovered(use, after, catalog);
     if (use.volume?.imported && change.returnsToPaths) return true;
     if (use.readOnly) return isMounted(use, change, placement);
     return !next.some((each) => haveSameTarget(each, use)) && isHandedOver(use, change, placement);
@@ -218,11 +222,22 @@ function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement
   return asPrefix(path) + inner === asPrefix(use.source) && machine === use.machine && !isExcluded;
 }
 
-/** True if `next` is a new, empty directory that covers a part of `use`. */
-function hides(next: Use, use: Use, present: readonly Use[]): boolean {
-  const isInside = isBelow(next.target, use.target) && !haveSameTarget(next, use);
-  const isNew = !present.some((each) => haveSameTarget(each, next));
-  return isInside && isNew && !next.readOnly && !next.source.startsWith("/") && next.machine === undefined;
+/** True if `after` mounts a new directory over a part of `use`. A single file of the host hides nothing that matters. */
+function isCovered(use: Use, after: ServiceSpec, catalog: Catalog): boolean {
+  const directoriesOf = ({ volumes, container }: ServiceSpec): string[] => [
+    ...volumes
+      .filter((mount) => !mount.readOnly && !isNamedLikeFile(mount.target) && !belongsToHost(mount.source))
+      .map(({ target }) => target),
+    ...(container?.tmpfs ?? []).map((mount) => mount.split(":")[0]!),
+    ...(container?.remoteVolumes ?? []).map(({ target }) => target),
+  ];
+  const present = catalog
+    .specsInUse(catalog.state(after.name)!)
+    .flatMap((spec) => [...directoriesOf(spec), ...spec.volumes.map(({ target }) => target)])
+    .map(asPrefix);
+  return directoriesOf(after).some(
+    (target) => isBelow(target, use.target) && !present.includes(asPrefix(target)),
+  );
 }
 
 /** A service that returns after its removal must not get an empty volume while its earlier one stays unused. */
@@ -292,6 +307,7 @@ function lossesOfHost(machine: string, placement: Placement): Loss[] {
   const volumes = catalog
     .allVolumes()
     .filter((volume) => volume.machine === machine && volume.hasData && !isCopied(volume))
+    .filter((volume) => !isImportedAway(volume, catalog))
     .filter((volume) => !anchors.some((anchor) => isSameName(anchor, volume)));
   const paths = catalog
     .states()
@@ -306,6 +322,16 @@ function lossesOfHost(machine: string, placement: Placement): Loss[] {
     ...paths.map((use) => lossOf(use, placement)),
     ...inImages,
   ];
+}
+
+/** True for the outdated original of a host path that a volume has replaced. */
+export function isImportedAway(path: Volume, catalog: Catalog): boolean {
+  const isInUse = path.services.some((name) =>
+    latestSpec(name, catalog)?.volumes.some(({ source }) => source === path.name),
+  );
+  const isCopy = ({ imported, hasData }: Volume): boolean =>
+    hasData && imported?.path === path.name && imported.machine === path.machine;
+  return isHostPath(path) && !isInUse && catalog.allVolumes().some(isCopy);
 }
 
 /** The mounts of the service that have data. A stopped service counts with the replicas that a start gives it. */
@@ -391,5 +417,11 @@ function isSameVolume(one: Volume | undefined, other: Volume | undefined): boole
 
 function lossOf({ service, source, target, volume, machine }: Use, { cluster }: Placement): Loss {
   const id = volume ? volumeId(volume) : source;
-  return { id, host: volume?.host ?? hostName(machine!, cluster), service, target };
+  return {
+    id,
+    host: volume?.host ?? hostName(machine!, cluster),
+    service,
+    target,
+    mount: `${source}:${target}`,
+  };
 }

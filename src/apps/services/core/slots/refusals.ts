@@ -33,8 +33,9 @@ export function assertSafe(version: Version, comparison: Comparison, command: Co
   if (after.replicas !== 0) assertOneWriter(version, comparison, command);
   if (command.isRollback && !command.orphans?.includes(after.name)) assertPathsKept(comparison);
   const { catalog } = command.placement.cluster;
+  const { provenance } = catalog.state(after.name) ?? {};
   if (!command.onlyScales && !command.isRollback) assertPathsFollowed(comparison, command);
-  else if (catalog.state(after.name)?.provenance) assertSharingStated(after, isStatedInVersion, catalog);
+  else if (provenance) assertSharingStated(after, (mount) => isStatedInVersion(mount, provenance), catalog);
   if (command.application?.startEmpty || command.leavesData) return;
   assertNotEmpty(comparison, command);
   assertFilesFound(comparison, command);

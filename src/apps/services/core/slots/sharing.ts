@@ -2,13 +2,14 @@
  * Several replicas that write to a volume have one directory in Compose, and one each in Swarm. A wrong guess either hides half of the
  * uploads or corrupts a database, so the file has to say which it means. A spec that a program sends without files has its own default.
  */
-import { failsOver, isData, isReplicated, mayHoldData } from "../../../spec/mounts.ts";
+import { dataMountsOf, failsOver, isData, isReplicated, mayHoldData } from "../../../spec/mounts.ts";
 import { exactName, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { invalid } from "../guards.ts";
 import type { Cluster } from "../observe.ts";
+import type { Provenance } from "../records.ts";
 import type { Files } from "./comparison.ts";
 import { otherWritersOf, writesTo } from "./handover.ts";
 import { areKeptApart, latestSpec } from "./placement.ts";
@@ -20,10 +21,16 @@ export function assertSharingStated(
   catalog: Catalog,
 ): void {
   const index = spec.volumes.findIndex(
-    (mount) => isAmbiguous(spec, mount) && !isStated(mount) && !isDeployedSo(spec, mount, catalog),
+    (mount) => isAmbiguous(spec, mount, catalog) && !isStated(mount) && !isDeployedSo(spec, mount, catalog),
   );
   const mount = spec.volumes[index];
   if (!mount) return;
+  if (spec.replicas === "all")
+    throw invalid(
+      spec,
+      `volumes.${index}`,
+      `with a replica on each host, only one of ${spec.name} would have the data in ${mount.source}; add the mount option sharing=per-replica if you mean that`,
+    );
   const choices = isNamedVolume(mount)
     ? 'give the volume "x-argosy: {Sharing: shared}" for one directory on one host, as in Compose, or "x-argosy: {Sharing: per-replica}" for one each, as in Swarm (as mount options: sharing=shared and sharing=per-replica)'
     : `add the mount option sharing=shared for one directory on one host, sharing=per-replica for one each, or ro; if every host has the same ${mount.source}, add it to SharedPaths`;
@@ -63,18 +70,19 @@ export function assertOwnPaths(
   }
 }
 
-/**
- * For a stored spec. The leader also writes the sharing into a mount where the owner would imply another, which is no statement of the
- * file: per-replica for a volume that has changed hands, and shared for a host path of several services.
- */
-export function isStatedInVersion(mount: VolumeSpec): boolean {
-  if (isNamedVolume(mount))
-    return mount.sharing === "shared" || (mount.sharing !== undefined && !mount.owner);
-  return mount.sharing !== undefined;
+/** For a stored spec. The leader writes the sharing into a named volume's mount only where its owner would imply another. */
+export function isStatedInVersion(mount: VolumeSpec, { statedSharing }: Provenance): boolean {
+  return (
+    statedSharing?.includes(mount.source) || (isNamedVolume(mount) && !mount.owner && Boolean(mount.sharing))
+  );
 }
 
-function isAmbiguous(spec: ServiceSpec, mount: VolumeSpec): boolean {
-  if (!(Number(spec.replicas) > 1) || mount.readOnly || isReplicated(spec)) return false;
+function isAmbiguous(spec: ServiceSpec, mount: VolumeSpec, catalog: Catalog): boolean {
+  // Replicas=all cannot share a directory, which matters if the service has had one so far.
+  const present = spec.replicas === "all" ? latestSpec(spec.name, catalog) : undefined;
+  const spreads =
+    present && dataMountsOf(present).some(({ name }) => name === mount.source) && present.replicas !== "all";
+  if (!(Number(spec.replicas) > 1 || spreads) || mount.readOnly || isReplicated(spec)) return false;
   if (!isNamedVolume(mount)) return mayHoldData(spec, mount) && !failsOver(spec);
   // Each container has its own anonymous volume, in Compose too.
   return mount.source !== localName(spec.name) + mount.target.replace(/\/+$/, "").replaceAll("/", ".");
@@ -84,7 +92,7 @@ function isAmbiguous(spec: ServiceSpec, mount: VolumeSpec): boolean {
 function isDeployedSo({ name }: ServiceSpec, mount: VolumeSpec, catalog: Catalog): boolean {
   const volume = nameOfMount(name, mount);
   const directories = catalog.volumes(volume.owner)?.volumes.filter((each) => isSameName(each, volume)) ?? [];
-  if (directories.length > 1) return true;
+  if (directories.filter(({ hasData }) => hasData).length > 1) return true;
   const writesThere = (spec: ServiceSpec): boolean =>
     spec.volumes.some((each) => each.source === mount.source && !each.readOnly);
   return [name, ...directories.flatMap(({ services }) => services)].some((service) => {
