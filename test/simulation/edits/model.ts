@@ -539,12 +539,20 @@ export class Model {
     });
     for (const number of numbers) {
       const directory = this.#directory(volume, number);
-      if (directory.isExact && directory.restored?.every((copy) => !isSame(copy, found))) continue;
+      // A backup of a host path also has what other applications wrote there.
+      const isWithForeign = (copy: readonly string[]): boolean =>
+        exemptions.foreignData.applies(source) &&
+        copy.length > 0 &&
+        copy.every((each) => found.includes(each));
+      const isRestored = (copy: readonly string[]): boolean => isSame(copy, found) || isWithForeign(copy);
+      if (directory.isExact && directory.restored?.some(isRestored) === false) continue;
       const isOld = mayPrecedeRestore && isSame(directory.tokens, found);
       // A kept copy also has the tokens that were written while its task ran.
       if (
         !isOld &&
-        directory.restored?.some((copy) => isSame(copy, found.slice(0, copy.length || undefined)))
+        directory.restored?.some(
+          (copy) => isWithForeign(copy) || isSame(copy, found.slice(0, copy.length || undefined)),
+        )
       ) {
         directory.restored = null;
         directory.tokens = [...found];
