@@ -7,7 +7,7 @@ import { simulate } from "./edits/simulate.ts";
 const firstSeed: number = 401;
 const seeds: number = repetitions(2600);
 /** Later seeds that have failed: a cancelled change of a host path (20049), and restores that a new leader repeats. */
-const regressionSeeds: readonly number[] = [3468, 5774, 20049, 27832, 30092, 37720];
+const regressionSeeds: readonly number[] = [3468, 5774, 7390, 8783, 12073, 20049, 27832, 30092, 37720];
 /** All seeds need about three minutes of CPU time. */
 const timeoutMs: number = 3_600_000;
 

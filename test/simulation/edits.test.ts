@@ -109,6 +109,11 @@ const regressions: Record<string, (Command | Step)[]> = {
     deployAs({}, { ...idle, mounts: web.mounts }),
     project("rollback"),
   ],
+  "a failed deploy does not merge the host paths of members": [
+    deploy(members),
+    deploy({ ...db, name: "cron", isBroken: true }, { ...db, name: "worker", replicas: 2 }),
+    deploy({ ...db, replicas: 2 }),
+  ],
   "a reader adds no volume to a restore": [
     deploy(web, service("db", ["data:/a"]), service("worker", ["data:/a:ro", "uploads:/b:ro"])),
     { type: "backup", volume: "web.shop/uploads" },

@@ -415,6 +415,7 @@ export class Model {
           `${name} was stopped, although the file needs none of its volumes`,
         );
       this.services.set(name, { ...orphan, replicas: 0 });
+      this.#served.forget((last) => last.service === name && last.slot > 1);
     }
     if (isDone) this.file = whole;
     return () => {
@@ -574,5 +575,6 @@ export class Model {
 export function kindIn({ services, sharing }: ComposeFile, source: string): Sharing | null {
   const users = services.filter(({ mounts }) => mounts.some((mount) => mount.source === source));
   if (exemptions.plainPath.applies(source, users, sharing[source])) return null;
-  return sharing[source] ?? (users.length > 1 ? "shared" : "per-replica");
+  const isOfJob = isPath(source) && users.some(({ isJob }) => isJob);
+  return sharing[source] ?? (users.length > 1 || isOfJob ? "shared" : "per-replica");
 }

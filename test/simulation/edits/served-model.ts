@@ -39,10 +39,20 @@ export class ServedModel {
       const next = running.find(({ service, slot }) => service === last.service && slot === last.slot);
       if (next?.id === last.id) continue;
       const written = last.mounts.filter(({ readOnly }) => !readOnly);
+      const isInOtherSlot = (target: string): boolean =>
+        running.some(
+          ({ service, mounts }) =>
+            service === last.service &&
+            mounts.some((mount) => mount.target === target && mount.found.includes(last.id)),
+        );
       const lost = written.find(({ source, target }) =>
         next
           ? !next.mounts.some((mount) => mount.target === target && mount.found.includes(last.id))
-          : replicas > 0 && last.slot > replicas && !hasPrimary && !isShared(last.service, source),
+          : replicas > 0 &&
+            last.slot > replicas &&
+            !hasPrimary &&
+            !isShared(last.service, source) &&
+            !isInOtherSlot(target),
       );
       if (lost)
         throw new Violation(

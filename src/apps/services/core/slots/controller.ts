@@ -90,7 +90,10 @@ export function recordUse(plan: Plan, goal: ServiceSpec | undefined): void {
     const name = nameOfMount(state.name, mount);
     // A mount with from= says nothing about the volume itself.
     const isDeclared = mount.sharing || (isNamedVolume(mount) && name.owner === state.name);
-    if (isDeclared && !records.instances(name)[0]?.sharing) setSharing(plan, mount);
+    const [first, second] = records.instances(name);
+    // Several directories become one only when the rollout has succeeded.
+    const merges = second !== undefined && sharingOf(mount) === "shared";
+    if (isDeclared && !first?.sharing && !merges) setSharing(plan, mount);
   }
 }
 

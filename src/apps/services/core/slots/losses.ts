@@ -217,7 +217,7 @@ function hasDataOf(next: Use, use: Use, after: ServiceSpec, placement: Placement
   const leavesSharedPath = use.volume !== undefined && use.volume.slot !== use.slot && next.isOwn;
   if (leavesSharedPath) return false;
   const path = next.volume?.imported?.path ?? next.source;
-  const machine = placement.hostOf(after, use.slot) ?? use.machine!;
+  const machine = next.volume?.machine ?? placement.hostOf(after, use.slot) ?? use.machine!;
   const isExcluded = slotPathsOf(after).length > 0 && fits(after, machine, placement.cluster) === false;
   return asPrefix(path) + inner === asPrefix(use.source) && machine === use.machine && !isExcluded;
 }
@@ -261,7 +261,9 @@ function lossesOfOrphan(name: string, change: Change, placement: Placement): Los
     if (isHandedOver(use, change, placement) || shared.some((each) => haveSameSource(each, use)))
       return false;
     const isMoved = gained.some((each) => haveSameSource(each, use));
-    const isReplaced = gained.some((each) => haveSameTarget(each, use) && !each.machine);
+    const isReplaced = gained.some(
+      (each) => haveSameTarget(each, use) && (!each.machine || each.slot === use.slot),
+    );
     return isMoved || isReplaced || (removed.includes(name) && !isMounted(use, change, placement));
   };
   return written.filter(isLost).map((use) => lossOf(use, placement));
