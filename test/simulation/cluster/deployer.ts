@@ -160,7 +160,7 @@ export class Deployer {
     });
     this.counts.deploys++;
     this.#call(`deploy ${names} ${kinds}`, (leader) =>
-      leader.call("deploy", specs, false, {}, { services: names }),
+      leader.call("deploy", specs, false, {}, { services: names, startEmpty: names.includes("disk") }),
     );
   }
 

@@ -20,7 +20,7 @@ const mount = (source: string, more = {}) => ({ source, target: "/data", readOnl
 const shared = { volumes: [mount("files", { owner: "left" })] };
 
 export const dataServices = {
-  disk: { bound: 0, spec: { volumes: [mount("data")] } },
+  disk: { bound: 0, spec: { volumes: [mount("data", { sharing: "per-replica" })] } },
   path: { bound: 0, spec: { volumes: [mount("/srv")] } },
   left: { bound: 0, spec: shared },
   right: { bound: 0, spec: shared },
