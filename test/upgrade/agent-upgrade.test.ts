@@ -174,7 +174,7 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
 
   /** Deploys a service with volumes, which then belongs to what must not change. */
   async function deployThrough(t: Test, host: Host, name: string): Promise<void> {
-    host.write(`/root/${name}.service`, withVolumes);
+    host.write(`/root/${name}.service`, withVolumes.replace(":/data", ":/data:sharing=per-replica"));
     await run(host, `agent deploy -p tools ${name}.service`);
     const now = await contents();
     t.same(
