@@ -52,7 +52,7 @@ function obstacleOf(spec: ServiceSpec, data: SlotData, placement: Placement): st
   if (isBesideEarlier && needsOwnHost)
     return "which another replica's volume needs for itself; keep the mounts as they are";
   if (spec.replicas !== "all" && hostOfSlot(spec, slot, placement) !== machine)
-    return "but its volumes need another host; move them there with agent volume move";
+    return "but its volumes need another host; move them there with agent volume move ID";
   return null;
 }
 
