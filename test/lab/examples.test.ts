@@ -184,6 +184,7 @@ test("examples", { skip }, async (t) => {
       /host key/i,
     );
     edit("ci/compose.yaml", "x-argosy:", "x-argosy:\n      HealthyFor: 200ms\n      DrainFor: 0");
+    edit("ci/compose.yaml", "\n  data:", "\n  data: { x-argosy: { Sharing: shared } }");
     await runJob("production", "ci");
     await runJob("preview", "previews");
     t.equal(await curl("--resolve pr-7.internal:443:127.0.0.1 https://pr-7.internal"), "Hello");
