@@ -2,8 +2,7 @@
  * Every case in which the model does not apply a rule of docs/guide/volumes.md. Each quotes the user documentation that it follows from,
  * and edits.test.ts checks the quotations. The conditions use only files, commands, whether those succeeded, and the injected faults.
  *
- * The documentation alone excuses no loss. A replica may miss data only if the user asked for that, or if a command warned of it first,
- * and the model checks the `warning` of such an exemption. A warning excuses nothing outside these cases.
+ * Neither the documentation nor a warning excuses a loss. A replica may miss data only if the user asked for that.
  */
 import type { Start } from "./events.ts";
 import { type Command, type ComposeFile, isPath, type Service, type Sharing, writes } from "./steps.ts";
@@ -11,8 +10,6 @@ import { type Command, type ComposeFile, isPath, type Service, type Sharing, wri
 interface Exemption {
   /** By page, relative to docs/. */
   readonly quotes: Readonly<Record<string, readonly string[]>>;
-  /** What a command must have printed for the service. For a host path, its first group is that path. */
-  readonly warning?: RegExp;
   readonly applies: (...facts: never[]) => boolean;
 }
 
