@@ -17,9 +17,11 @@ export const formats = {
   slotsOnly: 5,
   /** Hosts know the settings and requests that keep data by default, such as the volumes for an image's VOLUME. */
   keptData: 6,
+  /** No record holds a variable's value in plain text, and hosts keep networks and ports closed by default. */
+  closed: 7,
 } as const;
 
 /** The oldest format that the service controller can work with. Every host of the previous release knows it. */
 export const lowestFormat: number = formats.usageFiles;
 
-export const highestFormat: number = formats.keptData;
+export const highestFormat: number = formats.closed;

@@ -19,6 +19,7 @@ export const migrations: readonly Migration[] = [
   migrateToSlotsOnly,
   // Format 6 only adds optional fields.
   () => [],
+  () => [],
 ];
 
 /** The next transactions on the way to the format `target`. The store's format rises only when no record of an older one is left. */
