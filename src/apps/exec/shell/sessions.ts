@@ -8,6 +8,7 @@ import { auditTo } from "../../../trust/api/audit.ts";
 import type { AppsContext } from "../../runtime/open.ts";
 import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
+import { auditedCommand } from "../core/masking.ts";
 import type { Start } from "../core/protocol.ts";
 import { NamespaceSockets } from "../host/port.ts";
 import { serveSession } from "../host/sessions.ts";
@@ -16,8 +17,6 @@ import { serveClient } from "./gateway.ts";
 import type { Link } from "./link.ts";
 
 type Serve = (link: Link, start: Start, chosen: (unit: string) => void) => Promise<void>;
-
-const auditedLength = 4096;
 
 export async function loadSessions(directory: string, context: AppsContext) {
   const { machineId, units, runtime, services, storePass, clock, logger } = context;
@@ -55,7 +54,7 @@ export async function loadSessions(directory: string, context: AppsContext) {
         const what =
           start.type === "connect"
             ? { port: start.port }
-            : { command: JSON.stringify(start.command).slice(0, auditedLength), user: start.user };
+            : { command: auditedCommand(start.command), user: start.user };
         audit({ ...caller, action: `session ${start.type}`, details: { replica, ...what } });
         const service = serviceOfName(replica);
         // A command may contain a password, and a forwarded port has a session for each connection.
