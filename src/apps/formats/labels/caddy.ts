@@ -121,6 +121,7 @@ function candidateOf(
     ...candidate,
     priority: priorities.refused!,
     guards: "deploy",
+    mayRestrict: true,
     refusal: `the site ${address} is not translated, because ${problem}`,
   };
 }

@@ -25,6 +25,8 @@ export interface Candidate {
   refusal?: string | undefined;
   /** It may restrict access to this service, or to any service of the deploy. */
   guards?: "service" | "deploy" | undefined;
+  /** It has a matcher, entry point, middleware or directive that is not translated, and that may turn clients away. */
+  mayRestrict?: boolean;
   /** The labels' own proxy also matches `/apix` with the path `/api`. */
   matchesPartOfSegment?: boolean;
   /** Its rule matches only some of the requests of `route`. */

@@ -135,9 +135,8 @@ function routerCandidates(
         applyService(candidate, below(services, service ?? namesIn(services)[0] ?? ""));
       });
       const noMiddleware = rejectionOf(() => applyMiddlewares(candidate, middlewares, definitions));
-      const problem = rejectionOf(() => {
+      const restriction = rejectionOf(() => {
         if (refusal) reject(refusal);
-        if (host === anyHost) reject("its rule names no host");
         if (!isPlain && !isSecure) reject(`its entry point ${entryPoints[0]} may be internal`);
         if (
           labels.some(({ key, value }) => /^(tags|constraint)/.test(key) && /internal|private/i.test(value))
@@ -150,8 +149,10 @@ function routerCandidates(
         if ((labelValue(router, "tls.options") ?? "default") !== "default")
           reject("its TLS options may require client certificates");
         if (noMiddleware) reject(noMiddleware);
-        if (noPort && !candidate.route.redirect) reject(noPort);
       });
+      const noHost = host === anyHost && !refusal ? "its rule names no host" : undefined;
+      const problem = noHost ?? restriction ?? (candidate.route.redirect ? undefined : noPort);
+      candidate.mayRestrict = restriction !== undefined && rule !== undefined && !candidate.onlyUpgrades;
       candidate.refusal = problem && `the router ${name} is not translated, because ${problem}`;
       return candidate;
     },

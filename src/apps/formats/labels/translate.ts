@@ -16,7 +16,8 @@ import type { Draft } from "../draft.ts";
 import { fileError } from "../problems.ts";
 import { caddyCandidates } from "./caddy.ts";
 import type { Candidate, LabeledService } from "./candidate.ts";
-import { covers, refuse, resolveOverlaps } from "./overlaps.ts";
+import { refuseBehindHiddenGuards } from "./hidden-guards.ts";
+import { covers, placeText, refuse, resolveOverlaps } from "./overlaps.ts";
 import { traefikCandidates } from "./traefik.ts";
 import { type Outcome, warnOfLabels } from "./warnings.ts";
 
@@ -48,10 +49,12 @@ export function labelRoutesOf(drafts: readonly Draft[]): NonNullable<Application
       refuse(candidate, "another service has it in Route=");
     else if (problem) refuse(candidate, problem);
   }
+  refuseBehindHiddenGuards(given, services);
   const routed = [...given.filter(({ draft, refusal }) => !refusal && !draft.get("routes")), ...explicit];
   for (const candidate of given) resolveLogin(candidate, routed);
   const candidates = resolveOverlaps(given.filter(({ draft }) => !draft.get("routes")));
   const replaced = resolveOverlaps(given.filter(({ draft }) => draft.get("routes")));
+  for (const candidate of replaced) assertStaysProtected(candidate);
   // Only restrictions extend to `/admin.php`. An open route would take requests from a protected one.
   const partial = new Set(
     given.flatMap(({ route, matchesPartOfSegment }) =>
@@ -97,6 +100,19 @@ function resolveLogin(candidate: Candidate, routed: Outcome["served"]): void {
   );
   if (target) candidate.route.forwardAuth = { ...login, service: target.draft.name };
   else refuse(candidate, `its login service ${service} has no route to port ${port} in these files`);
+}
+
+/** A block cannot keep a Route= line for the same host and path from serving it. */
+function assertStaysProtected({ draft, route, origin, mayRestrict }: Candidate): void {
+  if (!mayRestrict && !isProtected(route)) return;
+  const open = draft
+    .list<Route>("routes")
+    .find((own) => !isProtected(own) && !own.redirect && own.path === route.path && hostsOverlap(own, route));
+  if (open)
+    throw fileError(
+      origin,
+      `the proxy labels of ${draft.name} may restrict access to ${placeText(route)}, and its Route would make it public; add allow=, basic-auth= or forward-auth= to the Route, or remove the labels to publish it for everyone`,
+    );
 }
 
 /** True if the labels may restrict a path, and the Route= lines that replace them do not. */

@@ -85,7 +85,7 @@ function settingOf({ format }: Draft, candidates: readonly Candidate[]): string 
 }
 
 function replacementWarnings(candidate: Candidate, outcome: Outcome): string[] {
-  const { draft, route, refusal, guards, onlyUpgrades } = candidate;
+  const { draft, route, refusal, onlyUpgrades } = candidate;
   const start = `Route replaces the proxy labels of ${draft.name}, so ${placeText(route)}`;
   const owner = ownerOf(route, outcome);
   if (onlyUpgrades) return [];
@@ -95,11 +95,7 @@ function replacementWarnings(candidate: Candidate, outcome: Outcome): string[] {
     ];
   if (Object.keys(protectionOf(route)).some((key) => !(key in protectionOf(owner.route))))
     return [`${start} loses its protection; write ${settingOf(draft, [candidate])}, or remove its labels`];
-  return refusal && guards && !isProtected(owner.route)
-    ? [
-        `${start} has none of their restrictions on clients, if they had any; add allow= or basic-auth=, or remove its labels`,
-      ]
-    : [];
+  return [];
 }
 
 function differencesOf(candidate: Candidate, outcome: Outcome): string[] {

@@ -1,6 +1,7 @@
 /** Decides whether the routes that a deploy has read from proxy labels are used. */
 
 import type { Application } from "../../spec/application.ts";
+import { conflict } from "../../spec/errors.ts";
 import { externalEtcdProblem } from "../../spec/external-etcd.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { fullName, localName } from "../../spec/names.ts";
@@ -11,8 +12,9 @@ import {
   isProxyImage,
   withoutLabelPasswords,
 } from "../../spec/proxy-labels.ts";
-import { type Route, routeId, routeProblem } from "../../spec/route.ts";
+import { isProtected, type Route, routeId, routeProblem } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import type { Catalog } from "./catalog.ts";
 import type { Cluster } from "./observe.ts";
 import { ingressPortOf, loginProblem, otherVersions, ownersOf, type Placed } from "./routes.ts";
 
@@ -41,6 +43,7 @@ export function withLabelRoutes(
     ? externalEtcdProblem("routes and their certificates")
     : lacksClusterKey && "routes need a cluster created by agent init";
   const routed = isIgnored ? { specs, notes: [] } : addRoutes(specs, labelled, all, cluster, noRoutes);
+  if (prune) assertNoGuardPruned(routed.specs, new Set([...labelled.values()].flat()), orphans, catalog);
   const hasOwnProxy =
     isIgnored || lacksClusterKey || all.some((each) => isProxy(each) || ingressPortOf(each));
   const kept = exposed.filter((spec) => hasOwnProxy || wouldRestart(spec, cluster)).map(({ name }) => name);
@@ -50,6 +53,31 @@ export function withLabelRoutes(
     specs: routed.specs.map((spec) => (kept.includes(spec.name) ? spec : withoutLabelPasswords(spec))),
     notes: kept.length > 0 ? [...routed.notes, note] : routed.notes,
   };
+}
+
+/** The settings of Traefik that restrict a whole entry point, as arguments or as variables. */
+const entryPointGuard = /entrypoints[._][^.=]+[._]http[._](middlewares|tls[._]options)/i;
+
+/** The labels do not show what the proxy that the deploy removes has applied to all their routes. */
+function assertNoGuardPruned(
+  specs: readonly ServiceSpec[],
+  fromLabels: ReadonlySet<Route>,
+  pruned: readonly string[],
+  catalog: Catalog,
+): void {
+  const open = specs
+    .flatMap(({ routes = [] }) => routes)
+    .find((route) => fromLabels.has(route) && !route.redirect && !isProtected(route));
+  for (const name of open ? pruned : []) {
+    const container = catalog.stableVersion(name)?.spec.container;
+    if (!container || !isProxyImage(container.image)) continue;
+    const settings = [...(container.command ?? []), ...container.environment.map((each) => each.name)];
+    const [guard] = settings.flatMap((setting) => entryPointGuard.exec(setting)?.[0] ?? []);
+    if (guard)
+      throw conflict(
+        `${name} has the setting ${guard}, and without it the labels would make ${routeId(open!)} public; give each labelled service a Route with allow=, basic-auth= or forward-auth= where it needs them, or run agent service remove ${name} first to publish them all`,
+      );
+  }
 }
 
 /** Any new version runs a job again, and replaces replicas that were deployed before `runtime` existed. */

@@ -370,7 +370,7 @@ test("an option keeps its meaning, or the deploy names it", async (t) => {
       [...site, "S.s.loadbalancer.sticky.cookie.name=c", "S.s.loadbalancer.healthcheck.path=/"],
       /cookie.name.*healthcheck/,
     ],
-    [[...site, "traefik.frontend.auth.basic=x"], /frontend.auth.basic/],
+    [[...site, "traefik.frontend.priority=1"], /frontend.priority/],
     [
       [host, "R.r.middlewares=m", "M.m.headers.customrequestheaders.X-Forwarded-Proto=https"],
       /trusted proxy/,
@@ -387,4 +387,46 @@ test("an option keeps its meaning, or the deploy names it", async (t) => {
   ];
   for (const [lines, notes, route = {}] of cases)
     t.match(await routesOf(t, compose(labels(...lines))), { notes, routes: [route] }, lines.join(" "));
+});
+
+test("protection that no router names keeps the routes closed", async (t) => {
+  const sso = "M.m.forwardauth.address=http://b/check";
+  const cases: [string[], served: string[]][] = [
+    [[labels(...site, login)], []],
+    [[labels(...site), labels("M.m.ipallowlist.sourcerange=::1", "M.n.chain.middlewares=m")], []],
+    [[labels(...site), labels(sso, "R.l.rule=Host(`login.test`)")], ["login.test"]],
+    [[labels(...site, "traefik.frontend.auth.basic=x")], []],
+    [[labels(...caddy, "caddy_1.default_bind=10.0.0.1")], []],
+    [[labels(...site, "M.m.compress=true")], ["a.test"]],
+    [[labels(...site, "R.r.middlewares=n", "M.n.chain.middlewares=m@docker", login)], ["a.test"]],
+  ];
+  for (const [services, served] of cases) {
+    const { routes, said } = await routesOf(t, compose(services));
+    t.strictSame(routes.map(routeId), served, services.join());
+    if (!served.includes("a.test")) t.match(said, /write "Route: a.test:80" under x-argosy/);
+  }
+  const { said } = await routesOf(t, compose(`${labels(...site, login)}, x-argosy: {Route: "a.test:80"}`));
+  t.equal(said, "", "the advised line goes on");
+});
+
+test("Route= cannot publish what the labels restrict", async (t) => {
+  const withRoute = (lines: string[], options = "") =>
+    read(t, compose(`${labels(...lines)}, x-argosy: {Route: "a.test:80${options}"}`));
+  for (const lines of [
+    using(),
+    using(login),
+    [host, "R.r.entrypoints=vpn"],
+    ["R.r.rule=Host(`a.test`) && ClientIP(`::1`)"],
+    [...site, "R.r.tls.options=mtls@file"],
+    [...caddy, "caddy.import=auth"],
+  ]) {
+    const { specs, said } = await withRoute(lines);
+    t.match([specs, said], [undefined, /would make it public; add allow=.*or remove the labels/], `${lines}`);
+    t.ok((await withRoute(lines, " allow=::1")).specs);
+  }
+  for (const lines of [
+    [...site, ...plainTwin, "R.p.middlewares=https-redirect@file"],
+    using("M.m.compress=true", "S.s.loadbalancer.server.scheme=https"),
+  ])
+    t.ok((await withRoute(lines)).specs, `${lines}`);
 });

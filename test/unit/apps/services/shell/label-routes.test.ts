@@ -99,3 +99,30 @@ test("labels whose login service has lost its route are blocked, and the deploy 
   t.same(world.endpoints("web").routes, [block]);
   t.match(notes.join("\n"), /a.test\/admin is blocked, because its login service has no route/);
 });
+
+test("a deploy does not prune a proxy that protects a whole entry point", async (t) => {
+  const world = await servicesWorld(t, hosts);
+  const command = ["--entryPoints.websecure.http.middlewares=sso@file"];
+  const proxy = { ...container("proxy", "traefik"), container: { image: "traefik", command } };
+  const send = (specs, routes) =>
+    world.call(
+      "deploy",
+      specs,
+      false,
+      {},
+      {
+        project: "shop",
+        compose: true,
+        prune: true,
+        services: specs.map(({ name }) => name),
+        labelRoutes: [{ service: "web", routes }],
+      },
+    );
+  await send([proxy, spec("web")], []);
+  await world.pass();
+  await t.rejects(
+    send([spec("web")], [route("/")]),
+    /would make a.test public.*agent service remove proxy.shop/,
+  );
+  await t.resolves(send([spec("web")], [{ ...route("/"), allow: ["::1"] }]));
+});
