@@ -278,10 +278,10 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
     );
     h1.write(
       "/root/b.yaml",
-      `services: {guest: {${quick}, ${on("h2")}, networks: [shared]}}\nnetworks: {shared: {external: true}}\n`,
+      `name: b\nservices: {guest: {${quick}, ${on("h2")}, networks: [shared]}}\nnetworks: {shared: {external: true}}\n`,
     );
     h1.write("/root/open.yaml", `services: {open: {${quick}, ${on("h2")}}}\n`);
-    await Promise.all(["-p a a.yaml", "-p b b.yaml", "open.yaml"].map((words) => agent(`deploy ${words}`)));
+    await Promise.all(["-p a a.yaml", "b.yaml", "open.yaml"].map((words) => agent(`deploy ${words}`)));
     const [near, far, inner, guest, open] = await Promise.all(
       ["near", "far", "inner", "guest", "open"].map(replicaOf),
     );
@@ -291,7 +291,8 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
       "a sidecar through its owner's port": [true, open, h2.ip, 9002],
       "an alias on an external network": [true, guest, "api.example.test", 8000],
       tasks: [true, near, "tasks.far", 8000],
-      "an open service by name": [true, near, "open", 8000],
+      "an open service by its full name": [true, near, "open.default", 8000],
+      "an open service by its bare name": [false, near, "open", 8000],
       "an open neighbour by address": [true, near, open.address, 8000],
       "the way out": [true, near, h1.ip, 2379],
       "a neighbour of another project": [false, guest, near.address, 8000],

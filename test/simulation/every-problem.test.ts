@@ -21,6 +21,7 @@ import { put } from "../../src/units/core/registry-writes.ts";
 import { UnitStore } from "../../src/units/shell/unit-store.ts";
 import { databaseWorld, db } from "../support/database-world.ts";
 import { healthWorld } from "../support/health-world.ts";
+import { openProject } from "../support/open-project.ts";
 import { spec } from "../support/services-world.ts";
 import { Project } from "./standby/project.ts";
 
@@ -203,6 +204,13 @@ const scenarios = {
     for (const host of ["h1", "h2", "h3"])
       site.faults.set(host, { health: "failed", exitStatus: 3, problem: "exited with status 3" });
     return [site, () => site.faults.clear()];
+  },
+  async "project-open"(t) {
+    const site = await services(t);
+    const deploy = () => site.deploy(spec("web.shop", "good", { project: "shop" }));
+    await deploy();
+    await openProject(site, "shop");
+    return [site, deploy];
   },
   async "backup-failed"(t) {
     const site = await services(t);

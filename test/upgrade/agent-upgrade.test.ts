@@ -335,11 +335,12 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
   });
 
   steps.add("nothing has changed or restarted, even after a deploy with either CLI", async (t) => {
-    for (const cli of [agent, oldCli])
-      for (const words of deploys) {
-        const { changes } = JSON.parse(await cli(`deploy --detach -o json ${words}`));
-        t.same([...new Set(changes.map(({ action }) => action))], ["none"], words);
-      }
+    for (const cli of [agent, oldCli]) {
+      const { changes } = JSON.parse(await cli(`deploy --detach -o json ${deploys[1]}`));
+      t.same([...new Set(changes.map(({ action }) => action))], ["none"]);
+      const { plan } = JSON.parse(await cli(`deploy --dry-run -o json ${deploys[0]}`));
+      t.match(plan, [{ service: "files.vault", text: /^becomes isolated/ }]);
+    }
     t.strictSame(await contents(), before);
     t.equal(await agent("exec files.vault -- cat /run/secrets/password"), "staple");
     await t.rejects(curl(worker, "files.internal", "-u ann:wrong"), /error: 401/);
@@ -349,6 +350,14 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
       removedRoutes,
       `the rest of ${fieldsBefore.length} fields, routes and metrics remain`,
     );
+  });
+
+  steps.add("a project that its file names is a problem until a deploy isolates it", async (t) => {
+    const isListed = async () => (await get("problems")).problems.some(({ id }) => id === "isolation:vault");
+    await until("the problem is listed", isListed);
+    await agent(`deploy ${deploys[0]}`);
+    await until("the problem has ended", async () => !(await isListed()));
+    t.equal(await curl(worker, `files.internal/uploads/${written[0]}`), written[0]);
   });
 
   steps.add("the previous release can neither join nor be installed again", async (t) => {

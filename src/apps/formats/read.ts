@@ -79,7 +79,7 @@ export async function readServiceFiles(
   const names = options.project
     ? [options.project]
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
-  if (names.length > 1) problems.note("the files have different names, so they go to the default project");
+  if (names.length > 1) problems.note("the files have different names, so neither name is used");
   const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
   const unsetValues = drafts.flatMap(({ name, unsetValues }) =>
     unsetValues.map((each) => ({ service: name, ...each, isOptional: !problems.isUnset(each.variable) })),

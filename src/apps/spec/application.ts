@@ -37,7 +37,7 @@ const application = object({
   otherNames: list(line, listMax)
     .optional()
     .describe("The names of files that disagree, and so have no `project`"),
-  explicit: flag.optional().describe("The project was named with -p, and is isolated"),
+  explicit: flag.optional().describe("The project was named with -p"),
   compose: flag.optional().describe("The services come from a Compose file"),
   source: line.default("").describe("Identifies the machine and the place of the files"),
   directory: line.default("").describe("The last part of the files' directory"),

@@ -14,6 +14,8 @@ export interface Member {
   readonly addresses: readonly string[];
   /** Empty if the replica is not isolated. */
   readonly networks: readonly string[];
+  /** It is not isolated yet, but may connect to the replicas on this network, which its next deploy gives it. */
+  readonly clientOf?: string;
   /** All its networks are internal. */
   readonly isInternal: boolean;
   /** It may connect to the servers although it is internal. */
@@ -38,6 +40,8 @@ export interface Membership {
   readonly dnsServers: readonly string[];
   /** A deployer manages it, so a bare name never means a service of another named project. */
   readonly confined?: true;
+  /** Bare names lead from it and to it only within its project and its networks. See ServiceState.hasOwnNames. */
+  readonly hasOwnNames?: true;
   readonly replicas: readonly Member[];
 }
 
@@ -69,6 +73,7 @@ export function isMembership(value: unknown): value is Membership {
     isText(member?.unit) &&
     all(member.addresses, isAddress) &&
     all(member.networks, isText) &&
+    isText(member.clientOf ?? "") &&
     member.networks.length <= networksMax &&
     all(member.ports, isPort);
   return (
@@ -118,8 +123,10 @@ export class MemberIndex {
     const claims = this.#claims.get(address);
     if (!claims) return undefined;
     const members = claims.map(({ member }) => member);
-    const networks = members[0]!.networks.filter((name) =>
-      members.every((each) => each.networks.includes(name)),
+    const networksOf = ({ networks, clientOf }: Member): readonly string[] =>
+      clientOf ? [clientOf] : networks;
+    const networks = networksOf(members[0]!).filter((name) =>
+      members.every((each) => networksOf(each).includes(name)),
     );
     return {
       service: claims.at(-1)!.service,

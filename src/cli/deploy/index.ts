@@ -17,7 +17,7 @@ export const deploy: Action = {
   positionals: "[file..]",
   summary: "Deploy services from unit, Quadlet or Compose files, and wait until they are healthy",
   options: {
-    ...projectOption("Deploy as this project, which is isolated from others"),
+    ...projectOption("Deploy as this project, whatever name the file has"),
     "compose-file": {
       type: "string",
       alias: "f",

@@ -15,6 +15,7 @@ import { withReleaseCauses } from "./consequences.ts";
 import { lacksEvidence } from "./evidence.ts";
 import { faultyHosts, reportedProblems } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
+import { isolationFindings } from "./isolation.ts";
 import { operationFindings } from "./operations.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
@@ -82,7 +83,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   outages.keepOnly(cluster.catalog.names);
   all.push(...routeFindings(table.routes, down, cluster), ...(yield* unitFindings(cluster)));
   all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, [...table.secureHosts]));
-  all.push(...standbyFindings(cluster, lost));
+  all.push(...standbyFindings(cluster, lost), ...isolationFindings(cluster));
   const findings = withReleaseCauses(
     all.filter((each) => typeof each !== "string"),
     cluster,

@@ -16,6 +16,7 @@ export const problemKinds = [
   "rollout-failed",
   "operation-failed",
   "job-failed",
+  "project-open",
   "backup-failed",
   "standby-waiting",
   "standby-stale",

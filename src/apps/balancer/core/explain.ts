@@ -164,6 +164,8 @@ function isolationStep(
   const [theirs, ours] = [membership, client?.membership].map(
     (each) => each?.networks.map((network) => network.name) ?? [],
   ) as [string[], string[]];
+  if (ours.length === 0)
+    ours.push(...new Set(client?.membership?.replicas.flatMap((each) => each.clientOf ?? [])));
   const blocked = (rule: string): string =>
     `Blocked by the rule "${rule}" of the nftables table argosy-isolation:`;
   if (isPublished || theirs.length === 0)

@@ -13,6 +13,8 @@ export interface ClientScope {
   readonly dnsServers: readonly string[];
   /** See Membership.confined. */
   readonly isConfined?: boolean;
+  /** See Membership.hasOwnNames. */
+  readonly hasOwnNames?: boolean;
 }
 
 export const openScope: ClientScope = {
@@ -77,10 +79,10 @@ export class Scopes {
     const isOwn = (service: string): boolean => projectOf(service) === scope.project;
     if (named.some(isOwn)) return visible.filter(isOwn);
     const joined = visible.filter((each) => this.#members.services.get(each)!.networks.length > 0);
-    if (joined.length === 0 && isBare && exists(name) && this.mayReach(name, scope)) return [name];
-    // An alias such as example.com must not capture the traffic of unrelated projects.
-    const found = joined.length > 0 || !isBare ? joined : visible;
-    return new Set(found.map(projectOf)).size === 1 ? found : [];
+    if (joined.length > 0 || !isBare || scope.hasOwnNames) return ofOneProject(joined);
+    // Services with old records may rely on a bare name that crosses projects, so it works until either side is deployed again.
+    if (exists(name) && this.mayReach(name, scope)) return [name];
+    return ofOneProject(visible).filter((each) => !this.#members.services.get(each)!.hasOwnNames);
   }
 
   #scopeOf(client: string): ClientScope {
@@ -88,15 +90,22 @@ export class Scopes {
     if (!access) return this.subnet && !isWithin(client, this.subnet) ? remoteScope : openScope;
     const { service, networks, isInternal } = access;
     const project = projectOf(service.name);
+    const hasOwnNames = service.hasOwnNames === true && access.isIsolated;
     return {
-      key: `${project} ${networks} ${isInternal}${service.confined ? " confined" : ""}`,
+      key: `${project} ${networks} ${isInternal}${service.confined ? " confined" : ""}${hasOwnNames ? " own" : ""}`,
       project,
       networks,
       isInternal,
       dnsServers: service.dnsServers,
       ...(service.confined && { isConfined: true }),
+      ...(hasOwnNames && { hasOwnNames }),
     };
   }
+}
+
+/** A name that several other projects have means none of them. */
+function ofOneProject(services: string[]): string[] {
+  return new Set(services.map(projectOf)).size === 1 ? services : [];
 }
 
 /** With a `scope`, only the names on its networks. Swarm and Compose also give a service the last three. */

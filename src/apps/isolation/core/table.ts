@@ -156,18 +156,19 @@ export class FilterUpdates {
   }
 
   *#elementsOf(address: string, access: Access | undefined): Generator<string> {
-    if (!access?.isIsolated) return;
+    if (!access) return;
     const ip = ipOf(address);
-    yield `${ip}_isolated ${address}`;
-    if (!access.isInternal) yield `${ip}_outbound ${address}`;
-    if (access.blocksLinkLocal) yield `${ip}_no_link_local ${address}`;
-    if (access.storeAccess && ip === "ip") yield `store_clients ${address}`;
     for (const [slot, name] of access.networks.entries()) {
       if (!this.#networkNumbers.has(name)) this.#networkNumbers.set(name, ++this.#lastNumber);
       const number = priority(this.#networkNumbers.get(name)!);
       yield `${ip}_networks ${address} . ${priority(slot + 1)} : ${number}`;
-      yield `${ip}_members ${address} . ${number}`;
+      if (access.isIsolated) yield `${ip}_members ${address} . ${number}`;
     }
+    if (!access.isIsolated) return;
+    yield `${ip}_isolated ${address}`;
+    if (!access.isInternal) yield `${ip}_outbound ${address}`;
+    if (access.blocksLinkLocal) yield `${ip}_no_link_local ${address}`;
+    if (access.storeAccess && ip === "ip") yield `store_clients ${address}`;
     for (const port of ip === "ip" ? access.ports : [])
       yield `published ${address} . ${port.endsWith("tcp") ? 6 : 17} . ${Number.parseInt(port, 10)}`;
   }

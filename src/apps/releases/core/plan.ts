@@ -69,6 +69,7 @@ export function planOf(
       ...routeChanges(transition, before, after),
       ...blockChanges(transition, after),
       ...portChanges(transition, after),
+      ...isolationChanges(transition),
       ...dataChanges(transition),
     ];
     // A version can differ in what no spec shows, such as the limits of its deployer.
@@ -114,7 +115,11 @@ function imageText(before: Deployed, after: Deployed): string | undefined {
 }
 
 function changedSettings(before: Deployed, after: Deployed): string[] {
-  const fields = diffOf(before.spec, after.spec).map(fieldOfLine);
+  // Gaining or losing all networks has an item of its own.
+  const hasOwnItem = changesIsolation(before, after) && before.spec.network === after.spec.network;
+  const fields = diffOf(before.spec, after.spec)
+    .map(fieldOfLine)
+    .filter((field) => !(hasOwnItem && field === "network"));
   const secrets = Object.entries(after.secretVersions)
     .filter(
       ([name, value]) => Object.hasOwn(before.secretVersions, name) && before.secretVersions[name] !== value,
@@ -197,6 +202,17 @@ function portChanges({ before, after }: Transition, allAfter: readonly ServiceSp
     changes.push({ kind: "port", text: `REMOVES the published port ${listed(closed)}`, isLoss: true });
   if (opened.length > 0) changes.push({ kind: "port", text: `publishes port ${listed(opened)}` });
   return changes;
+}
+
+function changesIsolation(before: Deployed, after: Deployed): boolean {
+  return Boolean(before.spec.networks) !== Boolean(after.spec.networks);
+}
+
+function isolationChanges({ before, after }: Transition): Change[] {
+  if (!before || !after || !changesIsolation(before, after)) return [];
+  if (!after.spec.networks) return [{ kind: "protection", text: "REMOVES its isolation", isLoss: true }];
+  const names = after.spec.networks.map(({ name }) => name).join(", ");
+  return [{ kind: "protection", text: `becomes isolated: only services on ${names} can connect to it` }];
 }
 
 function dataChanges({ before, data }: Transition): Change[] {

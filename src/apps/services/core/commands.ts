@@ -10,6 +10,7 @@ import { claimTableOf } from "./claim-table.ts";
 import { assertRoutesFree } from "./claims.ts";
 import { assertIdle, assertNotDraining, assertReplaceable, assertVolumeHostsFit } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
+import { keepingIsolation } from "./isolation.ts";
 import type { Cluster } from "./observe.ts";
 import {
   lastTickFor,
@@ -157,7 +158,7 @@ export function decideRollback(
   cluster: Cluster,
   { force = false, leavesData = false, oldSecrets = [] }: RollbackChoices = {},
 ): Outcome {
-  const version = forRollback(earlier, cluster);
+  const version = keepingIsolation(forRollback(earlier, cluster), cluster);
   const { name, mode } = version.spec;
   const before = stateOf(name, cluster.catalog);
   const { stable } = before;

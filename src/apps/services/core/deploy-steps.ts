@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import { assertDeployAllowed } from "./confinement.ts";
 import type { ImageLookup } from "./image-choice.ts";
+import { isolated } from "./isolation.ts";
 import { withLabelRoutes } from "./label-routes.ts";
 import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
 import type { Cluster } from "./observe.ts";
@@ -44,7 +45,7 @@ type Step = (deploy: ProjectDeploy, context: DeployContext, cluster: Cluster) =>
 /** The grant comes first, because the errors and notes of the others name the services of other projects. */
 const steps: readonly Step[] = [checkGrant, checkUnsetValues, addLabelRoutes, keepStandby, renewLifetime];
 
-/** Throws ServiceError. A deployer's project is always isolated, as with -p. */
+/** Throws ServiceError. A deployer's project is always chosen as with -p. */
 export function checkDeploy(
   { services, ...command }: DeployCommand,
   grant: Grant | undefined,
@@ -55,7 +56,12 @@ export function checkDeploy(
     grant && given ? { ...given, project: deployProject(grant, given.project), explicit: true } : given;
   // With `never`, each host would run its own image of that name.
   const policies = Object.entries(command.pull ?? {}).filter(([, policy]) => !grant || policy !== "never");
-  return { ...command, specs, application, pull: new Map(policies) };
+  return {
+    ...command,
+    specs: application ? specs : specs.map((spec) => isolated(spec)),
+    application,
+    pull: new Map(policies),
+  };
 }
 
 /** By service. A promotion follows its source, and a policy in the file does not follow the build of another deploy. */
@@ -82,7 +88,7 @@ export function completeDeploy(
   context: DeployContext,
   cluster: Cluster,
 ): ProjectDeploy {
-  let deploy = planProject(specs, application, cluster, context.grant !== undefined);
+  let deploy = planProject(specs, application, cluster);
   for (const step of steps) {
     const { notes = [], ...changes } = step(deploy, context, cluster);
     deploy = { ...deploy, ...changes, notes: [...deploy.notes, ...notes] };

@@ -133,7 +133,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     throw invalid(
       spec,
       "networks",
-      `${name} cannot be isolated, because this cluster has no overlay network; set one up with agent net config`,
+      `${name} cannot be isolated, because this cluster has no overlay network; set one up with agent net config, or put the service on the host's network with "network_mode: host" (Network=host)`,
     );
   const keepsNetwork = !needsOverlay && running && running.spec.network === spec.network;
   const isConfined = facts.grant || before?.versions.some((each) => catalog.version(name, each)?.confined);

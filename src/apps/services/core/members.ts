@@ -5,6 +5,7 @@ import { hasMembership, type Member, type Membership, slotAliasesOf } from "../.
 import type { Route } from "../../spec/route.ts";
 import { sharesUnits } from "../../spec/route-check.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import { missingNetworkOf } from "./isolation.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf, type Version } from "./records.ts";
@@ -15,7 +16,9 @@ export function updateMembership(plan: Plan): void {
   const { catalog, table, now } = plan.cluster;
   const before = catalog.membership(name);
   const spec = plan.version((goalOf(plan.state) ?? target).version)?.spec;
-  if (plan.isFinal || !spec || !(before || hasMembership(spec))) return;
+  if (plan.isFinal || !spec) return;
+  const isOpen = missingNetworkOf(spec, plan.state.provenance) !== undefined;
+  if (!(before || isOpen || hasMembership(spec))) return;
   const known = new Map(before?.replicas.map((member) => [member.unit, member]));
   const replicas = [
     ...[...plan.replicas, ...plan.withdrawn].flatMap(
@@ -39,6 +42,7 @@ export function updateMembership(plan: Plan): void {
     aliases: [...(spec.aliases ?? []), ...slotAliasesOf(spec.container)],
     dnsServers: spec.container?.dnsServers ?? [],
     ...(newestVersion(plan)?.confined && !violationOf(spec) && { confined: true }),
+    ...(plan.state.hasOwnNames && !isOpen && { hasOwnNames: true }),
     replicas: replicas
       .filter(({ unit, machine }) => kept.has(unit) || !isGone(machine, { table, now }))
       .sort((a, b) => (a.unit < b.unit ? -1 : 1)),
@@ -64,11 +68,14 @@ function memberOf(
   // After a change of routes alone, the old ports get the requests until the new ones are reached.
   const earlier = stable && sharesUnits(plan.version(version)!, stable) ? (stable.spec.routes ?? []) : [];
   const isInternal = plan.cluster.catalog.isInternal(spec);
+  const clientOf =
+    plan.version(version)!.network === "overlay" && missingNetworkOf(spec, plan.state.provenance);
   return {
     unit: name,
     machine,
     addresses,
     networks: spec.networks?.map((network) => network.name) ?? [],
+    ...(clientOf && { clientOf }),
     isInternal,
     ...(isInternal && spec.storeAccess && { storeAccess: true }),
     ...(newestVersion(plan)?.restrictions?.blocksLinkLocal && { blocksLinkLocal: true }),

@@ -35,6 +35,11 @@ export function chooseProject(
     (name) => name !== defaultProject && overlapsOf(specs, name, cluster.catalog).length > 0,
   );
   if (own) throw conflict(`${own} is a project of its own; deploy its file alone`);
+  const unused = application.otherNames?.find((name) => name !== defaultProject);
+  if (unused && overlapsOf(specs, defaultProject, cluster.catalog).length === 0)
+    throw conflict(
+      `only some of the files are named ${unused}; deploy each file alone, or pass -p NAME to make one project of them`,
+    );
   const project =
     named === defaultProject || staysInDefault(specs, application, cluster) ? defaultProject : named;
   const overlaps = overlapsOf(specs, project, cluster.catalog);
@@ -235,6 +240,9 @@ export function provenanceOf(application: Application, project: string, catalog:
     .flatMap((each) =>
       compose && each.id && each.id === earlier[0] ? [each.source, ...(each.earlierSources ?? [])] : [],
     );
+  const hadFlag =
+    (application.explicit && !application.keepsCount) ||
+    catalog.inProject(project).some((service) => catalog.state(service)?.provenance?.isolates);
   const earlierSources = [...new Set(sources)].filter((each) => each !== source).slice(0, earlierSourcesMax);
   return {
     ...(compose && { id: earlier[0] ?? `${catalog.registry.revision}` }),
@@ -244,5 +252,6 @@ export function provenanceOf(application: Application, project: string, catalog:
     directory,
     ...(application.path && { path: application.path }),
     services: compose ? services : [],
+    ...(hadFlag && project !== defaultProject && { isolates: true }),
   };
 }

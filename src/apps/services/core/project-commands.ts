@@ -4,13 +4,14 @@ import { isGone } from "../../../units/core/host-state.ts";
 import type { Undo, WayBack } from "../../releases/core/rollback.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { defaultProject } from "../../spec/names.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, deployedSpec } from "./commands.ts";
 import { dependsOn, outageOf } from "./dependencies.ts";
 import { assertIdle, assertNotRestoring } from "./guards.ts";
 import { imageChanges } from "./image-choice.ts";
+import { keepingIsolation } from "./isolation.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, planCounts, scaleDraft } from "./project-plan.ts";
 import { countOf, emptyProject, type ProjectRecord, prunedService, storedProject } from "./project-record.ts";
@@ -195,7 +196,9 @@ function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft
   const { name } = state;
   const deployed = deployedSpec(name, cluster);
   const running = cluster.catalog.version(name, state.stable!.version)!;
-  const version = undo.version ? forRollback(earlierVersion(undo, cluster.catalog), cluster) : running;
+  const version = undo.version
+    ? keepingIsolation(forRollback(earlierVersion(undo, cluster.catalog), cluster), cluster)
+    : running;
   const count = undo.replicas ?? countOf(state);
 
   const replicas = isStopped(state) ? 0 : count;
@@ -215,12 +218,14 @@ function revertedDraft(state: ServiceState, undo: Undo, cluster: Cluster): Draft
   };
 }
 
-function restoredDraft(undo: Undo, { stopped }: ProjectRecord, { catalog }: Cluster): Draft | null {
+function restoredDraft(undo: Undo, { stopped }: ProjectRecord, cluster: Cluster): Draft | null {
+  const { catalog } = cluster;
   const pruned = undo.isPruned && prunedService(undo.name, catalog);
   if (!pruned) return null;
   // A later deploy may have tried the name again, and failed.
   const before = catalog.state(undo.name);
-  const version = earlierVersion(undo, catalog);
+  const version = keepingIsolation(earlierVersion(undo, catalog), cluster);
+  const hasOwnNames = statesIn(projectOf(undo.name), catalog).some((state) => state.hasOwnNames);
   const replicas = stopped ? 0 : undo.replicas!;
   return {
     before,
@@ -229,6 +234,10 @@ function restoredDraft(undo: Undo, { stopped }: ProjectRecord, { catalog }: Clus
     action: "create",
     diff: diffOf(undefined, { ...version.spec, replicas }),
     warnings: [],
-    restores: { provenance: pruned.provenance, stoppedFrom: (stopped && undo.replicas) || undefined },
+    restores: {
+      provenance: pruned.provenance,
+      ...(hasOwnNames && { hasOwnNames }),
+      stoppedFrom: (stopped && undo.replicas) || undefined,
+    },
   };
 }

@@ -22,6 +22,7 @@ import {
   assertSomeHost,
   assertVolumeHostsFit,
 } from "./guards.ts";
+import { withOwnNames } from "./isolation.ts";
 import { noMoves } from "./moves.ts";
 import type { Cluster } from "./observe.ts";
 import { isRecorded, storedProject } from "./project-record.ts";
@@ -81,7 +82,7 @@ export interface Draft {
   /** For a stopped service, the number of replicas that a start gives it afterwards. */
   readonly stoppedFrom?: Target["replicas"];
   /** For the state of a pruned service that returns. */
-  readonly restores?: Pick<ServiceState, "provenance" | "stoppedFrom">;
+  readonly restores?: Pick<ServiceState, "provenance" | "stoppedFrom" | "hasOwnNames">;
 }
 
 interface Proposal extends PlanFacts {
@@ -364,10 +365,11 @@ function editsOf(
   const planned = isChanged
     ? editOf(draft, names, cause, cluster)
     : unchangedEdit(draft.before!, cause, cluster);
-  const edit =
+  const kept =
     application?.startEmpty || leavesData
-      ? { ...planned, state: withoutLeftImageData(planned.state, goalOfDraft(draft).spec, placement) }
-      : planned;
+      ? withoutLeftImageData(planned.state, goalOfDraft(draft).spec, placement)
+      : planned.state;
+  const edit = { ...planned, state: cause === "deploy" ? withOwnNames(kept) : kept };
   if (provenance && JSON.stringify(provenance) !== JSON.stringify(edit.state.provenance))
     return [{ ...edit, state: { ...edit.state, provenance } }];
   return edit.state === draft.before ? [] : [edit];

@@ -8,6 +8,7 @@ import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { claimTableOf } from "./claim-table.ts";
 import { invalid } from "./guards.ts";
+import { bareNameNotes, isolated } from "./isolation.ts";
 import type { Cluster } from "./observe.ts";
 import { chooseProject, orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
 import type { Lifetime } from "./project-record.ts";
@@ -42,7 +43,6 @@ export function planProject(
   given: readonly ServiceSpec[],
   application: Application,
   cluster: Cluster,
-  isConfined = false,
 ): ProjectDeploy {
   const { catalog } = cluster;
   const project = chooseProject(given, application, cluster);
@@ -63,14 +63,8 @@ export function planProject(
     context.notes.add(
       `this file also runs in the default project; ${project} is a separate copy, without its data`,
     );
-  // For `agent service run`, the name only selects a project that exists.
-  const onlySelects = application.keepsCount && !isConfined && catalog.inProject(project).length > 0;
-  // Leaving out -p once must not open a project up.
-  const isolates =
-    project !== defaultProject &&
-    ((application.explicit && !onlySelects) ||
-      catalog.inProject(project).some((name) => catalog.state(name)?.provenance?.isolates));
-  const named = given.map((spec) => inProject(spec, isolates, context));
+  for (const note of bareNameNotes(project, catalog)) context.notes.add(note);
+  const named = given.map((spec) => isolated(inProject(spec, context), { name: application.project }));
   const specs = withPorts(named, context);
   for (const { report } of specs.some(({ networks }) => networks) ? cluster.table.machines.values() : []) {
     const { name, offer } = report.machine;
@@ -93,7 +87,6 @@ export function planProject(
   const provenance = {
     ...provenanceOf(application, project, catalog),
     ...(stated.length > 0 && { statedSharing: [...new Set(stated)] }),
-    ...(isolates && { isolates }),
   };
   return {
     project,
@@ -106,10 +99,10 @@ export function planProject(
   };
 }
 
-function inProject(spec: ServiceSpec, isolates: boolean, { application, project }: Context): ServiceSpec {
+function inProject(spec: ServiceSpec, { application, project }: Context): ServiceSpec {
   const full = (name: string): string =>
     name.includes(".") ? fullName(localName(name), projectOf(name)) : fullName(name, project);
-  const networks = spec.networks ?? (isolates && spec.network !== "host" ? [{ name: "default" }] : undefined);
+  const { networks } = spec;
   return {
     ...spec,
     name: fullName(spec.name, project),

@@ -117,7 +117,7 @@ export interface Provenance {
   readonly services: readonly string[];
   /** The volumes and host paths whose sharing the files state. A stored mount also has the sharing that the leader has chosen. */
   readonly statedSharing?: readonly string[];
-  /** The project has been deployed with -p. */
+  /** The project has been deployed with -p, so a deploy of its file that lacks -p is probably a mistake. */
   readonly isolates?: boolean;
 }
 
@@ -188,6 +188,8 @@ export interface ServiceState {
   /** A replica has been stable and has not completed, so its successors fail if they exit, in spite of `mayComplete`. */
   readonly keepsRunning?: boolean;
   readonly provenance?: Provenance | undefined;
+  /** Its bare names stay within its project. Absent in the default project, and in old records until the next deploy. */
+  readonly hasOwnNames?: true;
 }
 
 /** Host names, and ports such as `8080/tcp`. */

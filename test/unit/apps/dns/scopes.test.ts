@@ -21,6 +21,8 @@ const members = {
   "db-1.g": { networks: [] },
   "web-1.b": { networks: ["b_other"] },
   "site.pr": { networks: ["pr_default"], confined: true },
+  "app.new": { networks: ["new_default", "proxy"], hasOwnNames: true },
+  "agent.new": { networks: [], aliases: ["probe"], hasOwnNames: true },
 };
 const names = Object.keys(members);
 const addressOf = (name) => (names.includes(name) ? `10.1.1.${names.indexOf(name) + 2}` : name);
@@ -33,13 +35,13 @@ const zones = zonesOf(
 const { scopes } = zones.cluster;
 scopes.subnet = "10.1.1.0/24";
 
-function record(name, { networks, aliases = [], isInternal = false, confined }, address = addressOf(name)) {
+function record(name, { networks, aliases = [], isInternal = false, ...flags }, address = addressOf(name)) {
   const replicas = [{ unit: name, machine: "m", addresses: [address], networks, isInternal, ports: [] }];
   scopes.set(name, {
     name,
     aliases,
     dnsServers: [],
-    confined,
+    ...flags,
     networks: networks.map((each) => ({ name: each })),
     replicas,
   });
@@ -91,6 +93,24 @@ test("a client resolves what it may reach, and its own project first", async (t)
     t.equal(ask(client, name), wanted, `${client} asks for ${name}`);
   t.equal(ask("web.a", "4.1.1.10.in-addr.arpa", "PTR"), "1.replicas.db.a.argosy.internal");
   t.equal(ask("web.b", "4.1.1.10.in-addr.arpa", "PTR"), rcodes.nameError);
+});
+
+test("after a deploy, a bare name leads into another project only over a shared network", async (t) => {
+  for (const name of ["db", "legacy", "mail", "bus", "db-1", "d_mail", "replicas.db"])
+    for (const form of [`${name}.`, `${name}.new.`]) t.equal(ask("app.new", form), rcodes.nameError, form);
+  for (const [client, name, wanted] of [
+    ["app.new", "db", null],
+    ["app.new", "tasks.db", null],
+    ["app.new", "db.default.", "db"],
+    ["app.new", "mail.d.", "mail.d"],
+    ["app.new", "edge", "edge.c"],
+    ["app.new", "probe", "agent.new"],
+    ["edge.c", "app", "app.new"],
+    ["legacy", "agent.", rcodes.nameError],
+    ["api.d", "probe.", rcodes.nameError],
+    ["legacy", "agent.new.", "agent.new"],
+  ])
+    t.equal(ask(client, name), wanted, `${client} asks for ${name}`);
 });
 
 test("the names of slots", async (t) => {

@@ -136,14 +136,6 @@ test("a start adds no second writer to a volume that was handed over during the 
   await t.rejects(world.change("switchProject", "shop", false), /pg\.shop/);
 });
 
-test("naming the project of a one-off command does not isolate it", async (t) => {
-  const world = await shopWorld(t);
-  await world.deploy([spec("web")]);
-  await world.deploy([spec("web"), spec("tool")], { only: ["tool"], keepsCount: true, explicit: true });
-  await world.deploy([spec("web")]);
-  t.equal((await world.status("web")).version, 1);
-});
-
 test("a deploy first starts the stopped database behind a finished job", async (t) => {
   const world = await shopWorld(t);
   await world.deploy(shop(1));

@@ -68,7 +68,7 @@ test("the default project stops another application, and accepts the same from e
     [[wiki], { ...elsewhere, replace: true }, "update db"],
     [[wiki], { ...elsewhere, project: "wiki" }, "create db.wiki"],
     [[db(), web()], { ...elsewhere, project: "shop" }, "it was deployed without the name shop"],
-    [[db(), web()], { project: "shop" }, "none db, none web"],
+    [[db(), web()], { project: "shop" }, "update db, update web"],
   ];
   for (const [specs, more, wanted] of cases) t.match(await preview(specs, more), wanted);
   await call("remove", "db");
@@ -87,8 +87,9 @@ test("a named file that an earlier release deployed keeps its services and volum
     project: "shop",
   });
   t.same(
-    changes.map(({ action }) => action),
-    ["none", "none"],
+    changes.map(({ name, diff }) => `${name} ${diff.length}`),
+    ["db 1", "web 1"],
+    "only their network changes",
   );
   t.match(notes, ["shop stays in the default project"]);
   t.equal(await preview([db()], { ...elsewhere, project: "wiki" }), "create db.wiki");
@@ -104,7 +105,7 @@ test("a project keeps its isolation, ports and volumes", async (t) => {
   await apply([db(), open80], { ...elsewhere, project: "named" });
   t.same(
     [specOf("db.staging").networks, specOf("db.named").networks],
-    [[{ name: "staging_default" }], undefined],
+    [[{ name: "staging_default" }], [{ name: "named_default" }]],
   );
   t.not(specOf("web.staging").publish[0].hostPort, specOf("web.named").publish[0].hostPort);
   t.equal(await preview([db(), open80], { project: "staging" }), "none db.staging, none web.staging");

@@ -1,0 +1,25 @@
+/** The projects that have not been deployed since every named project became isolated. */
+import { openServices } from "../../services/core/isolation.ts";
+import type { Cluster } from "../../services/core/observe.ts";
+import { defaultProject, projectOf } from "../../spec/names.ts";
+import type { Finding } from "./findings.ts";
+
+const namedServicesMax = 5;
+
+export function isolationFindings({ catalog }: Cluster): Finding[] {
+  return Array.from(openServices(catalog), ([name, states]): Finding => {
+    const project = projectOf(states[0]!.name);
+    const named = states.slice(0, namedServicesMax).map((state) => state.name);
+    const rest = states.length > named.length ? ` and ${states.length - named.length} more` : "";
+    return {
+      id: `isolation:${name}`,
+      kind: "project-open",
+      severity: "warning",
+      subject: name,
+      project,
+      message: `${name} is not isolated: other projects can connect to ${named.join(", ")}${rest} until you deploy its files again`,
+      command: project === defaultProject ? "agent deploy" : `agent deploy -p ${project}`,
+      holdMs: 0,
+    };
+  });
+}
