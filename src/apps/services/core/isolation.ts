@@ -6,6 +6,7 @@
  *    network, so that they keep their connections while the other services become isolated.
  * 3. A rollback to such a version does not open a service again.
  */
+import { serviceDomain } from "../../spec/endpoints.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
@@ -58,7 +59,7 @@ export function bareNameNotes(project: string, catalog: Catalog): string[] {
   const other = [...catalog.names].find((name) => projectOf(name) === defaultProject);
   if (project === defaultProject || !isFirst || !other) return [];
   return [
-    `in ${project}, a bare name no longer leads to a service of the default project; write ${other}.${defaultProject} for ${other}`,
+    `in ${project}, a bare name no longer leads to a service of the default project; write ${other}.${defaultProject}.${serviceDomain} for ${other}`,
   ];
 }
 

@@ -93,7 +93,7 @@ test("the plan names the isolation, and the names that it ends", async (t) => {
       (name) => `${name}.shop becomes isolated: only services on shop_default can connect to it`,
     ),
   );
-  t.match(notes, [/write mail.default for mail/]);
+  t.match(notes, [/write mail.default.argosy.internal for mail/]);
   t.same([stillOpen(), catalog().membership("web.shop").hasOwnNames], [[], true]);
   t.equal((await deploy(shop)).notes, undefined);
 });
