@@ -39,7 +39,7 @@ for (const measure of Object.keys(clusters[0])) {
   console.log([measure, ...cells].map((cell) => cell.padEnd(32)).join(""));
 }
 
-async function prepare(firstHost: number, projects: number, each: number, explicit: boolean) {
+async function prepare(firstHost: number, projects: number, each: number, isIsolated: boolean) {
   const [h1, h2] = lab.hosts.slice(firstHost);
   await run(h1, "agent init");
   await run(h2, `agent join ${await run(h1, "agent token create --role worker")}`);
@@ -47,7 +47,7 @@ async function prepare(firstHost: number, projects: number, each: number, explic
   async function deploy(project: string, services: { name: string }[]) {
     const { changes } = await call(h1, "/argosy/v1/deploys", {
       services,
-      application: { project, explicit },
+      application: isIsolated ? { project } : {},
     });
     const isDone = async () => {
       const status = await call(h1, `/argosy/v1/services/${changes.at(-1).name}`);
@@ -83,7 +83,7 @@ async function prepare(firstHost: number, projects: number, each: number, explic
         },
       };
     });
-    if (explicit) await call(h1, "/v3/kv/txn", { success });
+    if (isIsolated) await call(h1, "/v3/kv/txn", { success });
   }
   const send = async (words: string) =>
     Number(

@@ -231,7 +231,7 @@ async function plainCluster(t): Promise<DocumentedApi> {
   });
   await call(`POST ${v1}/operations/${slow.operation}/cancel`);
   await call(`POST ${v1}/deploys`, {
-    services: [service("tool.shop", { project: "shop", rollout: { healthyForMs: 60_000 } })],
+    services: [service("tool.shop", { project: "shop", network: "host", rollout: { healthyForMs: 60_000 } })],
   });
   await call(`GET ${v1}/projects/shop/rollback`);
   await call(`POST ${v1}/projects/shop/rollback`);

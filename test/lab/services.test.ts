@@ -142,7 +142,15 @@ test("services", { skip }, async (t) => {
       ["stable", "stable", "stable"],
     );
     t.equal(new Set(replicas.map(({ address }) => address)).size, 3, "each has its own address");
-    t.same(await getAll("web", "/"), ["ok", "ok", "ok"]);
+    // Only its own host reaches an isolated replica.
+    for (const { host, address } of replicas)
+      t.equal(
+        await run(
+          lab.hosts.find(({ name }) => name === host),
+          `${curl} http://${address}:8080/`,
+        ),
+        "ok",
+      );
     t.same([...new Set(await hostsOf("web"))], ["h1", "h2"]);
     t.match(await agent("service explain web"), /h3 .*podman/);
     const inside = "podman exec --user 1000 $(podman ps --format '{{.Names}}' | head -1)";
