@@ -1,8 +1,11 @@
 /** What a migration of the store's records is. See docs/internals/format-cluster.md. */
 import type { Catalog } from "../apps/services/core/catalog.ts";
+import type { ValuesCipher } from "../apps/services/core/sealed-values.ts";
+import type { Init, RequestOp } from "../store/kv.ts";
 
 export interface StoredCluster {
   readonly catalog: Catalog;
+  readonly cipher: ValuesCipher;
   readonly wallMs: number;
   /** Undefined for a machine that the leader does not know. */
   hostName(machine: string): string | undefined;
@@ -12,6 +15,8 @@ export interface StoredCluster {
 export interface Rewrite {
   readonly key: string;
   readonly value: unknown;
+  /** Changes of other keys, in the same transaction. */
+  readonly operations?: readonly Init<RequestOp>[];
 }
 
 /**

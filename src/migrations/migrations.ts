@@ -7,6 +7,7 @@ import { migrateSlots } from "./001-slots.ts";
 import { migrateProjects } from "./002-projects.ts";
 import { migrateProgramOutput } from "./003-program-output.ts";
 import { migrateToSlotsOnly } from "./005-slots-only.ts";
+import { migratePrivateValues } from "./007-private-values.ts";
 import type { Migration, Rewrite, StoredCluster } from "./migration.ts";
 
 /** The Nth leads to format N (base/format.ts). */
@@ -19,7 +20,7 @@ export const migrations: readonly Migration[] = [
   migrateToSlotsOnly,
   // Format 6 only adds optional fields.
   () => [],
-  () => [],
+  migratePrivateValues,
 ];
 
 /** The next transactions on the way to the format `target`. The store's format rises only when no record of an older one is left. */
@@ -43,10 +44,10 @@ export function isMigrated(cluster: StoredCluster, target: number): boolean {
     .every((each) => each(cluster).length === 0);
 }
 
-function rewrite({ key, value }: Rewrite, { records }: Registry): Init<TxnRequest> {
+function rewrite({ key, value, operations = [] }: Rewrite, { records }: Registry): Init<TxnRequest> {
   return {
     compare: [unchanged(storeKey(key), records.get(key)?.revision ?? 0)],
-    success: [put(storeKey(key), JSON.stringify(value))],
+    success: [put(storeKey(key), JSON.stringify(value)), ...operations],
   };
 }
 

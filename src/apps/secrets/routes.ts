@@ -19,7 +19,6 @@ import {
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { AgentError, unlessAgentError } from "../../base/errors.ts";
-import type { KvClient } from "../../store/kv.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
 import { serviceErrors, withoutBody } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
@@ -35,13 +34,10 @@ import {
   secretLimits,
   secretTooLarge,
 } from "./core/model.ts";
-import { deliverSecret } from "./shell/delivery.ts";
+import { type DeliveryModules, deliverSecret } from "./shell/delivery.ts";
 import type { SecretUsers } from "./shell/ports.ts";
-import type { Secrets } from "./shell/store.ts";
 
-export interface SecretRoutesModules {
-  readonly kv: KvClient;
-  readonly secrets: Secrets;
+export interface SecretRoutesModules extends DeliveryModules {
   readonly users: SecretUsers;
   /** Rejects unless the deployer may write the secret. */
   readonly checkGrant: (name: string, grant: Grant) => Promise<unknown>;

@@ -22,6 +22,7 @@ import { LeaderAccess } from "./shell/leader-access.ts";
 interface Context extends AgentContext {
   readonly units: UnitsModule;
   readonly timeline: TimelineStore;
+  readonly valuesKey: ControllerModules["valuesKey"];
   readonly runtime: Pick<WorkloadSources, "checks"> & {
     readonly controller: ExtensionPoint<LeaderAccess["startController"]>;
   };
@@ -75,6 +76,7 @@ export function openServices(context: Context): DeployExtensions & Services {
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),
     migrate: (...request) => migrations.get()(...request),
+    valuesKey: context.valuesKey,
     hasOwnKeys: security !== null,
     lacksClusterKey: security === null,
     hasExternalEtcd: config.store.type === "etcd",

@@ -2,16 +2,28 @@
 import { hidden, withHiddenValues } from "../../units/core/hidden-values.ts";
 import type { ContainerSpec, HealthProbe, ServiceSpec } from "./spec.ts";
 
+type Settings = Pick<ServiceSpec, "container" | "health" | "primary">;
+
 export function specWithHiddenValues(spec: ServiceSpec): ServiceSpec {
-  const { container, health, primary, backupCommand } = spec;
   return {
     ...spec,
     unit: withHiddenValues(spec.unit),
+    ...hiddenSettings(spec),
+    ...(spec.backupCommand && { backupCommand: [hidden] }),
+  };
+}
+
+/** The part that a spec has in common with the settings of a replica. */
+export function hiddenSettings({ container, health, primary }: Settings): Settings {
+  return {
     container: container && hiddenContainer(container),
     health: health && { ...health, probe: hiddenProbe(health.probe) },
     ...(primary && { primary: hiddenProbe(primary) }),
-    ...(backupCommand && { backupCommand: [hidden] }),
   };
+}
+
+export function hasPlaceholders(settings: Settings): boolean {
+  return JSON.stringify(settings).includes(hidden);
 }
 
 function hiddenContainer(container: ContainerSpec): ContainerSpec {

@@ -61,6 +61,9 @@ export function resolveName(name: string, services: ReadonlySet<string>): string
 /** The owner of the volumes that files declare as external. */
 export const externalOwner = "external";
 
+/** Hosts fetch the private values of a version as this secret, with the version's number. */
+export const valuesSecret = ".values";
+
 /** The internal secret whose versions are the stored files of a service. */
 export function filesSecret(service: string): `.${string}` {
   return `.files-${service}`;

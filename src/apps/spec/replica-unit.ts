@@ -2,10 +2,11 @@
  * A replica is an ordinary unit, `SERVICE@SERIAL.service`, with an [X-Replica] section. The engine reads the placement keys
  * (units/core/replica.ts), and the replica's host reads `Settings=`. See docs/internals/format-services.md.
  */
-import { replicaNeedsOf, replicaSection } from "../../units/core/replica.ts";
+import { jsonOrNull } from "../../base/json.ts";
+import { hasHiddenValues, replicaNeedsOf, replicaSection } from "../../units/core/replica.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
 import { slotTemplate } from "./container.ts";
-import { filesSecret } from "./names.ts";
+import { filesSecret, valuesSecret } from "./names.ts";
 import type { SecretUse, ServiceSpec } from "./spec.ts";
 
 /** What a host needs to run a replica, beside the unit's systemd options. */
@@ -33,6 +34,8 @@ export interface ReplicaSettings
   readonly service: string;
   /** The unit's `Slot=`, which `settingsOf` adds. */
   readonly slot?: number;
+  /** While the settings have placeholders: the version that has their private values. `settingsOf` adds it. */
+  readonly valuesOf?: number;
   readonly network: "overlay" | "host";
   readonly healthyForMs: number;
   /** Absent in old units. */
@@ -51,15 +54,17 @@ export interface ReplicaSettings
   readonly secrets: readonly (SecretUse & { readonly version: number })[];
 }
 
-/** The secrets and stored files that a replica's host may read. `key` tells them apart. */
+/** The secrets, stored files and private values that a replica's host may read. `key` tells them apart. */
 export function secretsOf({
   service,
   secrets,
   files = [],
+  valuesOf,
 }: ReplicaSettings): { key: string; name: string; version: number }[] {
   return [
     ...secrets.map(({ name, version }) => ({ key: name, name, version })),
     ...files.map(({ target, content }) => ({ key: target, name: filesSecret(service), version: content })),
+    ...(valuesOf === undefined ? [] : [{ key: valuesSecret, name: valuesSecret, version: valuesOf }]),
   ];
 }
 
@@ -88,20 +93,33 @@ export function settingsOptions(settings: ReplicaSettings): UnitOption[] {
   return chunks.map((chunk) => ({ section: replicaSection, name: "Settings", value: `'${chunk}'` }));
 }
 
+export function isSettingsOption({ section, name }: UnitOption): boolean {
+  return section === replicaSection && name === "Settings";
+}
+
+/** What `settingsOptions` was given. Null for a plain unit. */
+export function storedSettingsOf(options: readonly UnitOption[]): ReplicaSettings | null {
+  const chunks = options.filter(isSettingsOption).map(({ value }) => value.slice(1, -1));
+  return chunks.length === 0 ? null : jsonOrNull(chunks.join(""));
+}
+
 /** Null for a plain unit. */
 export function settingsOf(options: readonly UnitOption[]): ReplicaSettings | null {
-  const chunks = options.filter(({ section, name }) => section === replicaSection && name === "Settings");
-  if (chunks.length === 0) return null;
+  const settings = storedSettingsOf(options);
+  if (!settings) return null;
+  const { slot, version = 0 } = replicaNeedsOf(options) ?? {};
   try {
-    const settings = JSON.parse(chunks.map(({ value }) => value.slice(1, -1)).join("")) as ReplicaSettings;
-    const slot = replicaNeedsOf(options)?.slot;
-    return { ...withSlotExpanded(settings, slot), ...(slot && { slot }) };
+    return {
+      ...withSlotExpanded(settings, slot),
+      ...(slot && { slot }),
+      ...(hasHiddenValues(options) && { valuesOf: version }),
+    };
   } catch {
     return null;
   }
 }
 
-function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSettings {
+export function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSettings {
   const { container, volumes } = settings;
   if (!container?.expandsSlot) return settings;
   const { environment, hostName, remoteVolumes } = container;

@@ -15,6 +15,7 @@
 import { assertNever } from "../../base/assert.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
+import { differInHiddenValues } from "../../previous-release/units.ts";
 import type { FoundUnit } from "./driver.ts";
 import { MultiMap } from "./multi-map.ts";
 import type { Unit } from "./registry.ts";
@@ -405,9 +406,8 @@ function needsLease(task: UnitTask, held: Held, given: Given): boolean {
 
 /** Service managers do not read [X-Fleet]. */
 function sameForDriver(one: Given, other: Given): boolean {
-  return (
-    one.hash === other.hash || withoutSection(one.text, "X-Fleet") === withoutSection(other.text, "X-Fleet")
-  );
+  if (one.hash === other.hash || differInHiddenValues(one.text, other.text)) return true;
+  return withoutSection(one.text, "X-Fleet") === withoutSection(other.text, "X-Fleet");
 }
 
 /** The service manager knows no file of this name any more: somebody removed it, and it has to be loaded again. */

@@ -28,12 +28,19 @@ export function writeUnit(
   desired: DesiredState | null,
   seen: SeenUnit | null,
 ): Init<TxnRequest> {
-  const object = { Name: unit, UnitHash: [...Buffer.from(content.hash, "hex")] };
-  const success = [put(registryKeys.object(unit), JSON.stringify(object))];
-  if (content.text !== undefined)
-    success.unshift(put(registryKeys.content(content.hash), JSON.stringify({ Raw: content.text })));
+  const success = [putUnitObject(unit, content.hash)];
+  if (content.text !== undefined) success.unshift(putUnitContent(content.hash, content.text));
   if (desired !== null) success.push(put(registryKeys.targetState(unit), desired));
   return { compare: asSeen(unit, seen), success };
+}
+
+export function putUnitObject(unit: string, hash: string): Init<RequestOp> {
+  const object = { Name: unit, UnitHash: [...Buffer.from(hash, "hex")] };
+  return put(registryKeys.object(unit), JSON.stringify(object));
+}
+
+export function putUnitContent(hash: string, text: string): Init<RequestOp> {
+  return put(registryKeys.content(hash), JSON.stringify({ Raw: text }));
 }
 
 /** Stores another desired state of a unit that still is the one that was seen. */

@@ -3,6 +3,12 @@ import { jsonOrNull } from "../../base/json.ts";
 import type { UnitOption } from "./unit-file.ts";
 
 export const replicaSection = "X-Replica";
+/** Marks a unit that has placeholders for its private values (apps/spec/private-values.ts). */
+export const valuesKey = "Values";
+
+export function hasHiddenValues(options: readonly UnitOption[]): boolean {
+  return options.some(({ section, name }) => section === replicaSection && name === valuesKey);
+}
 
 export interface ReplicaNeeds {
   readonly service: string;

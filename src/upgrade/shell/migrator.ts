@@ -1,18 +1,19 @@
 /** Runs the migrations on the leader. All progress is in the store, so the next leader continues wherever this one stops. */
 
 import { Catalog } from "../../apps/services/core/catalog.ts";
+import { noCipher } from "../../apps/services/core/sealed-values.ts";
 import type { MigrationContext } from "../../apps/services/shell/controller.ts";
 import { AgentError } from "../../base/errors.ts";
-import { highestFormat, lowestFormat } from "../../base/format.ts";
+import { formats, highestFormat, lowestFormat } from "../../base/format.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { TaskLoop } from "../../base/task-loop.ts";
 import type { StoredCluster } from "../../migrations/migration.ts";
 import { isMigrated, migrationWrites } from "../../migrations/migrations.ts";
-import type { KvClient } from "../../store/kv.ts";
+import { type KvClient, KvError } from "../../store/kv.ts";
 import { claimed } from "../../units/core/registry-writes.ts";
 
 export interface MigratorModules {
-  readonly kv: Pick<KvClient, "txn">;
+  readonly kv: Pick<KvClient, "txn" | "compact">;
   /** The format that the hosts allow now (core/format.ts). Rejects with AgentError. */
   allowedFormat(): Promise<number>;
   readonly clock: Clock;
@@ -52,9 +53,13 @@ export function startMigrations(context: MigrationContext, modules: MigratorModu
   return readable.promise;
 }
 
-function storedCluster({ view, table }: MigrationContext, { clock }: MigratorModules): StoredCluster {
+function storedCluster(
+  { view, table, valuesKey }: MigrationContext,
+  { clock }: MigratorModules,
+): StoredCluster {
   return {
     catalog: new Catalog(view.registry),
+    cipher: valuesKey ?? noCipher,
     wallMs: Math.floor(clock.wallMs()),
     hostName: (machine) => table.nameOf(machine),
   };
@@ -70,7 +75,13 @@ async function advance(
   const { kv, logger } = modules;
   const { registry } = view;
   const from = registry.format;
-  for (const { compare = [], success = [] } of migrationWrites(storedCluster(context, modules), target)) {
+  const encrypts = context.valuesKey && target >= formats.closed && from < formats.closed;
+  if (encrypts && registry.records.size > 0) await context.valuesKey.create();
+  const cluster = storedCluster(context, modules);
+  const writes = migrationWrites(cluster, target);
+  if (encrypts && registry.records.size > 0 && isMigrated(cluster, target))
+    await compactHistory(registry.revision, modules);
+  for (const { compare = [], success = [] } of writes) {
     // The controller waits for this, and without it no command could free disk space.
     const options = { signal, onFullDisk: "command" } as const;
     const response = await kv.txn({ compare: [claimed(claim()), ...compare], success }, options);
@@ -80,4 +91,11 @@ async function advance(
   }
   if (registry.format > from) logger.info({ from, to: registry.format }, "raised the cluster's format");
   return true;
+}
+
+/** Snapshots include the history, in which the variables are not encrypted. The format rises only afterwards, so no leader can skip this. */
+async function compactHistory(revision: number, { kv }: MigratorModules): Promise<void> {
+  await kv.compact({ revision, physical: true }).catch((error: unknown) => {
+    if (!(error instanceof KvError && error.code === "kv.compacted")) throw error;
+  });
 }

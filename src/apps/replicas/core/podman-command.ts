@@ -1,10 +1,9 @@
-/** The podman commands in the unit of a container. */
+/** The podman commands in the unit of a container. private-files.ts has the arguments that other users must not see. */
 
-import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import { mountPoints } from "../../spec/image-data.ts";
-import { projectOf } from "../../spec/names.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type ContainerSpec, isNamedVolume, type SecretUse } from "../../spec/spec.ts";
+import { pausePath } from "./private-files.ts";
 import { argument } from "./quoting.ts";
 import {
   containerHostName,
@@ -74,9 +73,6 @@ const setSysctls = `for each; do echo "\${each#*=}" >"/proc/sys/$(echo "\${each%
 /** Mounts an empty tmpfs with the options $1 on $0. */
 const mountTmpfs = 'umount -l "$0" 2>/dev/null; mkdir -p "$0" && mount -t tmpfs -o "$1" tmpfs "$0"';
 
-/** The main process of a one-off replica is catatonit in its pause mode, which needs nothing from the image. */
-const waiting = { entrypoint: ["/run/argosy-pause", "-P"], command: [], init: false } as const;
-
 /** The fields that are a flag of `podman run`, which is repeated for a list. */
 const plainFlags = {
   capAdd: "cap-add",
@@ -90,8 +86,6 @@ const plainFlags = {
   uidMaps: "uidmap",
   gidMaps: "gidmap",
   groups: "group-add",
-  labels: "label",
-  annotations: "annotation",
   timeZone: "tz",
   tty: "tty",
   stdinOpen: "interactive",
@@ -115,7 +109,6 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
     : "";
   const sysctls = (enter && container.sysctls?.filter(isNetworkSysctl)) || [];
   const preparations = [
-    ...(container.remoteVolumes ?? []).map((volume) => ensureRemoteVolume(volume, unit.settings.service)),
     ...hostTmpfsMounts(unit).map(({ source, options }) => shell(mountTmpfs, source, options.join())),
     ...(sysctls.length > 0 ? [enter + shell(setSysctls, "sysctl", ...sysctls)] : []),
   ];
@@ -130,9 +123,10 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
   const stop = isDetached
     ? shell(removeOnce, removed, `--time=${graceSeconds}`, name)
     : shell('exec podman stop --ignore "$@" >/dev/null', "sh", `--time=${graceSeconds}`, name);
+  const flags = runArguments(unit, container, host).map(argument).join(" ");
   const lines: Line[] = [
     ...preparations.map((command): Line => ["ExecStartPre", command]),
-    ["ExecStart", `${wrapper}${enter}podman ${runArguments(unit, container, host).map(argument).join(" ")}`],
+    ["ExecStart", `${wrapper}sh ${argument(unit.files.script)} ${enter}podman ${flags}`],
     ["ExecStop", `-${stop}`],
     ["ExecStopPost", `-${shell(cleanUp, memoryEvents, name, removed, containerPid, endedPid)}`],
     ["TimeoutStopSec", `${graceSeconds + 10}`],
@@ -153,7 +147,7 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
 function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): string[] {
   const { name, settings, files } = unit;
   const { user, workingDirectory, hostNamespaces = [] } = container;
-  const { entrypoint, command, init } = settings.oneOff ? waiting : container;
+  const init = container.init && !settings.oneOff;
   const isOverlay = settings.network === "overlay";
   const isInside = startsInNamespace(unit, container);
   const isDetached = detaches(unit, container, host);
@@ -202,17 +196,11 @@ function runArguments(unit: ReplicaUnit, container: ContainerSpec, host: RenderH
     settings.secrets.some(({ variable }) => variable) && `--env-file=${files.secretVariables}`,
     ...mountArguments(unit, container, host),
     ...(settings.storeAccess ? storeArguments(unit, host) : []),
-    settings.oneOff === true && `--volume=${host.initPath}:${waiting.entrypoint[0]}:ro`,
+    settings.oneOff === true && `--volume=${host.initPath}:${pausePath}:ro`,
     ...(init ? ["--init", host.initPath !== null && `--init-path=${host.initPath}`] : []),
-    settings.slot !== undefined && `--env=ARGOSY_SLOT=${settings.slot}`,
-    ...container.environment.map(({ name, value }) => `--env=${name}=${value}`),
-    entrypoint !== null && `--entrypoint=${entrypoint.length > 0 ? JSON.stringify(entrypoint) : ""}`,
     user !== null && `--user=${user}`,
     workingDirectory !== null && `--workdir=${workingDirectory}`,
     container.readOnly && "--read-only",
-    "--",
-    host.image ?? container.image,
-    ...(command ?? []),
   ];
   return words.filter((word) => word !== false);
 }
@@ -228,12 +216,8 @@ function oomScoreOf(
 }
 
 function storeArguments(unit: ReplicaUnit, { driver }: RenderHost): string[] {
-  const path = storePathOf(unit, driver);
-  return [
-    `--volume=${unit.files.store}:${path}:ro,z`,
-    `--env-file=${unit.files.storeVariables}`,
-    `--env=ARGOSY_STORE_DIRECTORY=${path}`,
-  ];
+  const { store, storeVariables } = unit.files;
+  return [`--volume=${store}:${storePathOf(unit, driver)}:ro,z`, `--env-file=${storeVariables}`];
 }
 
 function mapsUsers({ userNamespace, uidMaps, gidMaps }: ContainerSpec): boolean {
@@ -317,9 +301,6 @@ function mountArguments(
       mount(source, target, (options.includes("ro") ? "ro" : "rw,z") + idmap),
     ),
     ...(settings.files ?? []).map(({ target }, index) => mount(`${files.stored}/${index}`, target, "ro,z")),
-    ...(container.remoteVolumes ?? []).map((volume) =>
-      mount(remoteVolumeName(volume, settings.service), volume.target, volume.readOnly ? "ro" : "rw"),
-    ),
     ...mountedVolumes(settings).map((volume) => {
       // Relabeling for SELinux can lock the host's programs out, so a host path has to ask for it.
       const relabel = isNamedVolume(volume) ? "shared" : (volume.relabel ?? "none");
@@ -335,26 +316,6 @@ function mountArguments(
     }),
     ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, `rw,z${nodev}${idmap}`)),
   ];
-}
-
-type RemoteVolume = NonNullable<ContainerSpec["remoteVolumes"]>[number];
-
-/** The device of a tmpfs is only a name, which another project may use too. */
-function remoteVolumeName({ type, device, options }: RemoteVolume, service: string): string {
-  const source = type === "tmpfs" ? `${projectOf(service)}/${device}` : device;
-  return `argosy-${type}-${hashOfUnitText(`${source}\n${options}`).slice(0, 20)}`;
-}
-
-/** podman mounts the share while a container uses it. It would create an empty local volume in place of a missing one. */
-function ensureRemoteVolume(volume: RemoteVolume, service: string): string {
-  const { type, device, options } = volume;
-  const [name, flags] = [
-    remoteVolumeName(volume, service),
-    [`--opt=type=${type}`, `--opt=device=${device}`, `--opt=o=${options || "rw"}`],
-  ];
-  const ensure =
-    'podman volume exists "$0" || podman volume create "$@" "$0" >/dev/null || podman volume exists "$0"';
-  return shell(ensure, name, ...flags);
 }
 
 function shell(script: string, ...words: readonly string[]): string {

@@ -1,6 +1,7 @@
 /** Turns a replica's unit from the registry into the unit that the service manager runs. */
 import { replicaSection } from "../../../units/core/replica.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
+import { isEnvironmentOption } from "../../spec/private-values.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { defaultRollout } from "../../spec/spec.ts";
 import { containerLines, limitsContainer } from "./podman-command.ts";
@@ -29,11 +30,10 @@ export function renderUnit(unit: ReplicaUnit, host: RenderHost): string {
   const inService = (lines: readonly Line[]): UnitOption[] =>
     lines.map(([name, value]) => ({ section: "Service", name, value }));
   const own = unit.options.filter(({ section }) => !["X-Fleet", replicaSection, "Install"].includes(section));
-  const needsCredentialsPath = host.driver === "embedded" && settings.secrets.length > 0;
   return serializeUnitFile([
     { section: "Unit", name: "StartLimitIntervalSec", value: "0" },
     ...inService(defaultLines(settings, host)),
-    ...(needsCredentialsPath ? own.map((option) => withCredentialsPath(option, unit.files.secrets)) : own),
+    ...withEnvironmentFile(own, unit.files).map((option) => withCredentialsPath(option, unit, host.driver)),
     ...inService([
       ...lifeCycleLines(unit),
       ...(limitsContainer(settings, host) ? [] : limitLines(settings)),
@@ -124,8 +124,24 @@ function resolverLines({ resolver, resolverDirectory }: RunFiles, host: RenderHo
   ];
 }
 
+/** The values of Environment= are in a file. The user's own files override it, as they would override those lines. */
+function withEnvironmentFile(options: readonly UnitOption[], files: RunFiles): readonly UnitOption[] {
+  if (!options.some(isEnvironmentOption)) return options;
+  const others = options.filter((option) => !isEnvironmentOption(option));
+  // An empty value resets the list.
+  const start = others.findLastIndex(({ name, value }) => name === "EnvironmentFile" && value === "") + 1;
+  const file = { section: "Service", name: "EnvironmentFile", value: withoutSpecifiers(files.unitVariables) };
+  return others.toSpliced(start, 0, file);
+}
+
 /** The embedded driver has no credentials of its own, so `%d` is resolved here. */
-function withCredentialsPath(option: UnitOption, path: string): UnitOption {
-  const value = option.value.replace(/%./g, (found) => (found === "%d" ? withoutSpecifiers(path) : found));
+export function withCredentialsPath(
+  option: UnitOption,
+  { settings, files }: ReplicaUnit,
+  driver: RenderHost["driver"],
+): UnitOption {
+  if (driver !== "embedded" || settings.secrets.length === 0) return option;
+  const path = withoutSpecifiers(files.secrets);
+  const value = option.value.replace(/%./g, (found) => (found === "%d" ? path : found));
   return { ...option, value };
 }

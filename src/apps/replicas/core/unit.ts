@@ -19,6 +19,12 @@ export interface RunFiles {
   readonly secrets: string;
   /** The secrets that are environment variables. */
   readonly secretVariables: string;
+  /** The private values as JSON, and the files that are made from them (private-files.ts). */
+  readonly values: string;
+  readonly script: string;
+  readonly variables: string;
+  readonly labels: string;
+  readonly unitVariables: string;
   /** With StoreAccess=: the directory of the certificates, and the environment file. */
   readonly store: string;
   readonly storeVariables: string;
@@ -34,6 +40,7 @@ export interface RunFiles {
   readonly memoryEvents: string;
 }
 
+/** Its options and settings are replaced once, when the host gets the private values. */
 export interface ReplicaUnit {
   readonly name: string;
   readonly options: readonly UnitOption[];
@@ -108,6 +115,11 @@ export function runFilesOf(runDirectory: string, unit: string, pod?: string): Ru
     resolver: `${directory}/resolver/resolv.conf`,
     secrets: `${directory}/secrets`,
     secretVariables: `${directory}/secrets.env`,
+    values: `${directory}/values.json`,
+    script: `${directory}/run.sh`,
+    variables: `${directory}/container.env`,
+    labels: `${directory}/container.labels`,
+    unitVariables: `${directory}/unit.env`,
     store: `${directory}/store`,
     storeVariables: `${directory}/store.env`,
     stored: `${directory}/stored/files`,

@@ -6,7 +6,10 @@
  *
  * The phases from `prepare` on are one step of the replica's queue, so a stop waits for them and then undoes them.
  */
+
+import { utf8 } from "../../../base/bytes.ts";
 import { hasMembership } from "../../spec/membership.ts";
+import { valuesSecret } from "../../spec/names.ts";
 import { isSameSlot } from "../core/image-data.ts";
 import type { ReplicaMonitor } from "../core/monitor.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
@@ -55,6 +58,8 @@ export class Launch {
     if (unit.settings.pullOnly) return null;
     this.#enter("secrets");
     const secrets = await fetchSecrets(unit, host);
+    const values = secrets.get(valuesSecret);
+    if (values) resources.useValues(JSON.parse(utf8.decode(values)));
     for (;;) {
       this.#enter("volumes");
       const verdict = this.#verdict();
@@ -81,6 +86,7 @@ export class Launch {
     await resources.prepareNamespace();
     const problem = (await prepareFiles(unit, secrets, host)) ?? (await resources.mount(mounts));
     if (problem !== null) return { problem };
+    await resources.writePrivateFiles();
     monitor.useCheck(resources.healthCheck);
     await resources.connect();
     this.#enter("admit");

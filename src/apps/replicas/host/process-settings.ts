@@ -4,12 +4,14 @@ import { readFile } from "node:fs/promises";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
 import { processEnvironment } from "../../../supervisor/core/directives/environment.ts";
 import { parseEnvironmentFile } from "../../../supervisor/core/directives/environment-file.ts";
-import type { ExecSettings } from "../../../supervisor/core/directives/exec-settings.ts";
+import type { Assignment, ExecSettings } from "../../../supervisor/core/directives/exec-settings.ts";
 import { loadUnit } from "../../../supervisor/core/directives/load-unit.ts";
 import { readAccounts } from "../../../supervisor/host/accounts.ts";
 import { readSpecifierHost } from "../../../supervisor/host/specifier-host.ts";
 import { serializeUnitFile } from "../../../units/core/unit-file.ts";
-import { type ReplicaUnit, serviceOption } from "../core/unit.ts";
+import { isEnvironmentOption } from "../../spec/private-values.ts";
+import { withCredentialsPath } from "../core/render.ts";
+import { type RenderHost, type ReplicaUnit, serviceOption } from "../core/unit.ts";
 
 export interface Owner {
   readonly uid: number;
@@ -46,6 +48,21 @@ export async function processSettingsOf(unit: ReplicaUnit): Promise<ProcessSetti
     environment: Object.fromEntries(processEnvironment(exec, { given, inherited: {}, files })),
     workingDirectory: optional || path === "~" ? "/" : path,
   };
+}
+
+/** What the unit's Environment= lines assign, with their specifiers expanded. */
+export async function environmentOf(
+  unit: ReplicaUnit,
+  driver: RenderHost["driver"],
+): Promise<readonly Assignment[]> {
+  const lines = unit.options
+    .filter(isEnvironmentOption)
+    .map((option) => withCredentialsPath(option, unit, driver));
+  const text = serializeUnitFile([{ section: "Service", name: "ExecStart", value: "/bin/true" }, ...lines]);
+  const loaded = loadUnit(unit.name, text, await readSpecifierHost(unit.files.directory));
+  if (loaded.load !== "loaded" || loaded.body.type !== "service")
+    throw new Error("cannot read the Environment= lines");
+  return loaded.body.service.exec.environment;
 }
 
 async function ownerOf({ user, group }: ExecSettings): Promise<Owner | null> {

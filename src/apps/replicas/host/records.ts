@@ -19,6 +19,8 @@ export interface ReplicaRecord extends LaunchFacts {
   readonly primaryHost?: string;
   /** Absent for old replicas. */
   readonly verifiesRedirects?: true;
+  /** The names of the podman secrets that hold its variables of several lines. */
+  readonly podmanSecrets?: readonly string[];
   /** Jobs only: the order that this unit was started for. A job record of another order belongs to a former unit of this name. */
   readonly jobOrder?: number;
 }

@@ -6,9 +6,11 @@ import { messageOf } from "../../../base/errors.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { unavailable } from "../../spec/errors.ts";
+import { type PrivateValues, withPrivateValues } from "../../spec/private-values.ts";
 import type { HealthCheck } from "../../spec/spec.ts";
 import { isHostPath } from "../../spec/volumes.ts";
 import { type ImageData, imageDataOf } from "../core/image-data.ts";
+import { containerFiles } from "../core/private-files.ts";
 import { renderUnit } from "../core/render.ts";
 import { configuresNetwork, containerNameOf, type ReplicaUnit } from "../core/unit.ts";
 import { cgroupControllers, findInit } from "./host-facts.ts";
@@ -25,6 +27,7 @@ import {
   writeEtcFiles,
   writeResolver,
 } from "./network.ts";
+import { readPrivateValues, removePodmanSecrets, writePrivateFiles } from "./private-files.ts";
 import { podman, podmanDisablesCgroups } from "./programs.ts";
 import type { JobRecord, ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
@@ -80,8 +83,23 @@ export class ReplicaResources {
 
   async recall(record: ReplicaRecord): Promise<void> {
     this.record = record;
+    const values = this.#unit.settings.valuesOf === undefined ? null : readPrivateValues(this.#unit);
+    if (values) this.useValues(values);
     this.addresses = await readAddresses(this.#unit);
     if (record.jobOrder !== undefined) await this.#readJob(record.jobOrder);
+  }
+
+  /** Puts the private values in place of their placeholders, for all that share the unit. */
+  useValues(values: PrivateValues): void {
+    Object.assign(this.#unit, withPrivateValues(this.#unit, values));
+  }
+
+  /** Call it when the image is known, and the unit has its private values. */
+  async writePrivateFiles(): Promise<void> {
+    const { container } = this.#unit.settings;
+    const files = container && containerFiles(this.#unit, container, this.record.image ?? container.image);
+    if (files?.podmanSecrets.size) await this.save({ podmanSecrets: [...files.podmanSecrets.keys()] });
+    await writePrivateFiles(this.#unit, files, this.#host);
   }
 
   adopt({ text, fenced, launched }: FoundUnit): void {
@@ -91,8 +109,9 @@ export class ReplicaResources {
   }
 
   async load(text: string, fenced: boolean): Promise<void> {
-    // The unit mounts these files, which a replica that an earlier release has launched lacks.
+    // The unit needs these files, which a replica that an earlier release has launched lacks.
     await writeEtcFiles(this.#unit, this.record.instance, this.#host);
+    if (this.isStarted && this.#unit.settings.valuesOf === undefined) await this.writePrivateFiles();
     const rendered = await this.#render();
     await this.save({ text });
     this.fenced = fenced;
@@ -150,10 +169,11 @@ export class ReplicaResources {
   }
 
   async #render(): Promise<string> {
-    const { imageVolumes = [], instance = 1, image = null } = this.record;
+    const { imageVolumes = [], instance = 1 } = this.record;
     const { container, oneOff } = this.#unit.settings;
     return renderUnit(this.#unit, {
-      ...{ imageVolumes, instance, image },
+      imageVolumes,
+      instance,
       node: { name: hostname(), id: this.#host.cluster.machine },
       driver: this.#host.driver,
       hasDns: this.#host.dns?.isExpected ?? false,
@@ -224,6 +244,7 @@ export class ReplicaResources {
     const removal = ["rm", "--force", "--ignore", "--volumes", containerNameOf(this.#unit.name)];
     if (mayHaveContainer) await podman(this.#host.commands, removal, removalTimeoutMs).catch(this.warn);
     await this.#release();
+    await removePodmanSecrets(this.record.podmanSecrets ?? [], this.#host).catch(this.warn);
     // An earlier release has not done this at the launch.
     if (this.imageData) await saveImageData(this.imageData, this.#host).catch(this.warn);
     await this.#host.records.remove(this.#unit.name);

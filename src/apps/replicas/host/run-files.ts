@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { valuesSecret } from "../../spec/names.ts";
 import type { SecretUse } from "../../spec/spec.ts";
 import { hostTmpfsMounts, isInSecretsDirectory, separateSecretsPath } from "../core/podman-command.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
@@ -16,22 +17,30 @@ import { makeReachable } from "./run-parent.ts";
 
 const etcSpareBytes = 2 ** 20;
 
-/** The secrets by name, and the stored files by mount point. Throws while they are unavailable. A restart keeps its files instead, and so needs no quorum. */
+/**
+ * The secrets by name, the stored files by mount point, and the private values. Throws while they are unavailable. A restart keeps its
+ * files instead, and so needs no quorum.
+ */
 export async function fetchSecrets(
   { name, settings, files }: ReplicaUnit,
   host: ReplicaHost,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
   if (
+    settings.valuesOf === undefined &&
     (settings.secrets.length === 0 || existsSync(files.secrets)) &&
     (!settings.files || existsSync(files.stored))
   )
     return new Map();
   if (!host.fetchSecrets) throw unavailable("secrets require a cluster created by `agent init`");
   const values = await host.fetchSecrets(name).catch((cause: unknown) => {
-    throw unavailable(`failed to fetch secrets: ${messageOf(cause)}`);
+    throw unavailable(
+      `failed to fetch ${settings.secrets.length > 0 ? "secrets" : "variables"}: ${messageOf(cause)}`,
+    );
   });
   const missing = settings.secrets.find((secret) => !values.has(secret.name));
   if (missing) throw new ServiceError("services.not-found", `secret ${missing.name} not found`);
+  if (settings.valuesOf !== undefined && !values.has(valuesSecret))
+    throw unavailable("fetching the variables again");
   return values;
 }
 

@@ -1,8 +1,14 @@
 /** Gives a host the secrets of a replica that is assigned to it. */
+import { utf8 } from "../../../base/bytes.ts";
+import { readRecord } from "../../../records/update.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import { UnitStore } from "../../../units/shell/unit-store.ts";
+import { recordKeys, storeKey, type Version } from "../../services/core/records.ts";
+import { noCipher, openedVersion } from "../../services/core/sealed-values.ts";
+import type { ValuesKey } from "../../services/shell/controller.ts";
 import { ServiceError } from "../../spec/errors.ts";
-import { filesSecret } from "../../spec/names.ts";
+import { filesSecret, valuesSecret } from "../../spec/names.ts";
+import { privateValuesOf } from "../../spec/private-values.ts";
 import { secretsOf, settingsOf } from "../../spec/replica-unit.ts";
 import type { Secrets } from "./store.ts";
 
@@ -12,12 +18,20 @@ export interface SecretRequest {
   readonly version: number;
 }
 
+export interface DeliveryModules {
+  readonly kv: KvClient;
+  readonly secrets: Secrets;
+  /** Absent in a cluster without a cluster key. */
+  readonly valuesKey?: ValuesKey | undefined;
+}
+
 /** Reads the assignment with a linearizable read, because the caller's copy of the registry may be ahead of this server's. */
 export async function deliverSecret(
   { unit, name, version }: SecretRequest,
   machineId: string | null,
-  { kv, secrets }: { readonly kv: KvClient; readonly secrets: Secrets },
+  modules: DeliveryModules,
 ): Promise<Uint8Array> {
+  const { kv, secrets } = modules;
   const stored = await new UnitStore({ kv }).read(unit);
   if (machineId === null || stored?.seen.target !== machineId)
     throw new ServiceError("services.not-found", `${unit} is not assigned to the calling host`);
@@ -27,11 +41,29 @@ export async function deliverSecret(
       "services.not-found",
       `${unit} does not use version ${version} of the secret ${name}`,
     );
+  if (name === valuesSecret) return readPrivateValues(settings.service, version, modules);
   const files = filesSecret(settings.service);
   return name === files ? secrets.readInternal(files, version) : secrets.read(name, version);
 }
 
-/** The values of a replica's secrets by name, and its stored files by mount point. */
+async function readPrivateValues(
+  service: string,
+  number: number,
+  { kv, valuesKey }: DeliveryModules,
+): Promise<Uint8Array> {
+  const { value } = await readRecord<Version>(kv, storeKey(recordKeys.version(service, number)));
+  if (value?.sealedValues !== undefined) await valuesKey?.load();
+  const version = value && openedVersion(value, valuesKey ?? noCipher);
+  if (version && version.sealedValues === undefined)
+    return utf8.encode(JSON.stringify(privateValuesOf(version.spec)));
+  const problem = version ? "were encrypted with another key" : "no longer exist";
+  throw new ServiceError(
+    "services.not-found",
+    `the variables and commands of version ${number} of ${service} ${problem}; deploy it again from its files`,
+  );
+}
+
+/** The values of a replica's secrets by name, its stored files by mount point, and its private values. */
 export async function collectSecrets(
   unit: string,
   kv: KvClient,

@@ -124,6 +124,23 @@ export class Secrets {
     });
   }
 
+  /** A constant is an internal secret with one version, 0. Null if it has not been created. */
+  async readConstant(name: InternalName): Promise<Uint8Array | null> {
+    return (await this.has(name, 0)) ? this.#read(name, 0) : null;
+  }
+
+  /** Does nothing if it exists. It takes no number from the counter. */
+  createConstant(name: InternalName, value: Uint8Array): Promise<void> {
+    return updateRecords(writerTo(this.#kv, this.#clock), async (write) => {
+      const counter = await readRecord(this.#kv, counterRecord);
+      if (await this.has(name, 0)) return;
+      // After the counter, as in `#change`.
+      const [clusterKey] = await this.#requireKey()();
+      const stored = { key: valueKey(name, 0), value: encrypt(clusterKey, labelOf(name, 0), value) };
+      write.guard(counter, [{ request_put: stored }, put(counterRecord, `${counter.value ?? 0}`)]);
+    });
+  }
+
   async #read(name: string, version: number): Promise<Uint8Array> {
     const clusterKeys = this.#requireKey();
     const before = await clusterKeys();

@@ -1,5 +1,6 @@
 /** The services in a registry: their records, parsed on first use, and an index of their replicas. */
 
+import { formats } from "../../../base/format.ts";
 import { parseRecord } from "../../../records/core/record.ts";
 import { MultiMap } from "../../../units/core/multi-map.ts";
 import type { Registry, RegistryDelta, StoredRecord, Unit } from "../../../units/core/registry.ts";
@@ -30,12 +31,15 @@ import {
   type Version,
   withReplicas,
 } from "./records.ts";
+import { noCipher, openedVersion, sealedVersion, type ValuesCipher } from "./sealed-values.ts";
 
 const statePrefix = recordKeys.state("");
 
 export class Catalog {
   readonly registry: Registry;
   readonly #parsed = new WeakMap<StoredRecord, unknown>();
+  readonly #cipher: ValuesCipher;
+  readonly #opened = new WeakMap<Version, Version>();
   readonly #names = new Set<string>();
   readonly #owners = new Set<string>();
   readonly #projects = new MultiMap<string>();
@@ -43,7 +47,9 @@ export class Catalog {
   readonly #released = new MultiMap<string>();
   readonly #networks = new NetworkIndex();
 
-  constructor(registry: Registry) {
+  /** Without a cipher, the specs of sealed versions have placeholders for their private values. */
+  constructor(registry: Registry, cipher: ValuesCipher = noCipher) {
+    this.#cipher = cipher;
     this.registry = registry;
     this.update({
       units: new Set([...registry.units.keys(), ...registry.releases.keys()]),
@@ -131,9 +137,22 @@ export class Catalog {
   }
 
   version(service: string, version: number | undefined): Version | undefined {
-    return version === undefined
-      ? undefined
-      : this.#read<Version>(recordKeys.version(service, version), isVersion);
+    if (version === undefined) return undefined;
+    const stored = this.#read<Version>(recordKeys.version(service, version), isVersion);
+    return stored && this.opened(stored);
+  }
+
+  /** A version as the store has it, with its whole spec. A failure is not remembered, because the key may not have been read yet. */
+  opened(stored: Version): Version {
+    if (stored.sealedValues === undefined) return stored;
+    const version = this.#opened.get(stored) ?? openedVersion(stored, this.#cipher);
+    if (version !== stored) this.#opened.set(stored, version);
+    return version;
+  }
+
+  /** A version as the store must have it. */
+  sealed(version: Version): Version {
+    return this.registry.format >= formats.closed ? sealedVersion(version, this.#cipher) : version;
   }
 
   /** The version of the last rollout that succeeded. */

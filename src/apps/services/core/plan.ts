@@ -178,7 +178,8 @@ export class Plan {
 
   #textOf(version: Version, position: Position): string {
     const { mayComplete: _mayComplete, ...spec } = version.spec;
-    const text = replicaText(this.state.keepsRunning ? { ...version, spec } : version, position);
+    const { format } = this.cluster.catalog.registry;
+    const text = replicaText(this.state.keepsRunning ? { ...version, spec } : version, position, format);
     this.#textLength += text.length;
     return text;
   }

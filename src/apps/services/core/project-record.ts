@@ -16,7 +16,7 @@ import {
 } from "./records.ts";
 
 export const deploysMax = 10;
-const prunedPrefix = "pruned/";
+export const prunedPrefix = "pruned/";
 
 /** The files of a deploy. */
 export interface Source {
@@ -93,9 +93,10 @@ export function storedProject(project: string, { registry }: Catalog): ProjectRe
   return isValid ? withValidReleases(value) : emptyProject;
 }
 
-export function prunedService(service: string, { registry }: Catalog): PrunedService | undefined {
-  const { value } = recordIn(registry.records, prunedKey(service));
-  return Array.isArray(value?.versions) && value.versions.every(isVersion) ? value : undefined;
+export function prunedService(service: string, catalog: Catalog): PrunedService | undefined {
+  const { value } = recordIn(catalog.registry.records, prunedKey(service));
+  if (!Array.isArray(value?.versions) || !value.versions.every(isVersion)) return undefined;
+  return { ...value, versions: value.versions.map((each) => catalog.opened(each)) };
 }
 
 /** Their images, files and secret values must be kept. */
@@ -118,7 +119,7 @@ export function prunedIn(record: ProjectRecord, catalog: Catalog): string[] {
   );
 }
 
-/** What to keep of a service that is being pruned, also from an earlier time that it was. */
+/** What to store of a service that is being pruned, also from an earlier time that it was. */
 export function prunedForm(
   { name, provenance }: ServiceState,
   record: ProjectRecord,
@@ -128,7 +129,7 @@ export function prunedForm(
   const needed = new Map(
     all.filter((each) => isRecorded(each, record)).map((each) => [each.createdAt, each]),
   );
-  return { versions: [...needed.values()], provenance };
+  return { versions: [...needed.values()].map((each) => catalog.sealed(each)), provenance };
 }
 
 /** Null deletes the record. The pruned services that no deploy lists any more go with it. */

@@ -52,6 +52,8 @@ export interface Version extends Writer {
   /** From the grant of the deployer that deployed the service last. Other commands keep them. */
   readonly restrictions?: Restrictions;
   readonly spec: ServiceSpec;
+  /** The private values, encrypted. `spec` then has placeholders for them (sealed-values.ts). */
+  readonly sealedValues?: string;
   /** `spec.network` with the cluster's default applied. */
   readonly network: "overlay" | "host";
   readonly secretVersions: Readonly<Record<string, number>>;

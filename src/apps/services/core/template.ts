@@ -1,4 +1,5 @@
 /** From a version of a service to the units of its replicas, and what the version implies for a rollout. */
+import { formats } from "../../../base/format.ts";
 import { globMatches } from "../../../units/core/glob.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import { type ReplicaNeeds, replicaNeedsOptions, replicaSection } from "../../../units/core/replica.ts";
@@ -7,6 +8,7 @@ import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
 import { architectureFeature } from "../../spec/image.ts";
 import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { withoutPrivateValues } from "../../spec/private-values.ts";
 import { replicaName, settingsOptions } from "../../spec/replica-unit.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
 import { unitVersionOf, type Version } from "./records.ts";
@@ -34,11 +36,15 @@ const lowPriorityOptions: readonly UnitOption[] = Object.entries({
   IOWeight: "10",
 }).map(([name, value]) => ({ section: "Service", name, value }));
 
-export function replicaText(version: Version, position: Position): string {
-  if (!position.pullOnly) return serializeUnitFile(replicaOptions(version, position));
+/** From `formats.closed` on, hosts fetch the private values. */
+export function replicaText(version: Version, position: Position, format: number): string {
   const { name, container } = version.spec;
+  const options = replicaOptions(
+    position.pullOnly ? { ...version, network: "host", spec: { ...defaultSpec(name), container } } : version,
+    position,
+  );
   return serializeUnitFile(
-    replicaOptions({ ...version, network: "host", spec: { ...defaultSpec(name), container } }, position),
+    format >= formats.closed ? withoutPrivateValues(options, version.createdAt) : options,
   );
 }
 

@@ -58,7 +58,8 @@ export class Write extends RecordWrite {
   }
 
   #putVersion(service: string, version: Version): void {
-    this.success.push(put(storeKey(recordKeys.version(service, version.version)), JSON.stringify(version)));
+    const key = storeKey(recordKeys.version(service, version.version));
+    this.success.push(put(key, JSON.stringify(this.#catalog.sealed(version))));
   }
 
   plan(plan: Plan): this {

@@ -11,7 +11,7 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { TaskLoop, type TaskOptions } from "../../../base/task-loop.ts";
 import { type RecordWriter, updateRecords } from "../../../records/update.ts";
-import type { CallOptions, KvClient } from "../../../store/kv.ts";
+import { type CallOptions, type KvClient, KvError } from "../../../store/kv.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
 import { hostStatesKey } from "../../../units/core/host-record.ts";
 import { awaitsReport, mayBeLateForMs } from "../../../units/core/host-state.ts";
@@ -28,10 +28,20 @@ import { nextEventSlot } from "../core/events.ts";
 import { type Cluster, hostName } from "../core/observe.ts";
 import { eventSlots, namesUnder, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
+import type { ValuesCipher } from "../core/sealed-values.ts";
 import { Timeline } from "../core/timeline.ts";
 import { Write } from "../core/writes.ts";
 
+/** Methods reject with AgentError. */
+export interface ValuesKey extends ValuesCipher {
+  /** Reads the key, if the store has one. */
+  load(): Promise<void>;
+  /** Also creates it if the store has none. */
+  create(): Promise<void>;
+}
+
 export interface MigrationContext extends EngineContext {
+  readonly valuesKey?: ValuesKey | undefined;
   /** Aborts when this agent stops leading. */
   readonly signal: AbortSignal;
   /** A migration that the controller waits for has failed, and will be tried again. */
@@ -47,6 +57,8 @@ export interface ControllerModules {
   readonly storeId?: string | undefined;
   /** Starts the migrations. Resolves when the records are those of `lowestFormat`, or the leadership has ended. */
   readonly migrate?: (context: MigrationContext) => Promise<void>;
+  /** Absent in a cluster without a cluster key. */
+  readonly valuesKey?: ValuesKey | undefined;
   /** The store has keys of the agent's even without units, as in a secured cluster. */
   readonly hasOwnKeys?: boolean;
 }
@@ -97,7 +109,7 @@ export class Controller implements EngineCompanion {
   constructor(context: EngineContext, modules: ControllerModules) {
     this.#context = context;
     this.#modules = modules;
-    this.#catalog = new Catalog(context.view.registry);
+    this.#catalog = new Catalog(context.view.registry, modules.valuesKey);
     this.operations = new OperationRunner({
       ...modules,
       signal: this.signal,
@@ -107,6 +119,8 @@ export class Controller implements EngineCompanion {
     });
     this.ready = context.informed.then(async () => {
       if (this.#isStoreUsed) await this.migrate();
+      if (modules.valuesKey && this.#catalog.registry.records.size > 0)
+        await this.#loadKey(modules.valuesKey);
       this.#isInformed = true;
       this.#schedule();
       this.operations.start();
@@ -219,10 +233,32 @@ export class Controller implements EngineCompanion {
       const onFailure = (error: AgentError): void => {
         this.#migrationError = error;
       };
-      await this.#modules.migrate?.({ ...this.#context, signal: this.signal, onFailure });
+      const { valuesKey } = this.#modules;
+      await this.#modules.migrate?.({ ...this.#context, valuesKey, signal: this.signal, onFailure });
       this.#migrationError = null;
     });
     return this.#migrated;
+  }
+
+  /** Call it before writing a spec that comes from outside the store. Errors: AgentError. */
+  async prepareForSpecs(): Promise<void> {
+    await this.migrate();
+    await this.#modules.valuesKey?.create();
+  }
+
+  /** If the key cannot be decrypted, the controller still keeps the replicas running, because their units need no private values. */
+  async #loadKey(valuesKey: ValuesKey): Promise<void> {
+    const { clock, logger } = this.#modules;
+    while (!this.isClosed) {
+      try {
+        return await valuesKey.load();
+      } catch (error) {
+        if (!(error instanceof AgentError)) throw error;
+        logger.warn({ problem: messageOf(error) }, "failed to read the key of the services' variables");
+        if (!(error instanceof KvError)) return;
+      }
+      await sleep(clock, retryMs.failed, this.signal);
+    }
   }
 
   /** Why the records cannot be migrated now. A command fails with it, instead of waiting for `ready`. */

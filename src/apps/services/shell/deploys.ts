@@ -31,6 +31,7 @@ import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import { type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
 import { releasedImages } from "../core/releases.ts";
+import { assertHasValues } from "../core/sealed-values.ts";
 import { bindMounts } from "../core/slots/binding.ts";
 import { settingOf, withPresentStandby } from "../core/standby.ts";
 import type { DeployResponse } from "../core/views.ts";
@@ -252,6 +253,7 @@ export class Deploys {
     intent: Intent,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<GatheredFacts> {
+    for (const spec of specsOf(this.#controller.cluster)) assertHasValues(spec);
     await this.#assertSettingsKnown(specsOf(this.#controller.cluster), intent);
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];
@@ -296,7 +298,7 @@ export class Deploys {
       grant: this.#grant,
       pruned: (facts.application?.prune && facts.orphans) || [],
     };
-    if (!facts.dryRun) await this.#controller.migrate();
+    if (!facts.dryRun) await this.#controller.prepareForSpecs();
     const { changes, plan, operation, release } = await writeOutcome(
       this.#controller,
       this.#grant,

@@ -1,0 +1,44 @@
+/**
+ * In a cluster with a key, a version's record has the spec that a viewer gets, and its private values only encrypted. The leader
+ * decrypts them when it reads the record, so no other decision needs to know. See docs/internals/format-services.md.
+ */
+import { hasPlaceholders, specWithHiddenValues } from "../../spec/hidden-values.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
+import { invalid } from "./guards.ts";
+import type { Version } from "./records.ts";
+
+export interface ValuesCipher {
+  /** Null without a key. */
+  seal(service: string, text: string): string | null;
+  /** Null without a key, or if the text was sealed with another key or for another service. */
+  open(service: string, sealed: string): string | null;
+}
+
+export const noCipher: ValuesCipher = { seal: () => null, open: () => null };
+
+/** Returns `version` itself if it is sealed already or has nothing to hide, or if there is no key. */
+export function sealedVersion(version: Version, cipher: ValuesCipher): Version {
+  if (version.sealedValues !== undefined) return version;
+  const spec = specWithHiddenValues(version.spec);
+  if (!hasPlaceholders(spec)) return version;
+  const { name, unit, container, health, primary, backupCommand } = version.spec;
+  const sealedValues = cipher.seal(name, JSON.stringify({ unit, container, health, primary, backupCommand }));
+  return sealedValues === null ? version : { ...version, spec, sealedValues };
+}
+
+/** Returns `stored` itself if it is not sealed, or cannot be opened. Writing it again then loses nothing. */
+export function openedVersion(stored: Version, cipher: ValuesCipher): Version {
+  const { sealedValues, ...version } = stored;
+  const values = typeof sealedValues === "string" ? cipher.open(stored.spec.name, sealedValues) : null;
+  return values === null ? stored : { ...version, spec: { ...stored.spec, ...JSON.parse(values) } };
+}
+
+/** A new version must not be made from one that could not be opened, or from what a viewer got. Throws ServiceError. */
+export function assertHasValues(spec: ServiceSpec): void {
+  if (hasPlaceholders(spec) && JSON.stringify(specWithHiddenValues(spec)) === JSON.stringify(spec))
+    throw invalid(
+      spec,
+      "container",
+      `the variables and commands of ${spec.name} are hidden, or were encrypted with another key; deploy it again from its files`,
+    );
+}
