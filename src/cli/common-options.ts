@@ -1,6 +1,7 @@
 /** Options that several commands share. */
 import type { Options } from "yargs";
 import type { Arguments, Option } from "./command.ts";
+import { usageError } from "./errors.ts";
 
 /** A switch that only the command line can set. A forgotten environment variable must not choose data or confirm a loss. */
 export function explicitSwitch(describe: string): Option {
@@ -114,6 +115,13 @@ export const periodOptions = {
 } as const;
 
 export const rollbackSecretOptions = {
-  "keep-secrets": { type: "boolean", describe: "Use the current values of secrets that have changed since" },
-  "old-secrets": explicitSwitch("Bring back the old values of secrets without asking"),
+  "keep-secrets": { type: "boolean", describe: "Keep the current values of secrets, which is the default" },
+  "old-secrets": explicitSwitch("Also bring back the old values of secrets that have changed since"),
 } as const;
+
+/** Throws CliError. */
+export function keepsSecrets(given: Arguments): boolean {
+  if (given.flag("keep-secrets") && given.flag("old-secrets"))
+    throw usageError("--keep-secrets and --old-secrets contradict each other; pass one");
+  return !given.flag("old-secrets");
+}

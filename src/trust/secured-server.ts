@@ -1,7 +1,7 @@
 /** Puts together the security of a server of a cluster created by `agent init`. */
 
 import type { FastifyRequest } from "fastify";
-import { grantOf, hidesValues, hideValuesFrom, setGrant } from "../api/connection-user.ts";
+import { grantOf, hideValuesFrom, setGrant } from "../api/connection-user.ts";
 import { grantIn, type Roles } from "../api/core/access.ts";
 import { type Caller, callerRoutes } from "../api/dashboard.ts";
 import { serveRoutes } from "../api/serve-routes.ts";
@@ -26,14 +26,7 @@ import { TrustError } from "./core/errors.ts";
 import { hostNameOf, serviceNameOf, userOf, workerServerName } from "./core/identity.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
-import {
-  type CallerKind,
-  callerKindOf,
-  clusterPrefixes,
-  isMaskedViewer,
-  maskedViewerPrefixes,
-  roleOfHost,
-} from "./core/roles.ts";
+import { type CallerKind, callerKindOf, clusterPrefixes, roleOfHost, viewerPrefixes } from "./core/roles.ts";
 import { authorizedKeys } from "./core/ssh-access.ts";
 import { callAny, callHost } from "./host/call.ts";
 import { writeSshKeys } from "./host/ssh-user.ts";
@@ -55,6 +48,7 @@ import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
 import { isRunning } from "./shell/is-running.ts";
 import { leaderCalls } from "./shell/leader-calls.ts";
+import { migrateOldViewers } from "./shell/old-viewers.ts";
 import { RecordStore } from "./shell/record-store.ts";
 import { Roster } from "./shell/roster.ts";
 import { ServiceAccounts } from "./shell/service-accounts.ts";
@@ -207,7 +201,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           reply.raw.setHeader("argosy-servers", authority.serverUrls.join());
         done();
       });
-      guardRoutes(app, { accessOf, check: routeCheck(kindOf, server, records), audit });
+      guardRoutes(app, { accessOf, check: routeCheck(kindOf, records), audit });
       const describeCaller = (request: FastifyRequest): Caller => {
         const user = callerOf(request);
         const role = kindOf(user) as Caller["role"];
@@ -220,7 +214,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
             deleteData: grant.deleteData === true,
             keyPrefixes: [],
           };
-        const readable = hidesValues(request) ? maskedViewerPrefixes : clusterPrefixes;
+        const readable = role === "viewer" ? viewerPrefixes : clusterPrefixes;
         return { user, role, keyPrefixes: role === "admin" ? [""] : readable };
       };
       const removeHost = (removed: string, force: boolean): Promise<void> =>
@@ -243,6 +237,16 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         { signal: scope.signal, clock, logger },
       );
       watchRecords({ roster, clusterKey, reader }, modules);
+      const migrateViewers = async (): Promise<number> => {
+        // This server's copy of the roles is then current.
+        await records.authority("linearizable");
+        await migrateOldViewers(server.store.auth.table, server.admin);
+        return Number.POSITIVE_INFINITY;
+      };
+      new TaskLoop(
+        { action: "hide the variables from old viewers", step: migrateViewers },
+        { signal: scope.signal, clock, logger },
+      );
       if (settings.isWitness) passOnLeadership(records, modules);
       stretchElections(modules);
       keepTending(roster, clusterKey, modules);
@@ -269,17 +273,13 @@ async function hasEncryptedOverlay({ kv }: Server): Promise<boolean> {
   return kvs.some(({ value }) => isEncrypted(utf8.decode(value)));
 }
 
-function routeCheck(
-  kindOf: (user: string) => CallerKind | null,
-  { store }: Server,
-  records: RecordStore,
-): RouteCheck {
+function routeCheck(kindOf: (user: string) => CallerKind | null, records: RecordStore): RouteCheck {
   return async (user, request, { roles, ownMachine }) => {
     const kind = kindOf(user);
     if (kind === null) return `the user ${user} of the client certificate does not exist`;
     if (!roles.includes(kind))
       return `permission denied: ${user} (${kind}) may not ${request.method} ${request.routeOptions.url}${rolesHint(roles)}`;
-    if (isMaskedViewer(store.auth.table.user(user)?.roles ?? [])) hideValuesFrom(request);
+    if (kind === "viewer") hideValuesFrom(request);
     if (kind === "deployer")
       setGrant(request, grantIn((await records.get("credentials", user, "local")) ?? {}));
     if (kind !== "worker" || ownMachine === undefined) return null;

@@ -107,9 +107,9 @@ test("last night", { skip }, async (t) => {
     t.same([...new Set(h1.read("/root/responses").trim().split("\n"))], ["shop_1 200", "shop_2 200"]);
     const { stderr } = await attempt(
       h1,
-      "agent service rollback web.shop 1 --detach; agent service rollback web.shop --detach",
+      "agent service rollback web.shop 1 --old-secrets --detach; agent service rollback web.shop --detach",
     );
-    t.match(stderr, /^agent: warning: this rollback brings back an old value of database-url.shop/);
+    t.match(stderr, /the secret database-url.shop returns to an old value/);
     await run(h1, "agent project remove shop");
   });
 

@@ -2,6 +2,7 @@
 
 import { leadProjects, type ProjectCommands } from "../../src/apps/projects/shell/commands.ts";
 import { Secrets } from "../../src/apps/secrets/shell/store.ts";
+import { StoredValuesKey } from "../../src/apps/secrets/shell/values-key.ts";
 import { eventsAfter } from "../../src/apps/services/core/events.ts";
 import { Controller } from "../../src/apps/services/shell/controller.ts";
 import { Directory } from "../../src/apps/services/shell/directory.ts";
@@ -88,7 +89,7 @@ export async function servicesWorld(
   });
   const migrate = (context) => startMigrations(context, { ...modules, allowedFormat });
   const startController = (context) => {
-    controller = new Controller(context, { ...modules, migrate });
+    controller = new Controller(context, { ...modules, migrate, valuesKey: new StoredValuesKey(store) });
     const ports = {
       clock,
       agentPorts: [2379],

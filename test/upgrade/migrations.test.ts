@@ -9,6 +9,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import tap, { type Test, test } from "tap";
 import { Catalog } from "../../src/apps/services/core/catalog.ts";
+import { noCipher } from "../../src/apps/services/core/sealed-values.ts";
 import { formats, highestFormat, lowestFormat } from "../../src/base/format.ts";
 import { migrationWrites } from "../../src/migrations/migrations.ts";
 import { previousRelease } from "../../src/previous-release/hosts.ts";
@@ -113,7 +114,12 @@ async function* historyAfter(endpoint: string, revision: number) {
 
 async function migrateInMemory(store: Store, target: number): Promise<Store> {
   while (store.registry.format < target) {
-    const cluster = { catalog: new Catalog(store.registry), wallMs: 0, hostName: () => undefined };
+    const cluster = {
+      catalog: new Catalog(store.registry),
+      cipher: noCipher,
+      wallMs: 0,
+      hostName: () => undefined,
+    };
     for (const write of migrationWrites(cluster, target)) await store.txn(write);
   }
   return store;

@@ -19,6 +19,7 @@ import {
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { AgentError, unlessAgentError } from "../../base/errors.ts";
+import type { KvClient } from "../../store/kv.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
 import { serviceErrors, withoutBody } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";

@@ -85,7 +85,7 @@ export const handleList: Handler = async (given, terminal) => {
   return showList(given, terminal, credentials, {
     NAME: ({ name }) => name,
     ROLE: (each) => {
-      const detail = readsValues(each) ? "reads variables" : each.projects && grantText(each);
+      const detail = each.projects && grantText(each);
       return detail ? `${each.role} (${detail})` : each.role;
     },
     PREFIX: ({ prefix }) => prefix ?? "",
@@ -111,7 +111,6 @@ function fingerprintOf(key: string | undefined): string {
     : "";
 }
 
-const readsValues = ({ role, hidesValues }: CredentialView): boolean => role === "viewer" && !hidesValues;
 const isForApplication = (role: string): boolean => role === "application" || role === "existing";
 
 function filesOf(out: string, role: string): string[] {

@@ -3,6 +3,7 @@
 import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
+import { keepsSecrets } from "../common-options.ts";
 import { connect } from "../connect.ts";
 import { type CommandContext, followOperation, resultOf } from "../operation/follow.ts";
 import { forSteps, show, wantsJson } from "../output.ts";
@@ -10,7 +11,6 @@ import { releaseNumber } from "../release/list.ts";
 import { closeRelease, openingText } from "../release/report.ts";
 import { followChanges, remarksText } from "../service/follow.ts";
 import { checkProjectName } from "../service/names.ts";
-import { chooseSecrets } from "../service/old-secrets.ts";
 
 function paramsOf(given: Arguments): { name: string } {
   const name = given.text("project");
@@ -49,17 +49,11 @@ export const handleRollback: Handler = async (given, terminal) => {
   const text = given.maybe("to");
   const to = text === undefined ? undefined : releaseNumber(text);
   const client = await connect(given, terminal);
-  const { lastFailed } = await client.call("GET /argosy/v1/projects/:name", { params });
-  const preview = async () =>
-    to !== undefined || lastFailed
-      ? { oldSecrets: [] }
-      : client.call("GET /argosy/v1/projects/:name/rollback", { params });
-  const secrets = await chooseSecrets(preview, given, terminal);
   const body = {
     force: given.flag("force"),
-    ...secrets,
+    keepSecrets: keepsSecrets(given),
     ...(given.flag("start-empty") && { startEmpty: true }),
-    ...(to !== undefined && { to, keepSecrets: !given.flag("old-secrets") }),
+    ...(to !== undefined && { to }),
   };
   const response = await client.call("POST /argosy/v1/projects/:name/releases/rollback", { params, body });
   for (const note of response.notes ?? []) terminal.complain(`agent: note: ${note}`);

@@ -86,7 +86,7 @@ export const project: Group = {
       summary: "Abort a project's rollouts, or return to an earlier release",
       options: {
         to: explicitValue(
-          "Number of the release; secrets keep their current values unless --old-secrets is set",
+          "Number of the release",
           "undo the last deploy that changed something, unless one has just failed",
         ),
         ...rollbackSecretOptions,

@@ -5,6 +5,7 @@ import { exactName } from "../../apps/spec/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
+import { keepsSecrets } from "../common-options.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
@@ -13,7 +14,6 @@ import { each } from "../unit/each.ts";
 import { followChanges } from "./follow.ts";
 import { listServices } from "./list.ts";
 import { ofService, serviceName, serviceOf, withProject } from "./names.ts";
-import { chooseSecrets } from "./old-secrets.ts";
 import { awaitStatuses } from "./status-feed.ts";
 
 const removalsMax = 10;
@@ -45,11 +45,9 @@ export const handleRollback: Handler = async (given, terminal) => {
     throw usageError(`"${text}" is not a version number; see agent service history NAME`);
   const client = await connect(given, terminal);
   const [service, query] = [ofService(serviceOf(given)), text === undefined ? {} : { version: Number(text) }];
-  const preview = () => client.call("GET /argosy/v1/services/:name/rollback", { ...service, query });
-  const secrets = await chooseSecrets(preview, given, terminal);
   const body = {
     ...query,
-    ...secrets,
+    keepSecrets: keepsSecrets(given),
     ...(given.flag("force") && { force: true }),
     ...(given.flag("start-empty") && { startEmpty: true }),
   };

@@ -91,7 +91,6 @@ export const credentialRoutes = {
             role,
             ...keys,
             ...checkedGrant(role, body),
-            ...(role === "viewer" && { hidesValues: true }),
           },
           { publicKey, sshKey, lifetimeMs: ttlMs },
         );

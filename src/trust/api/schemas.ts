@@ -98,9 +98,7 @@ const credentialFields: PropertiesOf<CredentialView> = {
   role: credentialRole,
   prefix,
   sshKey,
-  hidesValues: optional(
-    flag(true, "Absent for a viewer with old credentials, which can read the values of variables"),
-  ),
+  hidesValues: optional(flag(true, "True for every viewer")),
   ...grantFields,
   expires: time,
 };

@@ -88,7 +88,7 @@ export interface CredentialRecord extends Partial<Grant> {
   readonly role: CredentialRole;
   /** The keys of an application. */
   readonly prefix?: string;
-  /** The viewer gets no value of a variable. Absent in old records. */
+  /** Ignored: no viewer gets the value of a variable. The API shows it for every viewer. */
   readonly hidesValues?: boolean | undefined;
   /** The type and data of a public key that may reach the API over ssh. */
   readonly sshKey?: string | undefined;

@@ -10,28 +10,24 @@ export type CallerKind = Role;
 const roleNames = {
   admin: "root",
   operator: "argosy:operator",
-  viewer: "argosy:viewer",
+  viewer: "argosy:masked-viewer",
   worker: "argosy:worker",
   deployer: "argosy:deployer",
   metrics: "argosy:metrics",
 } as const;
 
 /** These roles may read `clusterPrefixes`, and write no key directly. The route declarations and policy.ts say what else they may do. */
-export const readerRoles: readonly string[] = [roleNames.operator, roleNames.viewer, roleNames.worker];
+export const readerRoles: readonly string[] = [roleNames.operator, roleNames.worker];
 export const clusterPrefixes: readonly string[] = [registryPrefix, `${networkPrefix}/`];
 
-/** The role of viewers whose record has `hidesValues`. It cannot read the registry, whose keys hold the values of variables. */
-export const maskedViewerRole = "argosy:masked-viewer";
-export const maskedViewerPrefixes: readonly string[] = [`${networkPrefix}/`];
-
-export function isMaskedViewer(roles: readonly string[]): boolean {
-  return callerKindOf(roles) === "viewer" && !roles.includes(roleNames.viewer);
-}
+/** A viewer cannot read the registry, because plain units have the values of their variables there. */
+export const viewerRole: string = roleNames.viewer;
+export const viewerPrefixes: readonly string[] = [`${networkPrefix}/`];
 
 export function callerKindOf(roles: readonly string[]): CallerKind {
   for (const kind in roleNames)
     if (roles.includes(roleNames[kind as keyof typeof roleNames])) return kind as CallerKind;
-  return roles.includes(maskedViewerRole) ? "viewer" : "application";
+  return "application";
 }
 
 export function roleOfHost(role: HostRole): string {
@@ -39,12 +35,7 @@ export function roleOfHost(role: HostRole): string {
 }
 
 /** Null for an existing user, whose roles the administrator manages. */
-export function roleOfCredential({
-  name,
-  role,
-  hidesValues,
-}: Pick<CredentialRecord, "name" | "role" | "hidesValues">): string | null {
-  if (hidesValues) return maskedViewerRole;
+export function roleOfCredential({ name, role }: Pick<CredentialRecord, "name" | "role">): string | null {
   if (role === "existing") return null;
   return role === "application" ? `argosy:application:${name}` : roleNames[role];
 }

@@ -11,7 +11,7 @@ import {
   credentialsMax,
   type TrustState,
 } from "../core/records.ts";
-import { maskedViewerPrefixes, roleOfCredential } from "../core/roles.ts";
+import { roleOfCredential, viewerPrefixes } from "../core/roles.ts";
 import { checkedSshKey } from "../core/ssh-access.ts";
 import { pinOf, randomHex, trustedPins } from "../host/ca.ts";
 import { addRole, addUser, deleteRole, deleteUser, hasUser } from "./accounts.ts";
@@ -80,7 +80,7 @@ export class Credentials {
       await addRole(admin, role, "READWRITE", [prefix]);
     }
     if (needsOwnRole(wanted))
-      await addRole(admin, role, "READ", wanted.hidesValues ? maskedViewerPrefixes : []);
+      await addRole(admin, role, "READ", wanted.role === "viewer" ? viewerPrefixes : []);
     await addUser(admin, name, role);
     return issued;
   }
@@ -131,8 +131,8 @@ export class Credentials {
 }
 
 /** True for the roles that `agent init` does not create. */
-function needsOwnRole({ role, hidesValues }: Omit<Unsigned, "id">): boolean {
-  return hidesValues === true || role === "deployer" || role === "metrics";
+function needsOwnRole({ role }: Omit<Unsigned, "id">): boolean {
+  return role === "viewer" || role === "deployer" || role === "metrics";
 }
 
 function find({ credentials }: TrustState, name: string): CredentialRecord {
@@ -151,5 +151,5 @@ export function viewOf({
   lifetimeMs: _lifetimeMs,
   ...view
 }: CredentialRecord): CredentialView {
-  return view;
+  return { ...view, ...(view.role === "viewer" && { hidesValues: true }) };
 }

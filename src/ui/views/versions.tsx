@@ -104,7 +104,7 @@ function Version({ version: own, earlier, current, isOpen, shown, mayOperate }: 
               run={(form) =>
                 call("POST /argosy/v1/services/:name/rollback", {
                   params: { name: spec.name },
-                  body: { version, ...(form.has("keepSecrets") && { keepSecrets: true }) },
+                  body: { version, keepSecrets: !form.has("oldSecrets") },
                 })
               }
             >
@@ -136,8 +136,8 @@ function OldSecrets({ name, version }: { name: string; version: number }): JSX.E
     <>
       <p>This version has an old value of {visible(data.oldSecrets.join(", "))}.</p>
       <label class="check">
-        <input type="checkbox" name="keepSecrets" defaultChecked />
-        Keep the current secrets
+        <input type="checkbox" name="oldSecrets" />
+        Also bring back the old secrets
       </label>
     </>
   );

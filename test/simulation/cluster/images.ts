@@ -115,7 +115,8 @@ export class ImageChecker {
       const running = before.image?.digest ?? localDigest;
       if (image?.digest !== running)
         return [`version ${version} of web runs ${running}, and gets another pin`];
-      const restarts = changesUnits || replicaText(before, {}) !== replicaText(written, {});
+      const { format } = catalog.registry;
+      const restarts = changesUnits || replicaText(before, {}, format) !== replicaText(written, {}, format);
       return restarts ? [`pinning version ${version} of web changes its units`] : [];
     }
     if (cause !== "auto-update") return [];

@@ -16,6 +16,7 @@ import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
 import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { FakePools } from "../../support/fake-pools.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
+import { fakeValuesKey } from "../../support/values-key.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { FakeRestic } from "./backups.ts";
 import { type ProcessEvent, Violation } from "./events.ts";
@@ -199,7 +200,7 @@ export class World {
     const allowedFormat = async () => highestFormat;
     const migrate = (context) => startMigrations(context, { ...modules, allowedFormat });
     const startController = (context) => {
-      this.controller = new Controller(context, { ...modules, migrate });
+      this.controller = new Controller(context, { ...modules, migrate, valuesKey: fakeValuesKey });
       this.#openOperations(this.controller);
       return this.controller;
     };

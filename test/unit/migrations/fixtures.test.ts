@@ -5,17 +5,25 @@ import { test } from "tap";
 import { Catalog } from "../../../src/apps/services/core/catalog.ts";
 import { storedProject } from "../../../src/apps/services/core/project-record.ts";
 import { unrecordedHosts } from "../../../src/apps/services/core/slots/unrecorded.ts";
+import {
+  hasPrivateValues,
+  privateValuesOf,
+  withPrivateValues,
+} from "../../../src/apps/spec/private-values.ts";
+import { settingsOf } from "../../../src/apps/spec/replica-unit.ts";
 import { HistoryFiles } from "../../../src/apps/usage/host/history-files.ts";
 import { formats, highestFormat } from "../../../src/base/format.ts";
 import { systemClock } from "../../../src/host/clock.ts";
 import { mergedHistory } from "../../../src/migrations/004-usage-files.ts";
 import { migrations, migrationWrites } from "../../../src/migrations/migrations.ts";
+import { differInHiddenValues } from "../../../src/previous-release/units.ts";
 import { recordsPrefix, registryKeys } from "../../../src/units/core/registry.ts";
 import { remove } from "../../../src/units/core/registry-writes.ts";
 import { migrateUsageFiles } from "../../../src/upgrade/host/usage-files.ts";
 import { type ClusterFixture, clusterFixtures, fleetKeys, unpack } from "../../fixtures/fixtures.ts";
 import { Store } from "../../simulation/edits/store.ts";
 import { slotOf } from "../../simulation/edits/wiring.ts";
+import { fakeValuesKey } from "../../support/values-key.ts";
 
 const named = (name: string): ClusterFixture => clusterFixtures.find((each) => each.name === name)!;
 
@@ -27,7 +35,7 @@ function storeOf(fixture: ClusterFixture): Store {
 
 function clusterOf({ registry }: Store, { facts }: ClusterFixture) {
   const hostName = (id: string) => facts.hosts.find(({ machine }) => machine === id)?.name;
-  return { catalog: new Catalog(registry), wallMs: facts.recordedAt, hostName };
+  return { catalog: new Catalog(registry), cipher: fakeValuesKey, wallMs: facts.recordedAt, hostName };
 }
 
 /** `survivors` picks the writes of each round that a leader gets through before it dies. */
@@ -50,7 +58,7 @@ test("each format has its migration, and each of those has work in some fixture"
     migrations.map((_, index) => index + 1),
   );
   t.equal(migrations.length, highestFormat);
-  const used = new Set([formats.usageFiles, formats.keptData, formats.closed]);
+  const used = new Set([formats.usageFiles, formats.keptData]);
   for (const fixture of clusterFixtures) {
     const store = storeOf(fixture);
     await migrate(store, fixture, (writes) => {
@@ -67,11 +75,9 @@ for (const fixture of clusterFixtures) {
 
   test(`${name}: every directory is recorded where it lies, in the slot that served it`, async (t) => {
     const store = storeOf(fixture);
-    const units = [...store.registry.units.values()];
     await migrate(store, fixture);
     const catalog = new Catalog(store.registry);
     t.same([...catalog.names].sort(), facts.services.toSorted());
-    t.same([...store.registry.units.values()], units, "no unit changes");
     for (const { service, slot, machine, host } of facts.volumes) {
       const volume = catalog.allVolumes().find((each) => each.owner === service && each.machine === machine);
       if (slot === null) {
@@ -92,6 +98,32 @@ for (const fixture of clusterFixtures) {
       Boolean(facts.standby && catalog.standby(facts.standby.project)?.standby),
       facts.standby !== null,
     );
+  });
+
+  test(`${name}: the private values are only in sealed versions, and every replica goes on as it is`, async (t) => {
+    const store = storeOf(fixture);
+    const units = [...store.registry.units.values()];
+    const specsOf = (catalog: Catalog) =>
+      facts.services.map((service) => catalog.keptVersions(service).map(({ spec }) => spec));
+    const specs = specsOf(new Catalog(store.registry));
+    await migrate(store, fixture);
+    const catalog = new Catalog(store.registry, fakeValuesKey);
+    t.strictSame(specsOf(catalog), specs);
+    for (const { container } of specsOf(new Catalog(store.registry)).flat())
+      t.notMatch(JSON.stringify(container?.command ?? []), /"(?!\(hidden\)"|\])/);
+    for (const { content, ...unit } of units) {
+      const { content: migrated, ...rest } = store.registry.units.get(unit.name);
+      t.strictSame(rest, unit);
+      const settings = settingsOf(content.options);
+      if (!settings || !hasPrivateValues({ options: content.options, settings })) {
+        t.equal(migrated.text, content.text);
+        continue;
+      }
+      t.ok(differInHiddenValues(content.text, migrated.text), `${unit.name} does not restart`);
+      const hidden = { options: migrated.options, settings: settingsOf(migrated.options) };
+      const { spec } = catalog.version(settings.service, hidden.settings.valuesOf);
+      t.strictSame(withPrivateValues(hidden, privateValuesOf(spec)).settings, settings);
+    }
   });
 
   test(`${name}: the result is the same after a leader's death at any write, and when it is repeated`, async (t) => {

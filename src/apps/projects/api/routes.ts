@@ -143,7 +143,7 @@ export const projectRoutes = {
         leader.call("switchProject", request.params.name, request.body.stopped, userOf(request)),
     }),
     route("GET /argosy/v1/projects/:name/rollback", {
-      summary: "Check whether a project's rollback would bring back the old value of a secret",
+      summary: "List the secrets that have changed since the deploy to which a project's rollback returns",
       ...reading,
       response: rollbackPreview,
       errors: changing.errors,
@@ -157,7 +157,7 @@ export const projectRoutes = {
       event: ({ params }) => ({ project: params.name, message: "project rolled back" }),
       handle(request, { leader, userOf }) {
         const { name: project } = request.params;
-        const { force = false, keepSecrets, startEmpty } = request.body;
+        const { force = false, keepSecrets = true, startEmpty } = request.body;
         const command = keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject";
         return leader.call(command, project, force, userOf(request), startEmpty);
       },
@@ -175,7 +175,7 @@ export const projectRoutes = {
       event: ({ params }, { changes }) =>
         changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
       handle(request, { leader, userOf }) {
-        const { to, force = false, keepSecrets = false, startEmpty } = request.body;
+        const { to, force = false, keepSecrets = true, startEmpty } = request.body;
         return leader.call(
           "rollbackRelease",
           request.params.name,

@@ -215,7 +215,7 @@ export const serviceRoutes = {
       handle: ({ params }, { leader }) => leader.call("runJob", params.name),
     }),
     route("GET /argosy/v1/services/:name/rollback", {
-      summary: "Check whether a rollback would bring back the old value of a secret",
+      summary: "List the secrets that have changed since the version to which a rollback returns",
       ...reading,
       dashboard: { fields: ["version"] },
       query: { version: optional(version) },
@@ -250,7 +250,7 @@ export const serviceRoutes = {
       handle: ({ params, body }, { leader }) =>
         body.abort === undefined
           ? leader.call(
-              body.keepSecrets ? "rollbackWithSecrets" : "rollback",
+              body.keepSecrets === false ? "rollback" : "rollbackWithSecrets",
               params.name,
               body.version,
               body.force,

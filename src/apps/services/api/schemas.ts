@@ -213,11 +213,14 @@ export const eventPage = view<views.EventPage>("EventPage", {
 });
 
 export const keepSecrets = optional(
-  flag(false, "Use the current values of secrets, and not those of the earlier version"),
+  flag(true, "False also brings back the old values of secrets. Default: true"),
 );
 
 export const startEmpty = optional(flag(false, "Go on although data is then no longer mounted where it was"));
 
 export const rollbackPreview = object({
-  oldSecrets: list(text("db-password.shop"), "The secrets that would return to an earlier value"),
+  oldSecrets: list(
+    text("db-password.shop"),
+    "The secrets that `keepSecrets: false` would return to an earlier value",
+  ),
 });

@@ -35,7 +35,9 @@ export function openedVersion(stored: Version, cipher: ValuesCipher): Version {
 
 /** A new version must not be made from one that could not be opened, or from what a viewer got. Throws ServiceError. */
 export function assertHasValues(spec: ServiceSpec): void {
-  if (hasPlaceholders(spec) && JSON.stringify(specWithHiddenValues(spec)) === JSON.stringify(spec))
+  // A label may have a placeholder for another reason (spec/proxy-labels.ts).
+  const withoutLabels = { ...spec, container: spec.container && { ...spec.container, labels: [] } };
+  if (hasPlaceholders(withoutLabels) && JSON.stringify(specWithHiddenValues(spec)) === JSON.stringify(spec))
     throw invalid(
       spec,
       "container",

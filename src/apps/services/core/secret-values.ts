@@ -43,7 +43,7 @@ export function assertDiffers(earlier: Version, copy: Version, running: Version 
     JSON.stringify([{ ...spec, replicas: 0 }, secretVersions, image?.digest, builds]);
   if (copy !== earlier && running && contentOf(copy) === contentOf(running))
     throw conflict(
-      `version ${earlier.version} of ${earlier.spec.name} differs from the deployed one only in its secrets; name an earlier version from agent service history ${earlier.spec.name}`,
+      `version ${earlier.version} of ${earlier.spec.name} differs from the deployed one only in its secrets; name an earlier version from agent service history ${earlier.spec.name}, or pass --old-secrets`,
     );
 }
 

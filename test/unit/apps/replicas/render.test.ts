@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, closeSync, openSync, readFileSync } from "node:fs";
 import { test } from "tap";
+import { containerFiles, environmentFileText } from "../../../../src/apps/replicas/core/private-files.ts";
 import { renderUnit } from "../../../../src/apps/replicas/core/render.ts";
 import {
   clusterResolver,
@@ -8,6 +9,8 @@ import {
   reachableResolver,
 } from "../../../../src/apps/replicas/core/resolver.ts";
 import { runFilesOf } from "../../../../src/apps/replicas/core/unit.ts";
+import { environmentOf } from "../../../../src/apps/replicas/host/process-settings.ts";
+import { parseEnvironmentFile } from "../../../../src/supervisor/core/directives/environment-file.ts";
 import { loadUnit } from "../../../../src/supervisor/core/directives/load-unit.ts";
 import { argvOf } from "../../../../src/supervisor/core/directives/variables.ts";
 import { readSpecifierHost } from "../../../../src/supervisor/host/specifier-host.ts";
@@ -17,14 +20,17 @@ import { container, settings } from "./sample.ts";
 const name = "web@1.service";
 const specifiers = await readSpecifierHost("/units");
 
-function render(text: string, changes: object, host: object = {}) {
-  const unit = {
+function unitOf(text: string, changes: object) {
+  return {
     name,
     options: parseUnitFile(text),
     settings: { ...settings, ...changes },
     files: runFilesOf("/run/r", name),
   };
-  return renderUnit(unit, {
+}
+
+function render(text: string, changes: object, host: object = {}) {
+  return renderUnit(unitOf(text, changes), {
     driver: "systemd",
     hasDns: false,
     resolverServices: [],
@@ -93,16 +99,52 @@ test("a container's arguments and environment stay text", async (t) => {
     "\\x41",
     " ä😀\ufffe ",
   ];
-  const environment = texts.map((value) => ({ name: "V", value }));
-  const changes = { container: { ...container, entrypoint: texts, command: texts, environment } };
-  const { commands, complaints } = load(render("", changes, { driver: "embedded" }));
-  t.same([complaints, commands.startPre, commands.start.length], [[], [], 1]);
-  const argv = argvOf(commands.start[0], new Map([["A", "expanded"]]));
+  const environment = texts.map((value, index) => ({ name: `V${index}`, value }));
+  const labels = texts.map((value) => `l=${value}`);
+  const changes = { container: { ...container, entrypoint: texts, command: texts, environment, labels } };
+  t.equal(render("", changes), render("", { container }), "the unit has none of them");
+  const unit = unitOf("", changes);
+  const { texts: files, podmanSecrets } = containerFiles(unit, changes.container, "localhost/box");
+  const script = files.get(unit.files.script);
+  const { stdout } = spawnSync("sh", ["-c", script, "sh", "printf", "%s\\0"], { encoding: "utf8" });
+  const argv = stdout.split("\0").slice(0, -1);
   t.same(argv.slice(argv.indexOf("--")), ["--", "localhost/box", ...texts]);
   const valuesOf = (flag: string) =>
     argv.filter((word) => word.startsWith(flag)).map((word) => word.slice(flag.length));
-  t.same(valuesOf("--env=V="), texts);
   t.same(JSON.parse(valuesOf("--entrypoint=")[0]), texts);
+  const linesOf = (flag: string) => files.get(valuesOf(flag)[0]).split("\n").slice(0, -1);
+  const secrets = valuesOf("--secret=").map((each) => {
+    const [secret, variable] = each.split(",type=env,target=");
+    return `${variable}=${files.get(podmanSecrets.get(secret))}`;
+  });
+  t.same(
+    [...linesOf("--env-file="), ...secrets].sort(),
+    environment.map(({ name, value }) => `${name}=${value}`).sort(),
+  );
+  t.same([...linesOf("--label-file="), ...valuesOf("--label=")].sort(), labels.toSorted());
+  const injecting = { ...container, environment: [{ name: "A,source=other", value: "a\nb" }] };
+  t.throws(() => containerFiles(unit, injecting, "localhost/box"), /cannot contain a comma/);
+});
+
+test("Environment= lines go to a file, which the user's own files override", async (t) => {
+  const lines = String.raw`Environment=A=%n "B=$x \"\\\n%%" C=1
+EnvironmentFile=/ignored
+EnvironmentFile=
+EnvironmentFile=/own
+Environment=C=2
+`;
+  const { exec } = load(render(program + lines, {}));
+  t.same(exec.environment, []);
+  t.same(
+    exec.environmentFiles.map(({ path }) => path),
+    [`/run/r/${name}/unit.env`, "/own"],
+  );
+  const text = environmentFileText(await environmentOf(unitOf(program + lines, {}), "systemd"));
+  t.same(Object.fromEntries(parseEnvironmentFile(text).map(({ name, value }) => [name, value])), {
+    A: name,
+    B: '$x "\\\n%',
+    C: "2",
+  });
 });
 
 test("resolv.conf loses its loopback servers", async (t) => {
@@ -185,7 +227,7 @@ case $1 in
   wait) echo 7 ;;
   rm) echo name ;;
 esac`;
-  const cwd = t.testdir({ podman, [name]: {} });
+  const cwd = t.testdir({ podman, [name]: { "run.sh": 'exec "$@"' } });
   chmodSync(`${cwd}/podman`, 0o755);
   const { commands } = load(render("", { container }, { passesOutput: true }));
   const run = ([command], variables: object = {}, stdout: "pipe" | number = "pipe") => {
@@ -230,7 +272,6 @@ test("the words that each container option adds", async (t) => {
   const cases: [options: object, added: string[], changes?: object][] = [
     [{ capAdd: ["KILL"], capDrop: ["ALL", "KILL"] }, ["--cap-drop=ALL", "--cap-add=KILL"]],
     [{ privileged: false, oomScore: 0 }, ["--privileged=false", "--oom-score-adj=0"]],
-    [{ labels: ['a=$B "%n"'] }, ['--label=a=$B "%n"']],
     [{ sysctls: ["net.a=1 2"], tmpfs: ["/t:size=5%"] }, ["--sysctl=net.a=1 2", "--tmpfs=/t:size=5%"]],
     [{ hostName: "db", shmBytes: 5 }, ["--shm-size=5", "--hostname=db"]],
     [{ hostName: "db", shmBytes: 5, hostNamespaces: ["ipc", "uts"] }, ["--ipc=host", "--uts=host"]],
@@ -291,7 +332,7 @@ test("a user namespace", async (t) => {
   ];
   const { start, before } = commandsOf(options, { volumes });
   const enter = ["nsenter", `--net=${directory}/netns`];
-  t.same(start.slice(0, 3), [...enter, "podman"]);
+  t.same(start.slice(0, 5), ["sh", `${directory}/run.sh`, ...enter, "podman"]);
   t.same(
     start.filter((word) => /--network|--sysctl|idmap/.test(word)),
     ["--network=host", "--sysctl=kernel.b=2", "--volume=/var/lib/argosy-volumes/web/a:/a:rw,z,idmap"],
