@@ -137,10 +137,9 @@ export class Blog {
   }
 
   requests() {
-    return this.#outside
-      .read(log)
-      .split("\n")
-      .flatMap((line) => (line ? JSON.parse(line) : []));
+    // The client may be in the middle of writing the last line.
+    const lines = this.#outside.read(log).split("\n").slice(0, -1);
+    return lines.map((line) => JSON.parse(line));
   }
 
   /** Does the work, and returns what the client has seen from its start until every host has served again. */

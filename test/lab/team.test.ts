@@ -72,7 +72,7 @@ test("a team", { skip }, async (t) => {
     for (const [name, text] of Object.entries(files)) laptop.write(`/root/${name}`, text);
     await run(laptop, "agent deploy -p shop compose.yaml; agent unit start plain.service");
     t.match(await attempt(laptop, "agent deploy -p broken broken.yaml"), { code: 1 });
-    t.match(await run(laptop, "agent unit cat web.shop@1.service"), password);
+    t.match(await run(laptop, "agent service history web.shop -o json"), password);
   });
 
   steps.setup("one command gives the colleague access", async (t) => {

@@ -53,7 +53,28 @@ export function ignoredKeys(builder: Builder, { cacheFrom, cacheTo, entitlements
   ].flatMap((key) => key || []);
 }
 
-/** The arguments other than the tag, the platform, the secrets and the context. */
+/** The engine, or the programs that it starts, would act on a variable of such a name. */
+const engineVariable =
+  /^(_|LD_|DYLD_|GCONV_|GLIBC_|DOCKER_|BUILD(X|KIT|AH)_|PODMAN_|CONTAINERS?_|STORAGE_|REGISTRY_AUTH|XDG_|SSL_|SSH_|GIT_|OTEL_|BASH_|GO(DEBUG|GC|MAXPROCS|MEMLIMIT)$|(ENV|PATH|HOME|TMP|TMPDIR|TEMP|SOURCE_DATE_EPOCH)$)|_PROXY$/i;
+
+/** Other users can read a command line, so the engine gets the values through its environment, unless that would change what it does. */
+export function buildArgs(
+  { args = {} }: Build,
+  environment: Readonly<Record<string, string | undefined>>,
+): { words: string[]; variables: Record<string, string> } {
+  const words: string[] = [];
+  const variables: Record<string, string> = {};
+  for (const [name, value] of Object.entries(args)) {
+    const isHarmless = environment[name] === value || (/^\w+$/.test(name) && !engineVariable.test(name));
+    // Some engines take an empty variable for one that is not set.
+    const isPassed = isHarmless && value !== "";
+    if (isPassed) variables[name] = value;
+    words.push(isPassed ? `--build-arg=${name}` : `--build-arg=${name}=${value}`);
+  }
+  return { words, variables };
+}
+
+/** The arguments other than the tag, the platform, the secrets, the build's `args` and the context. */
 export function buildArguments(builder: Builder, build: Build): string[] {
   const { program, kind, version } = builder;
   const isPodman = kind === "podman";
@@ -75,7 +96,6 @@ export function buildArguments(builder: Builder, build: Build): string[] {
     target: build.target,
     network: build.network,
     "shm-size": build.shmBytes,
-    "build-arg": pairs(build.args),
     label: pairs(build.labels),
     "build-context": pairs(build.contexts),
     ssh: build.ssh,

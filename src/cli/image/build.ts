@@ -8,7 +8,7 @@ import type { Build } from "../../apps/formats/draft.ts";
 import { failure } from "../errors.ts";
 import { OutputQueue } from "../output-queue.ts";
 import type { Terminal } from "../terminal.ts";
-import { buildArguments, hasContexts, hasOwnBuildKit } from "./build-flags.ts";
+import { buildArgs, buildArguments, hasContexts, hasOwnBuildKit } from "./build-flags.ts";
 import { hasBindMount } from "./dockerfile.ts";
 import { type Builder, failureOf, imageArchitecture, ownArchitecture, query } from "./engine.ts";
 import { architecturesIn } from "./platform.ts";
@@ -133,7 +133,11 @@ export class LocalBuilder implements Disposable {
         );
       build.pull = false;
     } else if (hasOwnBuildKit(builder)) env.DOCKER_BUILDKIT ??= "1";
-    return { words: [...buildArguments(builder, build), ...words], env };
+    const args = buildArgs(build, env);
+    return {
+      words: [...buildArguments(builder, build), ...args.words, ...words],
+      env: { ...env, ...args.variables },
+    };
   }
 }
 

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { test } from "tap";
 import { planBuilds } from "../../../src/cli/deploy/build-plan.ts";
-import { buildArguments, ignoredKeys, unsupported } from "../../../src/cli/image/build-flags.ts";
+import { buildArgs, buildArguments, ignoredKeys, unsupported } from "../../../src/cli/image/build-flags.ts";
 import { imageReferences } from "../../../src/cli/image/dockerfile.ts";
 import { missingPlatformWarning, platformsFor } from "../../../src/cli/image/platform.ts";
 
@@ -171,4 +171,14 @@ test("an engine outside PATH does not count as installed", { skip: noPodman }, a
   const code = `import { engineWith } from "${source}/engine.ts"; console.log(await engineWith("app"));`;
   const options = { env: { PATH: cwd }, encoding: "utf8" };
   t.has(spawnSync(process.execPath, ["--input-type=module", "-e", code], options), { stdout: "docker\n" });
+});
+
+test("a build argument's value is in the engine's environment, unless the engine would act on it", async (t) => {
+  const args = { TOKEN: "a b", EMPTY: "", LD_PRELOAD: "x.so", HTTP_PROXY: "http://u:p@proxy", PATH: "/app" };
+  t.same(buildArgs({ args }, { HTTP_PROXY: args.HTTP_PROXY, PATH: "/bin" }), {
+    words: ["TOKEN", "EMPTY=", "LD_PRELOAD=x.so", "HTTP_PROXY", "PATH=/app"].map(
+      (each) => `--build-arg=${each}`,
+    ),
+    variables: { TOKEN: "a b", HTTP_PROXY: args.HTTP_PROXY },
+  });
 });

@@ -146,7 +146,7 @@ test("a project's record can undo its last deploy, where the release has recorde
   for (const fixture of clusterFixtures.filter(({ facts }) => facts.releases[0] >= "0.4.0")) {
     const store = storeOf(fixture);
     await migrate(store, fixture);
-    const catalog = new Catalog(store.registry);
+    const catalog = new Catalog(store.registry, fakeValuesKey);
     for (const [project, releases] of Object.entries(fixture.facts.projects)) {
       const [last] = storedProject(project, catalog).deploys;
       const { version } = last.undo.find(({ name }) => name === `web.${project}`);

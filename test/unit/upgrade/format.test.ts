@@ -92,6 +92,47 @@ test("a later migration waits for the hosts, and runs beside the controller", as
   t.notOk(succeeded, "a write that was decided in the old format fails");
 });
 
+test("the migration takes the variables out of the store and its history, and restarts nothing", async (t) => {
+  let allowed = lowestFormat;
+  const world = await servicesWorld(t, undefined, { allowedFormat: async () => allowed });
+  const withPassword = (password: string) => {
+    const plain = spec("web", "good", { replicas: 20 });
+    return { ...plain, unit: [...plain.unit, { section: "Service", name: "Environment", value: password }] };
+  };
+  const stored = async (revision = 0) => {
+    const { kvs } = await world.kv.range({ key: utf8.encode("/"), range_end: utf8.encode("0"), revision });
+    return kvs.map(({ value }) => utf8.decode(value)).join();
+  };
+  await world.deploy(withPassword("KEY=hunter2"));
+  t.match(await stored(), "hunter2", "hosts of the previous release need it there");
+  const { revision } = world.view.registry;
+  const running = [...world.running.values()];
+
+  allowed = highestFormat;
+  await world.pass(5000);
+  t.equal(world.view.registry.format, highestFormat);
+  t.notMatch(await stored(), "hunter2");
+  await t.rejects(stored(revision), { code: "kv.compacted" });
+  t.ok(running.length === 20 && [...world.running.values()].every((each, index) => each === running[index]));
+
+  await world.replaceLeader();
+  await world.pass(5000);
+  t.match(await world.deploy(withPassword("KEY=hunter2")), [{ action: "none" }]);
+  t.match(await world.deploy(withPassword("KEY=hunter3")), [{ diff: [/- .*hunter2/, /\+ .*hunter3/] }]);
+  t.notMatch(await stored(), "hunter");
+});
+
+test("without its key, a version is not deployed with placeholders", async (t) => {
+  const world = await servicesWorld(t);
+  await world.deploy(spec("web"));
+  await world.kv.deleteRange({ key: utf8.encode("/_argosy/secrets/values/.values-key/0") });
+  await world.replaceLeader();
+  await world.pass(5000);
+  await t.rejects(world.call("restart", "web"), /encrypted with another key; deploy it again from its files/);
+  t.match(await world.deploy(spec("web")), [{ action: "update" }]);
+  t.match(await world.call("restart", "web"), { changes: [{ action: "update" }] });
+});
+
 /** Makes the next leader find a store of format 0 that rejects puts. Returns the function that frees its space. */
 async function fillOldStore(world, ...writes) {
   const txn = world.kv.txn.bind(world.kv);

@@ -2,9 +2,9 @@
  * In a cluster with a key, a version's record has the spec that a viewer gets, and its private values only encrypted. The leader
  * decrypts them when it reads the record, so no other decision needs to know. See docs/internals/format-services.md.
  */
+import { conflict } from "../../spec/errors.ts";
 import { hasPlaceholders, specWithHiddenValues } from "../../spec/hidden-values.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import { invalid } from "./guards.ts";
 import type { Version } from "./records.ts";
 
 export interface ValuesCipher {
@@ -38,9 +38,7 @@ export function assertHasValues(spec: ServiceSpec): void {
   // A label may have a placeholder for another reason (spec/proxy-labels.ts).
   const withoutLabels = { ...spec, container: spec.container && { ...spec.container, labels: [] } };
   if (hasPlaceholders(withoutLabels) && JSON.stringify(specWithHiddenValues(spec)) === JSON.stringify(spec))
-    throw invalid(
-      spec,
-      "container",
+    throw conflict(
       `the variables and commands of ${spec.name} are hidden, or were encrypted with another key; deploy it again from its files`,
     );
 }

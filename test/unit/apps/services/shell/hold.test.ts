@@ -143,9 +143,9 @@ test("services that share a volume stop together, and start in order", async (t)
 test("a deploy says that a container took its whole grace period", async (t) => {
   const world = await servicesWorld(t, { h1: { offer: { features: [...offer.features, "podman"] } } });
   const container = (word) => ({
-    image: "box",
+    image: word,
     entrypoint: null,
-    command: [word],
+    command: null,
     environment: [],
     user: null,
     workingDirectory: null,
