@@ -100,10 +100,9 @@ export class StandbyCluster {
 
   /** The posts that WordPress has acknowledged. */
   posts(): Post[] {
-    return this.client
-      .read(log)
-      .split("\n")
-      .flatMap((line) => (line ? JSON.parse(line) : []));
+    // The client may be in the middle of writing the last line.
+    const lines = this.client.read(log).split("\n").slice(0, -1);
+    return lines.map((line) => JSON.parse(line));
   }
 
   async volume(id = "db.blog/data") {
