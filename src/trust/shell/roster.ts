@@ -42,6 +42,8 @@ export class Roster {
   readonly #modules: RosterModules;
   /** Host IDs by machine ID, of the workers that have a tag. */
   readonly #workers = new Map<string, string>();
+  /** The same of all hosts that have checked in here. */
+  readonly #checkedIn = new Map<string, string>();
   #recordChanges = 0;
   readonly #unreachableSince = new Map<string, number>();
   /** Each update is a write, which a host could otherwise cause at will. */
@@ -69,6 +71,7 @@ export class Roster {
     const tag = this.#tag;
     const host = await hosts.find(name, "linearizable");
     if (host.role === "worker") this.#workers.set(host.machineId, host.id);
+    this.#checkedIn.set(host.machineId, host.id);
     this.contacts.checkIn(host.id, clock.now());
     const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
     const reported = {
@@ -105,6 +108,14 @@ export class Roster {
     if (id === undefined || !this.isLeader || tag !== this.#tag) return false;
     this.contacts.checkIn(id, this.#modules.clock.now());
     return true;
+  }
+
+  /** See CheckIns. */
+  hasCheckedIn(machineId: string): boolean {
+    const id = this.#checkedIn.get(machineId);
+    return (
+      id !== undefined && this.contacts.listedState({ id, machineId }, this.#modules.clock.now()) === "up"
+    );
   }
 
   recordsChanged(): void {

@@ -108,7 +108,9 @@ export function isLate(id: string, { table, now }: Hosts): boolean {
   const isStarting =
     known?.report.machine.offer?.features.includes("overlay") === false &&
     now - known.steadySince < hostTimings.overlayStart;
-  return (isStarting || table.conditionOf(id, now) === "suspect") && !table.isRemoved(id);
+  const condition = table.conditionOf(id, now);
+  const isBack = condition !== "live" && table.hasCheckedIn(id);
+  return (isStarting || isBack || condition === "suspect") && !table.isRemoved(id);
 }
 
 /** The silence up to which a host may only be late with its report. */

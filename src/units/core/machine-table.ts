@@ -56,6 +56,7 @@ export interface MachineTableOptions {
   readonly since: Instant;
   readonly hasFencedUnits?: (machine: string) => boolean;
   readonly joined?: JoinedHosts | undefined;
+  readonly hasCheckedIn?: (machine: string) => boolean;
   readonly registry?: Pick<Registry, "records">;
 }
 
@@ -82,6 +83,8 @@ export class MachineTable {
   /** Silent machines whose kernel answered its last probe. */
   readonly answering: Set<string> = new Set();
   readonly joined: JoinedHosts | undefined;
+  /** True if `agent status` lists the host as up, although it may not have reported yet. */
+  readonly hasCheckedIn: (machine: string) => boolean;
 
   readonly #hasFencedUnits: (machine: string) => boolean;
   readonly #registry: MachineTableOptions["registry"];
@@ -91,6 +94,7 @@ export class MachineTable {
   constructor(options: MachineTableOptions) {
     this.#registry = options.registry;
     this.joined = options.joined;
+    this.hasCheckedIn = options.hasCheckedIn ?? (() => false);
     this.#hasFencedUnits = options.hasFencedUnits ?? (() => true);
     this.#ttlMs = options.ttlMs;
     this.#since = options.since;

@@ -283,6 +283,7 @@ export class EngineLoop {
         ttlMs: this.#options.ttlMs,
         since: now,
         joined: this.#modules.joined,
+        hasCheckedIn: (machine) => this.#modules.checkIns?.hasCheckedIn?.(machine) ?? false,
         registry: view.registry,
         hasFencedUnits: (machine) => view.registry.hasFencedUnits(machine),
       });

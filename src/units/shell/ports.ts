@@ -28,6 +28,8 @@ export interface CheckIns {
   reported?(tag: string, isCurrent: boolean): void;
   /** On a server: true if a check-in would get the same response again. The report then counts as contact with the host. */
   renew?(machineId: string, tag: string): boolean;
+  /** On a server: true if the host has just checked in with this leader. After a boot, it does so before its first report. */
+  hasCheckedIn?(machineId: string): boolean;
 }
 
 /** The part of `fetch` that agents need to talk to each other. Rejects if no answer comes in time. */
