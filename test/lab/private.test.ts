@@ -71,7 +71,8 @@ async function leaksOn(host: Host): Promise<string[]> {
   host.write("/mark", mark);
   const { stdout } = await attempt(
     host,
-    `{ ${processes}; ${asNobody} systemctl cat '*@*.service'; ${asNobody} systemctl show '*@*.service'
+    `cd /; chmod 644 /mark
+    { ${processes}; ${asNobody} systemctl cat '*@*.service'; ${asNobody} systemctl show '*@*.service'
     } | grep -aoFf /mark
     ${asNobody} find /run /etc /var /tmp /home /srv /dev/shm -type f -newer /since -readable -exec grep -lFf /mark {} + 2>/dev/null
     exit 0`,
@@ -101,7 +102,10 @@ test("passwords", { skip }, async (t) => {
     await h1.must("chmod 700 /root; mkdir /root/app");
     for (const [name, text] of Object.entries(files)) h1.write(`/root/${name}`, text);
     const watched = run(h1, `until test -e deployed; do ${processes}; sleep 0.2; done`);
-    await run(h1, "trap 'touch deployed' EXIT; agent deploy --build; agent deploy program.service");
+    await run(
+      h1,
+      "trap 'touch deployed' EXIT; BUILDAH_ISOLATION=chroot agent deploy --build; agent deploy program.service",
+    );
     const seen = await watched;
     t.match(seen, "--build-arg=TOKEN");
     t.notMatch(seen, mark);
