@@ -71,7 +71,7 @@ async function leaksOn(host: Host): Promise<string[]> {
   host.write("/mark", mark);
   const { stdout } = await attempt(
     host,
-    `cd /; chmod 644 /mark
+    `set +e; cd /; chmod 644 /mark
     { ${processes}; ${asNobody} systemctl cat '*@*.service'; ${asNobody} systemctl show '*@*.service'
     } | grep -aoFf /mark
     ${asNobody} find /run /etc /var /tmp /home /srv /dev/shm -type f -newer /since -readable -exec grep -lFf /mark {} + 2>/dev/null
