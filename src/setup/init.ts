@@ -94,7 +94,7 @@ async function prepareFromBackup(setup: Setup, options: InitOptions): Promise<Re
   if (options.snapshot !== null) throw usageError("--from-backup cannot be combined with --from-snapshot");
   if (!options.readRecoveryKey && !options.newCa)
     throw usageError(
-      "--from-backup requires --recovery-key-file, or --new-ca to go on without the cluster's secrets",
+      "--from-backup requires --recovery-key-file, or --new-ca to go on without the cluster's secrets and variables",
     );
   const { isLost, withStoreBackup } = await import("./fetch-backup.ts");
   return withStoreBackup(await options.readBackup!(), setup.progress, (snapshot) =>

@@ -5,7 +5,7 @@
 import { hidden } from "../../units/core/hidden-values.ts";
 import { replicaSection, valuesKey } from "../../units/core/replica.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
-import { hasPlaceholders, hiddenSettings } from "./hidden-values.ts";
+import { hasPlaceholders, hiddenSettings, specWithHiddenValues } from "./hidden-values.ts";
 import {
   isSettingsOption,
   type ReplicaSettings,
@@ -35,6 +35,15 @@ export function hasPrivateValues({ options, settings }: Replica): boolean {
   return options.some(isEnvironmentOption) || hasPlaceholders(hiddenSettings(settings));
 }
 
+/** Unlike a viewer's spec, it keeps a program's commands, so the units of its replicas can be made from it. */
+export function specWithoutPrivateValues(spec: ServiceSpec): ServiceSpec {
+  return { ...specWithHiddenValues(spec), unit: withoutEnvironment(spec.unit) };
+}
+
+function withoutEnvironment(options: readonly UnitOption[]): UnitOption[] {
+  return options.map((option) => (isEnvironmentOption(option) ? { ...option, value: hidden } : option));
+}
+
 /** The options of a replica's unit with placeholders. `createdAt` is that of its version, and makes the text differ when the values do. */
 export function withoutPrivateValues(
   options: readonly UnitOption[],
@@ -43,9 +52,7 @@ export function withoutPrivateValues(
   const settings = storedSettingsOf(options);
   if (!settings || !hasPrivateValues({ options, settings })) return options;
   return [
-    ...options
-      .filter((option) => !isSettingsOption(option))
-      .map((option) => (isEnvironmentOption(option) ? { ...option, value: hidden } : option)),
+    ...withoutEnvironment(options.filter((option) => !isSettingsOption(option))),
     { section: replicaSection, name: valuesKey, value: `${createdAt}` },
     ...settingsOptions({ ...settings, ...hiddenSettings(settings) }),
   ];

@@ -91,7 +91,8 @@ export const init: Action = {
     },
     "new-ca": {
       type: "boolean",
-      describe: "Discard the snapshot's CA, hosts, credentials and secrets, and keep its other data",
+      describe:
+        "Discard the snapshot's CA, hosts, credentials, secrets and variables, and keep its other data",
     },
     ...atOption,
     ...repositoryOptions,

@@ -155,7 +155,7 @@ async function establishAuthority(
   }
   if (existing && !newCa) {
     const advice =
-      "pass its key with --recovery-key-file, or pass --new-ca, which deletes the secrets, and join every host again";
+      "pass its key with --recovery-key-file, or pass --new-ca, which deletes the secrets and variables, and join every host again";
     throw new TrustError("trust.invalid", `the snapshot is from a secured cluster; ${advice}`);
   }
   if (existing) {

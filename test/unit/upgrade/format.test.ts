@@ -92,13 +92,14 @@ test("a later migration waits for the hosts, and runs beside the controller", as
   t.notOk(succeeded, "a write that was decided in the old format fails");
 });
 
+function withPassword(value: string) {
+  const plain = spec("web", "good", { replicas: 20 });
+  return { ...plain, unit: [...plain.unit, { section: "Service", name: "Environment", value }] };
+}
+
 test("the migration takes the variables out of the store and its history, and restarts nothing", async (t) => {
   let allowed = lowestFormat;
   const world = await servicesWorld(t, undefined, { allowedFormat: async () => allowed });
-  const withPassword = (password: string) => {
-    const plain = spec("web", "good", { replicas: 20 });
-    return { ...plain, unit: [...plain.unit, { section: "Service", name: "Environment", value: password }] };
-  };
   const stored = async (revision = 0) => {
     const { kvs } = await world.kv.range({ key: utf8.encode("/"), range_end: utf8.encode("0"), revision });
     return kvs.map(({ value }) => utf8.decode(value)).join();
@@ -124,12 +125,12 @@ test("the migration takes the variables out of the store and its history, and re
 
 test("without its key, a version is not deployed with placeholders", async (t) => {
   const world = await servicesWorld(t);
-  await world.deploy(spec("web"));
+  await world.deploy(withPassword("KEY=hunter2"));
   await world.kv.deleteRange({ key: utf8.encode("/_argosy/secrets/values/.values-key/0") });
   await world.replaceLeader();
   await world.pass(5000);
   await t.rejects(world.call("restart", "web"), /encrypted with another key; deploy it again from its files/);
-  t.match(await world.deploy(spec("web")), [{ action: "update" }]);
+  t.match(await world.deploy(withPassword("KEY=hunter2")), [{ action: "update" }]);
   t.match(await world.call("restart", "web"), { changes: [{ action: "update" }] });
 });
 

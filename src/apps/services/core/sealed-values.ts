@@ -1,9 +1,10 @@
 /**
- * In a cluster with a key, a version's record has the spec that a viewer gets, and its private values only encrypted. The leader
+ * In a cluster with a key, a version's record has its private values only encrypted, and placeholders in its spec. The leader
  * decrypts them when it reads the record, so no other decision needs to know. See docs/internals/format-services.md.
  */
 import { conflict } from "../../spec/errors.ts";
-import { hasPlaceholders, specWithHiddenValues } from "../../spec/hidden-values.ts";
+import { hasPlaceholders } from "../../spec/hidden-values.ts";
+import { specWithoutPrivateValues } from "../../spec/private-values.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Version } from "./records.ts";
 
@@ -19,7 +20,7 @@ export const noCipher: ValuesCipher = { seal: () => null, open: () => null };
 /** Returns `version` itself if it is sealed already or has nothing to hide, or if there is no key. */
 export function sealedVersion(version: Version, cipher: ValuesCipher): Version {
   if (version.sealedValues !== undefined) return version;
-  const spec = specWithHiddenValues(version.spec);
+  const spec = specWithoutPrivateValues(version.spec);
   if (!hasPlaceholders(spec)) return version;
   const { name, unit, container, health, primary, backupCommand } = version.spec;
   const sealedValues = cipher.seal(name, JSON.stringify({ unit, container, health, primary, backupCommand }));
@@ -37,7 +38,10 @@ export function openedVersion(stored: Version, cipher: ValuesCipher): Version {
 export function assertHasValues(spec: ServiceSpec): void {
   // A label may have a placeholder for another reason (spec/proxy-labels.ts).
   const withoutLabels = { ...spec, container: spec.container && { ...spec.container, labels: [] } };
-  if (hasPlaceholders(withoutLabels) && JSON.stringify(specWithHiddenValues(spec)) === JSON.stringify(spec))
+  if (
+    hasPlaceholders(withoutLabels) &&
+    JSON.stringify(specWithoutPrivateValues(spec)) === JSON.stringify(spec)
+  )
     throw conflict(
       `the variables and commands of ${spec.name} are hidden, or were encrypted with another key; deploy it again from its files`,
     );
