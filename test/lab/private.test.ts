@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import tap, { test } from "tap";
 import { useCheapKeys } from "../support/restic-key.ts";
 import { skipReason } from "./cluster.ts";
+import { sharedPath } from "./host-script.ts";
 import { type Host, Lab, until } from "./hosts.ts";
 import { installImage, podmanSkipReason } from "./podman.ts";
 import { attempt, call, run, shareMounts } from "./secured-hosts.ts";
@@ -63,6 +64,7 @@ ExecStart=/bin/sh -c 'echo "$$KEY $$NAME" >/root/program; exec sleep 9999'
 HealthyFor=200ms`,
 };
 
+const backups = `${sharedPath}/backups`;
 const asNobody = "setpriv --reuid nobody --regid nogroup --clear-groups";
 const processes = `${asNobody} sh -c 'cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null | tr "\\0" " "'`;
 
@@ -133,13 +135,13 @@ test("passwords", { skip }, async (t) => {
   steps.add("a snapshot and a backup of the store have none", async (t) => {
     await run(
       h1,
-      "mkdir backups; agent recovery-key >/dev/null; RESTIC_PASSWORD=any agent backup setup /root/backups",
+      `mkdir ${backups}; agent recovery-key >/dev/null; RESTIC_PASSWORD=any agent backup setup ${backups}`,
     );
-    useCheapKeys(`${h1.root}/root/backups`, "any");
+    useCheapKeys(h1.root + backups, "any");
     await run(
       h1,
       `agent snapshot save saved.db; agent backup run
-      RESTIC_PASSWORD=any restic -r backups dump latest /store.db >backed-up.db`,
+      RESTIC_PASSWORD=any restic -r ${backups} dump latest /store.db >backed-up.db`,
     );
     for (const name of ["saved.db", "backed-up.db"]) {
       t.match(h1.read(`/root/${name}`), '{"name":"PLAIN","value":"(hidden)"}', name);
