@@ -1,4 +1,4 @@
-/** Two Debian 13 servers, one with ufw and one with firewalld, and a client outside the cluster. */
+/** Two Debian 13 servers, one with ufw and one with firewalld, and a client outside the cluster that ends as a worker with plain nftables. */
 import tap, { type Test, test } from "tap";
 import { skipReason } from "./cluster.ts";
 import { type Host, Lab, stockRootSkipReason, until } from "./hosts.ts";
@@ -22,6 +22,7 @@ HealthyFor=0
 [X-Fleet]
 MachineID=${host.machineId}
 `;
+const get = "busybox timeout 10 busybox wget -Y off -qO-";
 const portOf = ({ name }: Host): string => `8${name.slice(1)}`;
 
 /** Polls a read-only command until its output matches. */
@@ -36,6 +37,15 @@ async function prints(t: Test, host: Host, command: string, expected: RegExp): P
   t.pass(`${host.name}: ${command}: ${expected.exec(output)![0].replace(/\s+/g, " ")}`);
 }
 
+/** An open port responds within milliseconds. */
+async function isClosed(t: Test, client: Host, target: Host, port: string): Promise<void> {
+  const { stdout } = await attempt(
+    client,
+    `busybox timeout 1 busybox wget -Y off -qO- http://${target.ip}:${port}`,
+  );
+  t.equal(stdout, "", `${client.name} cannot reach port ${port} of ${target.name}`);
+}
+
 test("host firewalls", { skip, timeout: 0 }, async (t) => {
   await using lab = await Lab.up(3, { systems: { 1: "debian-13", 2: "debian-13" } });
   const [ufw, firewalld, outside] = lab.hosts;
@@ -44,7 +54,6 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
 
   async function checkTraffic(t: Test): Promise<void> {
     for (const host of hosts) {
-      const get = "busybox timeout 10 busybox wget -Y off -qO-";
       for (const target of hosts) {
         const page = new RegExp(`^${target.name}\n`);
         await prints(
@@ -83,7 +92,23 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
     t.match(joined, "--zone=lan --add-port=2379/tcp --add-port=2380/tcp --add-port=8472/udp");
     t.notMatch(joined, /may drop|failed/);
     for (const host of hosts) ufw.write(`/root/on-${host.name}.container`, serviceOn(host));
-    await run(ufw, "agent deploy on-h1.container on-h2.container");
+    const deployed = await run(ufw, "agent deploy on-h1.container on-h2.container 2>&1");
+    t.match(deployed, /closed to other machines on h1 .* ufw allow 81\/tcp/);
+    t.match(deployed, /closed to other machines on h2 .* firewall-cmd --add-port=81\/tcp/);
+  });
+
+  steps.setup("published ports are closed until each firewall allows them", async (t) => {
+    for (const host of hosts)
+      for (const target of hosts) await prints(t, host, `${get} http://127.0.0.1:${portOf(target)}`, /^h/);
+    await Promise.all(
+      hosts.flatMap((host) => hosts.map((target) => isClosed(t, outside, host, portOf(target)))),
+    );
+    await run(ufw, `ufw allow from ${outside.ip} to any port 81:82 proto tcp`);
+    const rule = `--add-rich-rule='rule family=ipv4 source address=${outside.ip} port port=81-82 protocol=tcp accept'`;
+    await run(firewalld, `firewall-cmd --zone=lan ${rule} && firewall-cmd --permanent --zone=lan ${rule}`);
+    for (const host of hosts) await prints(t, outside, `${get} http://${host.ip}:81`, /^h1/);
+    // The rules name one source, and the cluster's hosts are no exception.
+    await Promise.all([isClosed(t, ufw, firewalld, "82"), isClosed(t, firewalld, ufw, "81")]);
   });
 
   steps.add("DNS, virtual IPs and published ports work, and the doctor passes", checkTraffic);
@@ -118,22 +143,31 @@ test("host firewalls", { skip, timeout: 0 }, async (t) => {
     t.match((await attempt(ufw, "agent doctor 2>&1")).stdout, /passed +replicas .* reaches DNS/);
   });
 
-  steps.add("a worker that joins is warned of a custom firewall and an old podman", async (t) => {
-    const chain =
-      "type filter hook input priority 0; policy drop; iif lo accept; ct state established accept;";
-    outside.write("/usr/local/sbin/podman", "#!/bin/sh\necho podman version 3.0.1\n");
-    await run(
-      outside,
-      `chmod +x /usr/local/sbin/podman; nft 'table inet wall { chain input { ${chain} }; }'`,
-    );
-    const token = await run(ufw, "agent token create --role worker");
-    const output = await run(outside, "PATH=/usr/local/sbin:$PATH; agent join --timeout 5m - 2>&1", token);
-    t.match(
-      output,
-      /warning: podman 3.0.1 is too old, so this host cannot run containers; upgrade podman to 3.4/,
-    );
-    t.match(output, /warning: .*inet wall input .*allow 2379\/tcp, 8472\/udp, DNS .* from 10.5.0.0\/16/);
-  });
+  steps.add(
+    "a worker that joins is warned of an old podman and of its nftables rules, which published ports obey",
+    async (t) => {
+      const chain =
+        "type filter hook input priority 0; policy drop; iif lo accept; ct state established accept;";
+      outside.write("/usr/local/sbin/podman", "#!/bin/sh\necho podman version 3.0.1\n");
+      await run(
+        outside,
+        `chmod +x /usr/local/sbin/podman; nft 'table inet wall { chain input { ${chain} }; }'`,
+      );
+      const token = await run(ufw, "agent token create --role worker");
+      const output = await run(outside, "PATH=/usr/local/sbin:$PATH; agent join --timeout 5m - 2>&1", token);
+      t.match(
+        output,
+        /warning: podman 3.0.1 is too old, so this host cannot run containers; upgrade podman to 3.4/,
+      );
+      t.match(output, /warning: .*inet wall input .*allow 2379\/tcp, 8472\/udp, DNS .* from 10.5.0.0\/16/);
+      await run(outside, "nft add rule inet wall input udp dport 8472 accept");
+      await prints(t, outside, `${get} http://127.0.0.1:81`, /^h1/);
+      await isClosed(t, ufw, outside, "81");
+      await run(outside, `nft add rule inet wall input ip saddr ${ufw.ip} tcp dport 81 accept`);
+      await prints(t, ufw, `${get} http://${outside.ip}:81`, /^h1/);
+      await isClosed(t, firewalld, outside, "81");
+    },
+  );
 
   await steps.run(t);
 });

@@ -21,6 +21,7 @@ import { put } from "../../src/units/core/registry-writes.ts";
 import { UnitStore } from "../../src/units/shell/unit-store.ts";
 import { databaseWorld, db } from "../support/database-world.ts";
 import { healthWorld } from "../support/health-world.ts";
+import { openPorts } from "../support/open-ports.ts";
 import { openProject } from "../support/open-project.ts";
 import { spec } from "../support/services-world.ts";
 import { Project } from "./standby/project.ts";
@@ -307,6 +308,14 @@ const scenarios = {
     await site.record(ingressAddressKey, { settings: { address: "10.0.0.100" }, holder });
     site.describe("h2", { ingressAddress: { ...ingressAddress, conflict: "02:00:00:00:00:01" } });
     return [site, () => site.describe("h2", { ingressAddress })];
+  },
+  async "port-open"(t) {
+    const site = await services(t);
+    const web = spec("web", "good", { publish: [{ hostPort: 8080, port: 80, protocol: "tcp" }] });
+    await site.deploy(web);
+    await openPorts(site, "web");
+    site.describe("h2", { balancer: { revision: 0, busyPorts: [], firewall: "ufw" } });
+    return [site, () => site.deploy(web)];
   },
   "unit-failed": withUnit([], { active: "failed" }),
   "unit-pending": withUnit([{ section: "X-Fleet", name: "MachineMetadata", value: "disk=none" }], {}),

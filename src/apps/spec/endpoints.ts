@@ -30,6 +30,11 @@ export interface Hold {
   readonly callers: readonly string[];
 }
 
+export interface HostPort extends Omit<PublishedPort, "port"> {
+  /** Each host's firewall decides who reaches it. Absent if an earlier release has published it (services/core/host-firewalls.ts). */
+  readonly obeysFirewall?: true;
+}
+
 export interface Endpoints {
   readonly name: string;
   /** The virtual IP. It stays the same for as long as the service exists. */
@@ -37,9 +42,9 @@ export interface Endpoints {
   /** The port for SRV records: that of the health check, or else the first published one. 0 if there is neither. */
   readonly port: number;
   /** Every port that hosts publish for the service, also while no replica is healthy. */
-  readonly published: readonly Omit<PublishedPort, "port">[];
+  readonly published: readonly HostPort[];
   /** Those that are published on one address. */
-  readonly bound?: readonly Omit<PublishedPort, "port">[];
+  readonly bound?: readonly HostPort[];
   /** While no replica is healthy, the virtual IP leads to these addresses, so that services can find each other as they start. */
   readonly starting?: readonly string[];
   /** From slot 1. Null for one without an address. */
@@ -118,6 +123,16 @@ export function listedIn(endpoints: Endpoints | undefined): Endpoint[] {
 
 export function portsIn({ published, bound = [] }: Endpoints): Endpoints["published"] {
   return [...published, ...bound];
+}
+
+/** Whether other machines may be able to reach the port. */
+export function isExternal({ address }: Pick<PublishedPort, "address">): boolean {
+  return address !== "127.0.0.1";
+}
+
+/** Such as `5432/tcp`. */
+export function portId({ hostPort, protocol }: Pick<PublishedPort, "hostPort" | "protocol">): string {
+  return `${hostPort}/${protocol}`;
 }
 
 /** A route that this release cannot read denies every request. Without it, a shorter path would get them, with less protection. */

@@ -16,6 +16,7 @@ import { removeIsolationRules } from "../host/isolation-routing.ts";
 import { openLibc } from "../host/netlink/libc.ts";
 import { Nft } from "../host/nft/nft.ts";
 import { probeNetwork } from "../host/probe.ts";
+import { removeReinjection } from "../host/reinjection.ts";
 import { hasTable, removeServiceRoute } from "../host/service-routing.ts";
 import { TerritoryFile } from "../host/territory-file.ts";
 import { replicaAddressPaths } from "./cni/attacher.ts";
@@ -54,6 +55,7 @@ export async function removeOverlay(
     const libc = await openLibc();
     removeServiceRoute(libc, virtualRange);
     removeIsolationRules(libc);
+    removeReinjection(libc);
     for (const table of [serviceTable, isolationTable, cutOffTable].filter((each) => hasTable(libc, each)))
       await new Nft({ commands }).apply("remove the service rules", [{ delete: { table } }]);
   } finally {

@@ -43,7 +43,7 @@ export function trafficOf(role: "server" | "worker", config: NetworkConfig | nul
   };
 }
 
-/** The proxy listens on the host, so unlike a published port it is subject to input rules. */
+/** The proxy listens on the host, so it is subject to input rules. */
 export function withIngress(traffic: Traffic): Traffic {
   return { ...traffic, ports: [...traffic.ports, ...ingressPorts] };
 }

@@ -17,6 +17,7 @@ import {
   type AddressReport,
   addressHealths,
   type BalancerReport,
+  firewallKinds,
   type IngressReport,
   type MachineDescription,
   type MachineReport,
@@ -222,11 +223,16 @@ function validOffer(
   };
 }
 
-function validBalancer({ revision, busyPorts, problem }: BalancerReport, registry: Registry): BalancerReport {
+function validBalancer(
+  { revision, busyPorts, firewall, firewallProblem, problem }: BalancerReport,
+  registry: Registry,
+): BalancerReport {
   const ports = busyPorts.filter((port) => /^\d{1,5}\/(tcp|udp)$/.test(port));
   return {
     revision: Math.min(revision, registry.revision),
     busyPorts: [...new Set(ports)].slice(0, reportLimits.busyPorts),
+    ...(firewall && firewallKinds.includes(firewall) && { firewall }),
+    ...(firewallProblem && { firewallProblem: line(firewallProblem, reportLimits.problem) }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
   };
 }

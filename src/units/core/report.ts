@@ -113,11 +113,18 @@ export interface RouteTraffic extends RequestCounts {
   readonly isActive?: true;
 }
 
+export const firewallKinds = ["ufw", "firewalld", "iptables", "nftables"] as const;
+export type FirewallKind = (typeof firewallKinds)[number];
+
 export interface BalancerReport {
   /** The host's balancer and DNS server use the endpoints of this registry revision, or later ones. */
   readonly revision: number;
   /** Published ports, such as `80/tcp`, that the host leaves alone because another program listens on them. */
   readonly busyPorts: readonly string[];
+  /** Absent if no input rule of the host drops packets. */
+  readonly firewall?: FirewallKind;
+  /** Why the kernel cannot apply that firewall to published ports. Those without an address are then closed to other machines. */
+  readonly firewallProblem?: string;
   /** Why the host cannot balance, in one line. */
   readonly problem?: string;
 }
@@ -277,7 +284,7 @@ function isBalancerReport(report: unknown): boolean {
     isObject(report) &&
     isCount(report.revision) &&
     isTexts(report.busyPorts) &&
-    areOptionalTexts(report.problem)
+    areOptionalTexts(report.problem, report.firewall, report.firewallProblem)
   );
 }
 

@@ -16,6 +16,7 @@ import { lacksEvidence } from "./evidence.ts";
 import { faultyHosts, reportedProblems } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import { isolationFindings } from "./isolation.ts";
+import { openPortFindings } from "./open-ports.ts";
 import { operationFindings } from "./operations.ts";
 import type { OutageLog } from "./outages.ts";
 import type { RestartLog } from "./restarts.ts";
@@ -64,6 +65,10 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     ...webhookFindings(facts),
     ...addressFindings(cluster),
     ...operationFindings(cluster),
+    ...openPortFindings(
+      cluster,
+      facts.hosts.some(({ state }) => state === "unknown"),
+    ),
   ];
   const table = new RouteTable();
   const down = new Set<string>();

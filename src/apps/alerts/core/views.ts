@@ -32,6 +32,7 @@ export const problemKinds = [
   "proxy-failed",
   "route-failing",
   "address-failed",
+  "port-open",
   "unit-failed",
   "unit-pending",
 ] as const;

@@ -35,6 +35,7 @@ function elementsOf(frontend: Frontend | undefined): Map<string, Element> {
     put(`${kind}_bound`, key, "");
     put(`${kind}_bound_to`, `${address} . ${key}`, "");
   }
+  if (frontend.bypassesFirewall) put(`${kind}_bypassing`, key, "");
   if (kind !== "virtual") put(`${kind}_${targets.length > 0 ? "served" : "refused"}`, key, "");
   for (const [index, target] of targets.entries()) {
     const value = ` : ${target.replace(":", " . ")}`;

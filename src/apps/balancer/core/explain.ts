@@ -8,7 +8,7 @@ import { type Endpoints, portsIn, serviceDomain, virtualRange } from "../../spec
 import type { Membership } from "../../spec/membership.ts";
 import { defaultProject, fullName, resolveName } from "../../spec/names.ts";
 import { slotText } from "./elements.ts";
-import { type BalancerHost, type Frontend, frontendsOf, idOf, ipv4Of } from "./frontends.ts";
+import { type BalancerHost, type Frontend, frontendsOf, idOf, ipv4Of, isFirewalled } from "./frontends.ts";
 
 export interface ServiceExplanation {
   readonly destination: string;
@@ -135,6 +135,13 @@ export function explainService(
     const localOnly = "This port is published only on hosts that have a healthy replica.";
     if (published.localOnly && !check("replica on this host", frontend !== undefined, localOnly))
       return result();
+    const { firewall, firewallProblem } = facts.report;
+    if (firewall && isFirewalled(frontend)) {
+      const step = `the input rules of ${firewall} decide which other machines may connect`;
+      const closed = `The kernel cannot apply them (${firewallProblem}), so the port is closed; publish it on an address to open it.`;
+      if (!firewallProblem) check(step, true);
+      else if (!published.address) check(step, false, closed);
+    }
   } else
     check(`route ${virtualRange}`, facts.paths.get(address)?.route?.destination === virtualRange, repair);
   if (!frontend?.targets.length) {

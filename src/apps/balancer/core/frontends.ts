@@ -29,6 +29,14 @@ export interface Frontend {
   readonly primaryOnly?: true;
   /** A deployer's port, which the host's daemons can take over. */
   readonly yields?: true;
+  /** A port that an earlier release has published, and that other machines reach whatever the host's firewall says. */
+  readonly bypassesFirewall?: true;
+}
+
+/** Whether the host's firewall decides which other machines may connect. */
+export function isFirewalled(frontend: Frontend | undefined): boolean {
+  if (!frontend || frontend.kind === "virtual") return false;
+  return !frontend.bypassesFirewall && frontend.address !== "127.0.0.1";
 }
 
 export interface FrontendChange {
@@ -67,7 +75,7 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
   ].sort();
   if (key && isWithin(key, virtualRange))
     frontends.push({ kind: "virtual", key, targets: addresses, healthy: addresses });
-  for (const { hostPort, protocol, localOnly, address: bound } of portsIn(service)) {
+  for (const { hostPort, protocol, localOnly, obeysFirewall, address: bound } of portsIn(service)) {
     const address = bound && ipv4Of({ addresses: [bound] });
     if ((bound && !address) || leftPortsOf(service, host).includes(`${hostPort}/${protocol}`)) continue;
     const targetsOf = ({ address, ports }: (typeof replicas)[number]): string[] =>
@@ -85,6 +93,7 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
       healthy,
       ...(address && { address }),
       ...(service.leftTo && { yields: true }),
+      ...(!obeysFirewall && { bypassesFirewall: true }),
     });
   }
   return service.primaryOnly ? frontends.map((each) => ({ ...each, primaryOnly: true })) : frontends;

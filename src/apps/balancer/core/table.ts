@@ -11,6 +11,12 @@ const removeTable = `add table ${table}\ndelete table ${table}\n`;
 
 const protocols = ["tcp", "udp"] as const;
 
+/** The priority of a packet that the host's input rules have accepted, and that arrives for the second time. */
+const accepted = "a590:0";
+/** After every chain of another program, and before conntrack confirms the connection. */
+const lastPriority = 2 ** 31 - 2;
+const sendCopy = 'dup to 127.0.0.1 device "lo"';
+
 /** Replaces the table with one that has no frontends. */
 export function emptyTable({ network, subnet, gateway }: BalancerHost): string {
   const each = (rule: (protocol: string) => string): string => protocols.map(rule).join("\n");
@@ -23,6 +29,10 @@ map virtual_targets { type ipv4_addr . classid : ipv4_addr; }
 ${each((p) => `map ${p}_targets { type inet_service . classid : ipv4_addr . inet_service; }`)}
 ${each((p) => `set ${p}_served { type inet_service; }\nset ${p}_refused { type inet_service; }`)}
 ${each((p) => `set ${p}_bound { type inet_service; }\nset ${p}_bound_to { type ipv4_addr . inet_service; }`)}
+${each((p) => `set ${p}_bypassing { type inet_service; }`)}
+set checked { type ifname; }
+chain unchecked { }
+chain reinject { }
 chain virtual_pick { }
 chain to_proxy { }
 chain from_overlay { }
@@ -34,13 +44,32 @@ chain published {
   ${otherAddress}
   ${each((p) => `${p} dport @${p}_served goto ${p}_pick`)}
 }
+# Without a translation, a packet continues to the input hook, where the host's firewall sees it.
+chain arriving {
+  meta priority ${accepted} goto published
+  ip saddr ${subnet} fib saddr . iif oif exists goto published
+  ip saddr ${network} ip daddr ${subnet} goto published
+  ${each((p) => `${p} dport @${p}_bypassing goto published`)}
+  iifname != @checked goto unchecked
+}
+chain after_firewall {
+  type filter hook input priority ${lastPriority};
+  ct state != new return
+  iif lo return
+  meta priority ${accepted} return
+  ct status dnat return
+  fib daddr type != local return
+  ip daddr ${gateway} th dport 53 return
+  ${otherAddress}
+  ${each((p) => `${p} dport @${p}_served iifname @checked goto reinject\n${p} dport @${p}_served goto refuse`)}
+}
 # Priority -90 lets the port mappings of Docker and CNI containers go first.
 chain nat_prerouting {
   type nat hook prerouting priority -90;
   ip daddr ${virtualRange} ip saddr ${subnet} fib saddr . iif oif exists goto virtual_pick
   ip saddr ${subnet} tcp dport { 80, 443 } jump to_proxy
   ip saddr != ${subnet} ip daddr ${gateway} tcp dport { 80, 443 } jump from_overlay
-  ip daddr != 127.0.0.0/8 fib daddr type local goto published
+  ip daddr != 127.0.0.0/8 fib daddr type local goto arriving
 }
 chain nat_output {
   type nat hook output priority -90;
@@ -93,6 +122,8 @@ chain loopback {
 }
 chain output {
   type filter hook output priority -80;
+  # dup gives its copy the flag "don't fragment", with which a large datagram would not fit into the overlay.
+  meta priority ${accepted} meta l4proto udp ip frag-off set 0
   ip daddr ${virtualRange} goto refuse
   # While the DNS server is down, resolvers must time out and retry. The offsets are those of the quoted packet's destination.
   icmp type destination-unreachable icmp code port-unreachable @th,192,32 ${gatewayHex} @th,240,16 53 drop
@@ -100,6 +131,37 @@ chain output {
 }
 }
 `;
+}
+
+/** Changes nothing, and fails if the kernel cannot copy a packet. */
+export const copyProbe = `table ip argosy-probe {\nchain probe {\n${sendCopy}\n}\n}\ndelete table ip argosy-probe\n`;
+
+/** The interfaces whose packets can arrive a second time, or why the kernel cannot do that. */
+export type CheckedInterfaces = { readonly names: readonly string[] } | { readonly problem: string };
+
+/**
+ * On any other interface the host's rules cannot decide, so its ports are closed if there is a firewall. Where that would last, because the
+ * kernel lacks a feature, a port is opened by naming its address.
+ */
+export function firewallRules(checked: CheckedInterfaces, hasFirewall: boolean): string {
+  const commands = [
+    `flush set ${table} checked`,
+    `flush chain ${table} reinject`,
+    `flush chain ${table} unchecked`,
+  ];
+  // nft has no way to write a quotation mark, and reads an asterisk as a wildcard.
+  const names = "names" in checked ? checked.names.filter((name) => !/["*\\]/.test(name)) : [];
+  if (names.length > 0)
+    commands.push(
+      `add element ${table} checked { ${names.map((name) => `"${name}"`).join(", ")} }`,
+      `add rule ${table} reinject meta priority set ${accepted} ${sendCopy} drop`,
+    );
+  if (!hasFirewall) commands.push(`add rule ${table} unchecked goto published`);
+  else if ("problem" in checked)
+    commands.push(
+      ...protocols.map((p) => `add rule ${table} unchecked ${p} dport @${p}_bound goto published`),
+    );
+  return `${commands.join("\n")}\n`;
 }
 
 export interface OverlayHosts {

@@ -10,6 +10,7 @@ import { networkText } from "../../../network/core/cni/delegate.ts";
 import { serviceTable } from "../../../network/core/firewall/service-table.ts";
 import type { Libc } from "../../../network/host/netlink/libc.ts";
 import { KernelTable } from "../../../network/host/nft/kernel-table.ts";
+import { removeReinjection } from "../../../network/host/reinjection.ts";
 import { ensureServiceRoute, removeServiceRoute } from "../../../network/host/service-routing.ts";
 import type { OverlayAddresses } from "../../../network/shell/cni/attacher.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
@@ -17,9 +18,10 @@ import type { Directory } from "../../services/shell/directory.ts";
 import { virtualRange } from "../../spec/endpoints.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
 import { TableUpdates } from "../core/elements.ts";
-import { type BalancerHost, type FrontendChange, Frontends } from "../core/frontends.ts";
-import { emptyTable, type OverlayHosts, proxyRules } from "../core/table.ts";
+import { type BalancerHost, type FrontendChange, Frontends, isFirewalled } from "../core/frontends.ts";
+import { emptyTable, firewallRules, type OverlayHosts, proxyRules } from "../core/table.ts";
 import { FlowCleaner } from "./flow-cleaner.ts";
+import { InputCheck } from "./input-check.ts";
 import { listeningPorts } from "./listeners.ts";
 
 /** Interval for checking the bridge, the route and the host's listening ports, and for retrying after a failure. */
@@ -32,6 +34,7 @@ export interface BalancerModules {
   readonly machineId?: string;
   readonly directory: Pick<Directory, "services" | "revision" | "onChange">;
   readonly hosts: () => OverlayHosts | undefined;
+  readonly hasFirewall: () => boolean;
   readonly libc: Libc;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -47,11 +50,14 @@ export class Balancer {
   readonly #check: Appointment;
   readonly #outboundCleanup: Appointment;
   readonly #cleaner: FlowCleaner;
+  readonly #inputCheck: InputCheck;
   readonly #changedServices = new Set<string>();
   #overlay: OverlayAddresses;
   /** What the kernel holds, or null if there is no table of this process. */
   #written: { frontends: Frontends; updates: TableUpdates } | null = null;
   #proxyRules = "";
+  #firewallRules = "";
+  #firewallProblem: string | undefined;
   #needsRewrite = true;
   #needsCheck = true;
   #routeProblem: string | null = null;
@@ -72,6 +78,7 @@ export class Balancer {
       { table: serviceTable, subject: "service" },
       { libc: modules.libc, damaged: () => this.#repair() },
     );
+    this.#inputCheck = new InputCheck({ ...modules, nft: this.table.nft });
     modules.directory.onChange((changes) => {
       for (const { before, after } of changes) {
         const name = (after ?? before)?.name;
@@ -122,7 +129,13 @@ export class Balancer {
       const busyPorts = this.#written?.frontends.busyPorts ?? [];
       for (const port of busyPorts.filter((each) => !this.#report.busyPorts.includes(each)))
         logger.warn({ port }, "port is not published on this host because another program listens on it");
-      this.#report = { revision, busyPorts };
+      const firewallProblem = this.#firewallProblem;
+      if (firewallProblem && firewallProblem !== this.#report.firewallProblem)
+        logger.warn(
+          { problem: firewallProblem },
+          "cannot apply the host's firewall; published ports are closed",
+        );
+      this.#report = { revision, busyPorts, ...(firewallProblem && { firewallProblem }) };
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== this.#report.problem)
@@ -142,6 +155,8 @@ export class Balancer {
     this.#changedServices.clear();
     if (this.table.exists()) await this.table.remove();
     removeServiceRoute(this.#modules.libc, virtualRange);
+    removeReinjection(this.#modules.libc);
+    this.#firewallProblem = undefined;
     if (this.#written) {
       const { frontends } = this.#written;
       this.#cleaner.clean(new Frontends(frontends.host), removalOf(frontends));
@@ -163,7 +178,9 @@ export class Balancer {
         await listeningPorts(this.#modules.libc, this.host.gateway, frontends.active, frontends.protocols),
       );
     const changes = frontends.takeChanges();
-    const commands = updates.commands(changes) + this.#changedProxyRules();
+    let commands = updates.commands(changes) + this.#changedProxyRules();
+    if (needsCheck || changes.some(({ before, after }) => isFirewalled(after) && !isFirewalled(before)))
+      commands += await this.#changedFirewallRules(frontends);
     try {
       if (commands !== "") await this.table.update(commands);
     } catch (error) {
@@ -182,6 +199,20 @@ export class Balancer {
     );
     this.#proxyRules = proxyRules(isNeeded ? hosts() : undefined);
     return this.#proxyRules === before ? "" : this.#proxyRules;
+  }
+
+  /** A host without such ports gets no filters. */
+  async #changedFirewallRules(frontends: Frontends): Promise<string> {
+    if (![...frontends.active.values()].some(isFirewalled)) {
+      this.#firewallProblem = undefined;
+      return "";
+    }
+    const checked = await this.#inputCheck.prepare(frontends.host.network);
+    const hasFirewall = this.#modules.hasFirewall();
+    this.#firewallProblem = hasFirewall && "problem" in checked ? checked.problem : undefined;
+    const before = this.#firewallRules;
+    this.#firewallRules = firewallRules(checked, hasFirewall);
+    return this.#firewallRules === before ? "" : this.#firewallRules;
   }
 
   /** Only the host's own connections need the route, so a failure must not hold up the rules. */
@@ -225,6 +256,8 @@ export class Balancer {
       changes.push(...slice);
       await setImmediate();
     }
+    this.#firewallRules = "";
+    script += await this.#changedFirewallRules(frontends);
     await this.table.replace(script);
     this.#written = { frontends, updates };
     this.#cleaner.clean(frontends, changes);

@@ -5,7 +5,7 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import type { NetworkSource } from "../../../network/api/network.ts";
 import { serviceTable } from "../../../network/core/firewall/service-table.ts";
-import { openLibc } from "../../../network/host/netlink/libc.ts";
+import { type Libc, openLibc } from "../../../network/host/netlink/libc.ts";
 import { hasTable } from "../../../network/host/service-routing.ts";
 import { type OverlayAttacher, readOverlayAddresses } from "../../../network/shell/cni/attacher.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
@@ -13,6 +13,7 @@ import type { UnitsModule } from "../../../units/shell/units.ts";
 import type { Directory } from "../../services/shell/directory.ts";
 import type { ServiceExplanation } from "../core/explain.ts";
 import type { Balancer, BalancerModules } from "./balancer.ts";
+import type { FirewallWatch } from "./firewall-watch.ts";
 
 export interface BalancerOfAgentModules {
   readonly machineId: string;
@@ -29,6 +30,7 @@ export class BalancerOfAgent {
   #hosts: BalancerModules["hosts"] = () => undefined;
   #unwatch: (() => void) | undefined;
   #balancer: Balancer | null = null;
+  #firewall: FirewallWatch | null = null;
   #report: BalancerReport | undefined;
   #hasOldTable: boolean | undefined;
 
@@ -76,6 +78,7 @@ export class BalancerOfAgent {
     this.#attacher = null;
     await this.#starts.run();
     await this.#balancer?.close();
+    await this.#firewall?.close();
   }
 
   async #start(): Promise<void> {
@@ -87,12 +90,22 @@ export class BalancerOfAgent {
     try {
       const libc = await openLibc();
       this.#hasOldTable ??= hasTable(libc, serviceTable);
+      this.#firewall ??= await this.#watchFirewall(libc);
+      const firewall = this.#firewall;
       if (directory.revision === 0) return;
       if (directory.services.size === 0 && !this.#hasOldTable)
         return this.#publish({ revision: directory.revision, busyPorts: [] });
       const { Balancer } = await import("./balancer.ts");
+      await firewall.ready;
+      const hasFirewall = (): boolean => firewall.kind !== null;
       const report = (next: BalancerReport): void => this.#publish(next);
-      this.#balancer = new Balancer(overlay, { ...this.#modules, libc, report, hosts: this.#hosts });
+      this.#balancer = new Balancer(overlay, {
+        ...this.#modules,
+        libc,
+        report,
+        hasFirewall,
+        hosts: this.#hosts,
+      });
     } catch (error) {
       const problem = messageOf(error);
       if (problem !== this.#report?.problem) logger.warn({ problem }, "failed to start the service balancer");
@@ -100,7 +113,15 @@ export class BalancerOfAgent {
     }
   }
 
-  #publish(balancer: BalancerReport): void {
+  /** It starts before the first service, whose deploy should already name the firewall. */
+  async #watchFirewall(libc: Libc): Promise<FirewallWatch> {
+    const { FirewallWatch } = await import("./firewall-watch.ts");
+    return new FirewallWatch({ ...this.#modules, libc, changed: () => this.#publish(this.#report!) });
+  }
+
+  #publish({ firewall: _outdated, ...report }: BalancerReport): void {
+    const firewall = this.#firewall?.kind;
+    const balancer = { ...report, ...(firewall && { firewall }) };
     if (isDeepStrictEqual(balancer, this.#report)) return;
     this.#report = balancer;
     this.#modules.units.describe({ balancer });

@@ -1,5 +1,6 @@
 /** Says what a release changes. Viewers can read the plan, so it names settings but has none of their values. */
 import { diffOf } from "../../spec/diff.ts";
+import { isExternal } from "../../spec/endpoints.ts";
 import { type Build, buildsKey, familiarName, type ImagePin } from "../../spec/image.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
 import { type Route, routeId } from "../../spec/route.ts";
@@ -42,6 +43,8 @@ export interface Transition {
   readonly after: Deployed | undefined;
   /** How its replicas are replaced; null if they stay. */
   readonly order: "start-first" | "stop-first" | null;
+  /** Its published ports have bypassed the hosts' firewalls, and no longer will. */
+  readonly closesPorts?: boolean;
   readonly data: readonly {
     readonly volume: string;
     readonly outcome: "kept" | "new" | "seeded" | "imported" | "unused";
@@ -187,7 +190,7 @@ function blockChanges({ before, after }: Transition, allAfter: readonly ServiceS
   ];
 }
 
-function portChanges({ before, after }: Transition, allAfter: readonly ServiceSpec[]): Change[] {
+function portChanges({ before, after, closesPorts }: Transition, allAfter: readonly ServiceSpec[]): Change[] {
   const idOf = ({ hostPort, protocol }: ServiceSpec["publish"][number]): string => `${hostPort}/${protocol}`;
   const kept = allAfter.flatMap(({ publish }) => publish.map(idOf));
   const [old, next] = [before?.spec.publish ?? [], after?.spec.publish ?? []];
@@ -201,6 +204,13 @@ function portChanges({ before, after }: Transition, allAfter: readonly ServiceSp
   if (closed.length > 0)
     changes.push({ kind: "port", text: `REMOVES the published port ${listed(closed)}`, isLoss: true });
   if (opened.length > 0) changes.push({ kind: "port", text: `publishes port ${listed(opened)}` });
+  const external = closesPorts ? next.filter(isExternal).map(idOf) : [];
+  if (external.length > 0)
+    changes.push({
+      kind: "port",
+      text: `CLOSES port ${listed(external)} wherever a host's firewall does not allow it`,
+      isLoss: true,
+    });
   return changes;
 }
 

@@ -6,12 +6,13 @@ import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import { assertDeployAllowed } from "./confinement.ts";
+import { firewallNotes } from "./host-firewalls.ts";
 import type { ImageLookup } from "./image-choice.ts";
 import { isolated } from "./isolation.ts";
 import { withLabelRoutes } from "./label-routes.ts";
 import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
 import type { Cluster } from "./observe.ts";
-import { type ProjectDeploy, planProject } from "./projects.ts";
+import { type ProjectDeploy, planProject, selectedSpecs } from "./projects.ts";
 import { settingOf, standbyNotes, withPresentStandby } from "./standby.ts";
 import { assertNoStandby } from "./standby-removal.ts";
 import { assertNothingBlanked } from "./unset-values.ts";
@@ -43,7 +44,14 @@ export interface DeployContext {
 type Step = (deploy: ProjectDeploy, context: DeployContext, cluster: Cluster) => Partial<ProjectDeploy>;
 
 /** The grant comes first, because the errors and notes of the others name the services of other projects. */
-const steps: readonly Step[] = [checkGrant, checkUnsetValues, addLabelRoutes, keepStandby, renewLifetime];
+const steps: readonly Step[] = [
+  checkGrant,
+  checkUnsetValues,
+  addLabelRoutes,
+  keepStandby,
+  renewLifetime,
+  noteFirewalls,
+];
 
 /** Throws ServiceError. A deployer's project is always chosen as with -p. */
 export function checkDeploy(
@@ -140,4 +148,8 @@ function renewLifetime(
 ): ReturnType<Step> {
   const lifetime = lifetimeAfterDeploy(project, application, context, cluster);
   return lifetime ? { lifetime, notes: [lifetimeNote(project, lifetime)] } : {};
+}
+
+function noteFirewalls(deploy: ProjectDeploy, _context: DeployContext, cluster: Cluster): ReturnType<Step> {
+  return { notes: firewallNotes(selectedSpecs(deploy), cluster) };
 }

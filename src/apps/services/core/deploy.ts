@@ -13,6 +13,7 @@ import { withStandby } from "../../spec/standby.ts";
 import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { invalid } from "./guards.ts";
+import { portsClosedByDeploy } from "./host-firewalls.ts";
 import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, type PlanFacts, planRollout } from "./project-plan.ts";
@@ -141,6 +142,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     facts.grant && facts.cause === "deploy"
       ? restrictionsOf(facts.grant)
       : catalog.version(name, before?.versions.at(-1))?.restrictions;
+  const closesPorts = facts.cause === "deploy" && portsClosedByDeploy(name, catalog).length > 0;
   const unpinned: Version = {
     version: (before?.versions.at(-1) ?? 0) + 1,
     createdAt: wallMs,
@@ -148,6 +150,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     ...(facts.user && { deployedBy: facts.user }),
     ...(isConfined && { confined: true }),
     ...(restrictions && { restrictions }),
+    ...(closesPorts && { closesPorts }),
     spec,
     network: spec.network ?? (keepsNetwork ? running.network : facts.hasOverlay ? "overlay" : "host"),
     secretVersions: Object.fromEntries(
@@ -174,6 +177,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   const restricting = restrictionChanges(running?.restrictions, restrictions);
   const isChanged =
     isForced ||
+    closesPorts ||
     (facts.grant !== undefined && restricting.length > 0) ||
     identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
   const compared =

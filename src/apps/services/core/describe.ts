@@ -2,12 +2,13 @@
 
 import { shortDurationText } from "../../../base/duration.ts";
 import { sizeText } from "../../../base/size-text.ts";
-import { type Endpoints, portsIn } from "../../spec/endpoints.ts";
+import { type Endpoints, portId, portsIn } from "../../spec/endpoints.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { awaitedOutages, awaitedServices } from "./dependencies.ts";
+import { shortList } from "./host-firewalls.ts";
 import { isBusy, nextTick, runLimitMsOf } from "./job.ts";
 import { drainObstacle, isDrainedHost, stopsForDrain } from "./member-stops.ts";
 import {
@@ -253,8 +254,9 @@ function skippedTickWarnings(spec: ServiceSpec, { runs: [run], lastTick }: Servi
 
 function warningsOf(endpoints: Endpoints, { table }: Cluster): string[] {
   const ports = portsIn(endpoints).map(({ hostPort, protocol }) => `${hostPort}/${protocol}`);
+  const unbound = endpoints.published.filter(({ obeysFirewall }) => obeysFirewall).map(portId);
   const warnings = [...table.machines.values()].flatMap(({ report: { machine } }) => {
-    const { busyPorts = [], problem } = machine.balancer ?? {};
+    const { busyPorts = [], firewallProblem, problem } = machine.balancer ?? {};
     const texts = ports.flatMap((port) => {
       if (endpoints.leftTo?.[port]?.includes(machine.id))
         return `port ${port} is not published, because it belongs to another program; choose another port, or stop that program and restart the service`;
@@ -262,6 +264,10 @@ function warningsOf(endpoints: Endpoints, { table }: Cluster): string[] {
         ? `port ${port} is not published, because another program listens on it`
         : [];
     });
+    if (firewallProblem && unbound.length > 0)
+      texts.push(
+        `port ${shortList(unbound)} is closed to other machines, because the kernel cannot apply the firewall to it (${firewallProblem}); to open it, publish it on this host's address, ${machine.primaryIp}`,
+      );
     return [...texts, ...(problem ? [problem.slice(0, 500)] : [])].map((text) => `${machine.name}: ${text}`);
   });
   return warnings.sort().slice(0, warningsMax);

@@ -22,6 +22,7 @@ import {
   assertSomeHost,
   assertVolumeHostsFit,
 } from "./guards.ts";
+import { bypassingPorts } from "./host-firewalls.ts";
 import { withOwnNames } from "./isolation.ts";
 import { noMoves } from "./moves.ts";
 import type { Cluster } from "./observe.ts";
@@ -262,6 +263,7 @@ function transitionOf(draft: Draft, { name, data = [] }: ServiceChange, cluster:
     before: deployedAs(name, cluster),
     after,
     order: replacesUnits(draft, cluster) ? order : null,
+    closesPorts: after.closesPorts === true && bypassingPorts(name, cluster.catalog).length > 0,
     data,
   };
 }

@@ -73,6 +73,8 @@ export interface Version extends Writer {
   readonly unitsOf?: number;
   /** The ports of its routes that its replicas must accept connections on (spec/route-check.ts). */
   readonly checkedPorts?: readonly number[];
+  /** From this version on, the ports that an earlier release has published obey the hosts' firewalls (host-firewalls.ts). */
+  readonly closesPorts?: true;
   /** The version that was deployed when this one was created. Absent in old records. */
   readonly replaces?: number | undefined;
   /** The targets of the mounts that stand for a VOLUME of the image, and that the file does not have (slots/image-volumes.ts). */

@@ -20,6 +20,7 @@ import {
 } from "../../spec/endpoints.ts";
 import { hasMembership } from "../../spec/membership.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
+import { withFirewallFlags } from "./host-firewalls.ts";
 import type { Cluster, Replica } from "./observe.ts";
 import { hostName, workloadOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -125,7 +126,7 @@ export function updateEndpoints(plan: Plan): void {
   for (const { port: _, ...each } of versions.reverse().flatMap((version) => portsOf(version, plan)))
     published.set(`${each.hostPort}/${each.protocol}`, each);
   const probe = goal?.spec.health?.probe;
-  const ports = [...published.values()].sort(
+  const ports = withFirewallFlags(name, [...published.values()], plan.cluster.catalog).sort(
     (a, b) => a.hostPort - b.hostPort || a.protocol.localeCompare(b.protocol),
   );
   const bound = ports.filter(({ address }) => address);

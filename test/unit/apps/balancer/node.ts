@@ -3,6 +3,7 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Balancer } from "../../../../src/apps/balancer/shell/balancer.ts";
+import type { FirewallWatch } from "../../../../src/apps/balancer/shell/firewall-watch.ts";
 import type { DirectoryChange } from "../../../../src/apps/services/shell/directory.ts";
 import type { Endpoints } from "../../../../src/apps/spec/endpoints.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -20,6 +21,7 @@ const logs: string[] = [];
 const servers = new Map<number, [Server, UdpSocket]>();
 const udpClients = new Map<number, UdpSocket>();
 let balancer: Balancer | undefined;
+let firewall: FirewallWatch | undefined;
 let stopKeeping: (() => Promise<void>) | undefined;
 let lastReport: BalancerReport | undefined;
 let reported = (): void => {};
@@ -44,11 +46,20 @@ const actions = {
     const { openLibc } = await import("../../../../src/network/host/netlink/libc.ts");
     const log = (_: object, message: string): void => void logs.push(message);
     const overlay = { networks: ["10.5.0.0/16"], subnets: [subnet], gateways: [subnet.split("/")[0]!] };
+    const { FirewallWatch } = await import("../../../../src/apps/balancer/shell/firewall-watch.ts");
+    firewall ??= new FirewallWatch({
+      libc: await openLibc(),
+      clock: systemClock,
+      logger: silent,
+      changed() {},
+    });
+    await firewall.ready;
     balancer = new Balancer(
       { ...overlay, mtu: 1500, masquerades: false },
       {
         directory,
         hosts: () => undefined,
+        hasFirewall: () => firewall!.kind !== null,
         libc: await openLibc(),
         clock: systemClock,
         logger: { ...silent, warn: log, info: log, debug: log },
@@ -83,6 +94,7 @@ const actions = {
     return listeners.length > 0 ? await nextReport() : undefined;
   },
   report: async () => lastReport,
+  firewall: async () => firewall!.kind,
   takeLogs: async () => logs.splice(0),
   /** Responds over TCP and UDP with the name and the client's address. */
   async serve(name: string, port: number, address = "0.0.0.0") {
@@ -124,7 +136,7 @@ const actions = {
     return await responseOf(held, "data", 5_000);
   },
   /** Calls with the same source port belong to one flow. */
-  async udp(host: string, port: number, sourcePort = 0, timeoutMs = 5_000) {
+  async udp(host: string, port: number, sourcePort = 0, timeoutMs = 5_000, bytes = 1) {
     const socket = udpClients.get(sourcePort) ?? createSocket("udp4").on("error", () => {});
     if (!udpClients.has(sourcePort)) {
       await once(socket.bind(sourcePort), "listening");
@@ -132,7 +144,7 @@ const actions = {
     }
     if (sourcePort > 0) udpClients.set(sourcePort, socket);
     const response = responseOf(socket, "message", timeoutMs);
-    socket.send("?", (error) => error && socket.emit("error", error));
+    socket.send("?".repeat(bytes), (error) => error && socket.emit("error", error));
     const text = (await response).split(",")[0]!;
     if (sourcePort === 0) socket.close();
     return text;

@@ -12,7 +12,7 @@ export function service(
     name,
     address,
     port: 0,
-    published: ports.map(({ port: _, ...published }) => published),
+    published: ports.map(({ port: _, ...published }) => ({ ...published, obeysFirewall: true })),
     replicas: replicas.map((each, index) => ({
       unit: `${name}@${index + 1}.service`,
       machine: "m",
