@@ -141,7 +141,7 @@ test("passwords", { skip }, async (t) => {
     await run(
       h1,
       `agent snapshot save saved.db; agent backup run
-      RESTIC_PASSWORD=any restic -r ${backups} dump latest /store.db >backed-up.db`,
+      RESTIC_PASSWORD=any restic -r ${backups} dump --path /store.db latest /store.db >backed-up.db`,
     );
     for (const name of ["saved.db", "backed-up.db"]) {
       t.match(h1.read(`/root/${name}`), '{"name":"PLAIN","value":"(hidden)"}', name);
