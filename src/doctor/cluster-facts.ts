@@ -1,21 +1,18 @@
 /** Collects the facts that come from the local agent's API and from the other hosts. */
 import type { ConnectionOptions } from "node:tls";
-import { AgentError, messageOf } from "../base/errors.ts";
+import { AgentError } from "../base/errors.ts";
 import { agentVersion } from "../base/version.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
 import { placeOf } from "../config/urls.ts";
-import { readInterfaces } from "../host/primary-address.ts";
 import { readOrEmpty } from "../host/read-file.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
 import type { PeerCheck } from "../network/api/network.ts";
 import { peersPerCheckMax } from "../network/api/network-request.ts";
+import { isPublicAddress } from "../network/core/address-scope.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
-import { isPublicAddress } from "../network/core/exposure.ts";
 import type { AgentStatus } from "../status/document.ts";
 import { openAddressesOf } from "../status/gatherer.ts";
 import { clientUrlOf, peerUrlOf } from "../trust/core/records.ts";
-import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
-import { HostFiles } from "../trust/host/host-files.ts";
 import type { MachineView } from "../units/core/service.ts";
 import { type AgentFacts, type Facts, isUnknown, type Maybe, type Unknown } from "./core/facts.ts";
 import { failure, usageError } from "./errors.ts";
@@ -28,7 +25,7 @@ import { type LinkTarget, probeLink } from "./probe-link.ts";
 export type OverlaySettings = Maybe<{ readonly backend: string; readonly network: string | null } | null>;
 
 export interface ClusterFacts
-  extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress" | "publicAddress"> {
+  extends Pick<Facts, "agent" | "links" | "overlay" | "versions" | "open" | "ingress"> {
   readonly network: OverlaySettings;
   /** From the agent, or from the subnet file that it left. */
   readonly addressRange: string | null;
@@ -95,16 +92,15 @@ export async function clusterFacts(
     if (!isSecured || isUnknown(status) || !status.members.some(({ leader }) => leader)) return null;
     return attempt(() => ingressFacts(client, status.self.name));
   };
-  const [status, machines, links, overlay, settings, ingress, publicAddress] = await Promise.all([
+  const [status, machines, links, overlay, settings, ingress] = await Promise.all([
     reading,
     listing,
     probing(),
     config.network.mode === "off" ? [] : ask(() => checkOverlay(client)),
     ask(() => overlaySettings(client)),
     routing(),
-    publicAddressFacts(local, options),
   ]);
-  const backend = options.backend ?? (state === "new" ? "vxlan" : undefined);
+  const backend = options.backend ?? (state === "new" ? defaultBackend(config) : undefined);
   const known = settings === null || isUnknown(settings) ? null : settings.network;
   const network =
     known ?? /^FLANNEL_NETWORK=(.+)$/m.exec(readOrEmpty(config.network.places[0].subnetFile))?.[1] ?? null;
@@ -116,7 +112,6 @@ export async function clusterFacts(
     links,
     overlay,
     ingress,
-    publicAddress,
     addressRange: network,
     network: config.network.mode === "off" ? null : backend ? { backend, network } : configured,
     memory: isUnknown(status) ? undefined : status.memory,
@@ -125,19 +120,9 @@ export async function clusterFacts(
   };
 }
 
-async function publicAddressFacts(
-  { config, state, isSecured }: LocalAgent,
-  { backend }: DoctorOptions,
-): Promise<Facts["publicAddress"]> {
-  const address = config.network.publicIps.ipv4;
-  if (!isSecured || config.network.mode === "off" || !address || !isPublicAddress(address)) return null;
-  const host = { address, role: config.role, interfaces: readInterfaces() };
-  if (state === "new") return backend === "wireguard" ? null : { ...host, cluster: null };
-  // The host's certificate may be missing or damaged, which the certificate check reports.
-  return fetchNetworkConfig(new HostFiles(config.dataDir), 1).then(
-    (networkConfig) => ({ ...host, cluster: { networkConfig } }),
-    (error: unknown) => ({ unknown: `the overlay on the public address ${address}: ${messageOf(error)}` }),
-  );
+/** The backend that `agent init` would choose. */
+function defaultBackend({ network }: AgentConfig): string {
+  return isPublicAddress(network.publicIps.ipv4 ?? "") ? "wireguard" : "vxlan";
 }
 
 function localEndpoint({ adminSocket, listenClient }: AgentConfig): string {

@@ -1,13 +1,11 @@
-/** The warnings of `agent init` and `agent join` about the host's programs, address and firewalls, and `--open-firewall`. */
+/** The warnings of `agent init` and `agent join` about the host's programs and firewalls, and `--open-firewall`. */
 
 import { existsSync } from "node:fs";
 import { programProblem } from "../apps/runtime/core/programs.ts";
 import { lacksRsyslogRule, rsyslogPath, rsyslogRule } from "../apps/runtime/rsyslog.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { problemText } from "../base/problem.ts";
-import { readInterfaces } from "../host/primary-address.ts";
 import { replaceFile } from "../host/replace-file.ts";
-import { exposureOf, isPublicAddress } from "../network/core/exposure.ts";
 import { fetchNetworkConfig } from "../trust/host/fetch-network-config.ts";
 import { commandLine, ingressAdvice, rulesFor } from "./core/firewall-rules.ts";
 import { applyRules, detectFirewalls, hostTraffic } from "./firewall.ts";
@@ -26,12 +24,6 @@ export async function checkHost(setup: Setup, networkConfig?: string | null): Pr
       `${address} is on no interface of this host, so a 1:1 NAT must forward it to ${localAddress}`,
     );
   if (!isWitness) await checkPrograms(setup);
-  await checkAddress(setup, networkConfig).catch((error: unknown) => {
-    if (!(error instanceof AgentError)) throw error;
-    setup.progress.note(
-      `warning: failed to check what the public address exposes: ${error.message}; see agent doctor`,
-    );
-  });
   if (process.geteuid?.() !== 0) return false;
   if (setup.withService && !isWitness && lacksRsyslogRule()) await configureRsyslog(setup);
   return checkFirewalls(setup, networkConfig).catch((error: unknown) => {
@@ -64,16 +56,6 @@ async function configureRsyslog({ progress }: Setup): Promise<void> {
   } catch (error) {
     progress.note(`warning: failed to configure rsyslog: ${messageOf(error)}`);
   }
-}
-
-async function checkAddress({ files, progress }: Setup, given: string | null | undefined): Promise<void> {
-  const { address, role, isWitness } = files.settings()!;
-  if (!isPublicAddress(address) || isWitness) return;
-  const networkConfig = given === undefined ? await fetchNetworkConfig(files) : given;
-  const exposure = exposureOf({ address, role, interfaces: readInterfaces(), cluster: { networkConfig } });
-  if (!exposure) return;
-  progress.note(`warning: ${exposure.problem}`);
-  for (const remedy of exposure.remedies) progress.note(`  ${remedy}`);
 }
 
 async function checkFirewalls(setup: Setup, networkConfig: string | null | undefined): Promise<boolean> {

@@ -1,12 +1,15 @@
 /** Creates a secured cluster with this host as its first server. An interrupted run is resumed or redone. */
 
-import { primaryAddress } from "../host/primary-address.ts";
+import { primaryAddress, readInterfaces } from "../host/primary-address.ts";
+import { isPublicAddress } from "../network/core/address-scope.ts";
 import { isEncrypted, parseNetworkConfig } from "../network/core/config.ts";
+import { privateAddressBeside } from "../network/core/exposure.ts";
 import { formatPrefix, networkOf, type Prefix, parsePrefix } from "../network/core/ipv4.ts";
 import { encryptionProblem } from "../network/host/wireguard/support.ts";
 import { machineIdOf } from "../server/identity.ts";
 import { parseClusterKey } from "../trust/host/ca.ts";
 import type { Founding, RestoredAccess } from "../trust/shell/found-cluster.ts";
+import { withChosenEncryption } from "./core/overlay-encryption.ts";
 import { collidingRoute, freeRange } from "./core/overlay-range.ts";
 import { createCluster } from "./create-cluster.ts";
 import {
@@ -34,7 +37,8 @@ import {
 export interface InitOptions extends SetupOptions {
   /** The overlay's address range, or `off`. Default: a free private range. */
   readonly network: string | undefined;
-  readonly encrypt: boolean;
+  /** Default: only if the address is public. */
+  readonly encrypt: boolean | undefined;
   /** The path of a snapshot to start from. */
   readonly snapshot: string | null;
   /** Set to fetch that snapshot from a repository. Called only if it is needed, because it may prompt. */
@@ -65,9 +69,9 @@ export async function initCluster(options: InitOptions, ports: SetupPorts): Prom
     const advice = "see agent status, or run agent reset to take it out";
     throw failure(`this host is already in a cluster, as ${existing.role} ${existing.name}; ${advice}`);
   }
-  if (existing && options.encrypt && !existing.isEncrypted)
+  if (existing && options.encrypt !== undefined && options.encrypt !== Boolean(existing.isEncrypted))
     throw failure(
-      "an interrupted agent init created this cluster without --encrypt; run agent reset --force, then repeat the command",
+      `an interrupted agent init created this cluster without --${options.encrypt ? "encrypt" : "no-encrypt"}; run agent reset --force, then repeat the command`,
     );
   progress.working("Preparing the data directory");
   const restored = existing ? null : await (options.readBackup ? prepareFromBackup : prepare)(setup, options);
@@ -113,8 +117,8 @@ async function prepare(
     throw usageError(`--${newCa ? "new-ca" : "recovery-key-file"} requires --from-snapshot`);
   if (readRecoveryKey && newCa) throw usageError("--new-ca cannot be combined with --recovery-key-file");
   const recoveryKey = readRecoveryKey ? parseClusterKey(await readRecoveryKey()) : null;
-  const networkConfig = await withEncryption(overlayChoice(options, progress), options, progress);
   const address = options.advertise ?? primaryAddress();
+  const networkConfig = await overlayChoice(options, address, progress);
   if (address === "127.0.0.1" && options.advertise === undefined)
     throw failure(
       "this host has no IPv4 address that others could reach; configure one, or pass --advertise 127.0.0.1",
@@ -125,7 +129,7 @@ async function prepare(
   await beginAttempt(files);
   try {
     await deleteHostFiles(files);
-    let effectiveConfig: string | null = null;
+    let effectiveConfig = null as string | null;
     const founding = {
       name,
       address,
@@ -144,7 +148,7 @@ async function prepare(
       ...settings,
       localAddress,
       isFounder: true,
-      ...(options.encrypt && { isEncrypted: true }),
+      ...(effectiveConfig !== null && isEncrypted(effectiveConfig) && { isEncrypted: true }),
     });
     progress.note(
       `${snapshot === null ? "Created a cluster" : "Restored the cluster"} with server ${name} at ${address}`,
@@ -163,66 +167,74 @@ async function undo({ files, withService }: Setup): Promise<void> {
   await endAttempt(files);
 }
 
-/** A restored overlay is kept unless `--network` names a range. Throws `setup.usage` at once for a malformed flag. */
-function overlayChoice(options: InitOptions, progress: Progress): Founding["networkConfig"] {
-  const flag = options.network;
-  if (flag === "off") return () => null;
-  const configOf = (range: Prefix): string =>
-    JSON.stringify({ Network: formatPrefix(range), Backend: { Type: "vxlan" } });
-  if (flag === undefined) {
-    return (stored) => {
-      if (stored !== null) return null;
-      const range = freeRange(hostRoutes());
-      if (range) return configOf(range);
-      throw failure(
-        "every default overlay range overlaps a route of this host; choose one with --network CIDR, or pass --network off",
-      );
-    };
-  }
+/**
+ * A restored overlay is kept unless `--network` names a range. Throws SetupError, and so does the result: what depends on a snapshot can be
+ * checked only when that has been read.
+ */
+async function overlayChoice(
+  options: InitOptions,
+  address: string,
+  progress: Progress,
+): Promise<Founding["networkConfig"]> {
+  const { network, encrypt, snapshot } = options;
+  if (encrypt && network === "off") throw usageError("--encrypt cannot be combined with --network off");
+  const range = network === undefined || network === "off" ? null : rangeOf(network);
+  const route = range && collidingRoute(range, hostRoutes());
+  const overlap =
+    route && `--network ${network} overlaps this host's route to ${formatPrefix(networkOf(route))}`;
+  const mayEncrypt = encrypt ?? (snapshot !== null || isPublicAddress(address));
+  const obstacle = mayEncrypt ? await encryptionProblem() : null;
+  const choose = (stored: string | null): string | null => {
+    if (network === "off" && stored === null) return null;
+    const base = range ? configOf(range) : (stored ?? defaultConfig());
+    if (!parseNetworkConfig(base).ok) {
+      if (!encrypt) return null;
+      throw failure("the snapshot's network configuration is invalid; replace it with --network CIDR");
+    }
+    const chosen = withChosenEncryption(base, { encrypt, address, stored });
+    if (isEncrypted(chosen)) {
+      if (overlap)
+        throw failure(`${overlap}, whose traffic an encrypted overlay would drop; choose another range`);
+      const wasEncrypted = stored !== null && isEncrypted(stored);
+      if (obstacle !== null && (encrypt || !wasEncrypted)) throw cannotEncrypt(obstacle, options, address);
+      if (obstacle !== null)
+        progress.note(`warning: this host stays out of the snapshot's encrypted overlay: ${obstacle}`);
+      if (stored !== null && !wasEncrypted)
+        progress.note("The snapshot's overlay is encrypted from now on; allow UDP 51820 between the hosts");
+    } else if (overlap) progress.note(`warning: ${overlap}`);
+    return chosen === stored ? null : chosen;
+  };
+  if (snapshot !== null) return choose;
+  const chosen = choose(null);
+  return () => chosen;
+}
+
+function cannotEncrypt(obstacle: string, { encrypt }: InitOptions, address: string): Error {
+  if (encrypt) return failure(`cannot encrypt the overlay: ${obstacle}`);
+  const own = privateAddressBeside(address, readInterfaces());
+  const advertise = own === null ? "" : ` If all hosts share a private network, pass --advertise ${own}.`;
+  return failure(
+    `cannot encrypt the overlay on the public address ${address}: ${obstacle}.${advertise} To send the traffic between containers in plain text, pass --no-encrypt`,
+  );
+}
+
+function configOf(range: Prefix): string {
+  return JSON.stringify({ Network: formatPrefix(range), Backend: { Type: "vxlan" } });
+}
+
+function defaultConfig(): string {
+  const range = freeRange(hostRoutes());
+  if (range) return configOf(range);
+  throw failure(
+    "every default overlay range overlaps a route of this host; choose one with --network CIDR, or pass --network off",
+  );
+}
+
+function rangeOf(flag: string): Prefix {
   const range = parsePrefix(flag);
   if (range === null || networkOf(range).address !== range.address)
     throw usageError(`--network: "${flag}" is not an IPv4 network such as 10.200.0.0/16, nor off`);
   const verdict = parseNetworkConfig(configOf(range));
   if (!verdict.ok) throw usageError(`--network: ${verdict.problem}`);
-  const route = collidingRoute(range, hostRoutes());
-  const overlap =
-    route && `--network ${flag} overlaps this host's route to ${formatPrefix(networkOf(route))}`;
-  const rejection = `${overlap}, whose traffic an encrypted overlay would drop; choose another range`;
-  if (overlap && options.encrypt) throw failure(rejection);
-  if (overlap) progress.note(`warning: ${overlap}`);
-  return (stored) => {
-    if (overlap && stored !== null && isEncrypted(stored)) throw failure(rejection);
-    return configOf(range);
-  };
-}
-
-/** Selects the wireguard backend for `--encrypt`. The overlay of an encrypted snapshot stays encrypted. Throws SetupError. */
-async function withEncryption(
-  choose: Founding["networkConfig"],
-  options: InitOptions,
-  progress: Progress,
-): Promise<Founding["networkConfig"]> {
-  const isRequested = options.encrypt;
-  if (isRequested && options.network === "off")
-    throw usageError("--encrypt cannot be combined with --network off");
-  if (!isRequested && options.snapshot === null) return choose;
-  const problem = await encryptionProblem();
-  if (isRequested && problem !== null) throw failure(`cannot encrypt the overlay: ${problem}`);
-  return (stored) => {
-    const chosen = choose(stored);
-    const wasEncrypted = stored !== null && isEncrypted(stored);
-    if (!isRequested && !wasEncrypted) return chosen;
-    if (problem !== null)
-      progress.note(`warning: this host stays out of the snapshot's encrypted overlay: ${problem}`);
-    if (chosen === null && wasEncrypted) return null;
-    const text = chosen ?? stored!;
-    if (!parseNetworkConfig(text).ok)
-      throw failure("the snapshot's network configuration is invalid; replace it with --network CIDR");
-    const isBackend = ([name]: [string, unknown]): boolean => name.toLowerCase() === "backend";
-    const backend = wasEncrypted
-      ? Object.entries(JSON.parse(stored)).filter(isBackend)
-      : [["Backend", { Type: "wireguard" }]];
-    const others = Object.entries(JSON.parse(text)).filter((field) => !isBackend(field));
-    return JSON.stringify(Object.fromEntries([...others, ...backend]));
-  };
+  return range;
 }

@@ -47,10 +47,16 @@ export interface Joined extends RoleFields {
   readonly isStandby: boolean;
 }
 
+export interface JoinOptions extends SetupOptions {
+  readonly checksNetwork: boolean;
+  /** Joins even if the overlay then sends plain text over a public path. */
+  readonly allowsUnencrypted: boolean;
+}
+
 /** Throws AgentError. */
 export async function joinCluster(
   token: JoinToken,
-  options: SetupOptions & { readonly checksNetwork: boolean },
+  options: JoinOptions,
   ports: SetupPorts,
 ): Promise<Joined> {
   const setup = await beginSetup(options, ports);
@@ -148,7 +154,7 @@ async function callAsHost(
 
 interface Application {
   readonly setup: Setup;
-  readonly options: SetupOptions;
+  readonly options: JoinOptions;
   readonly token: JoinToken;
   readonly found: FoundCluster;
   /** Of a host whose certificate the cluster no longer accepts. */
@@ -194,6 +200,7 @@ async function obtainIdentity({
     version: agentVersion,
     knownFormat: highestFormat,
     publicKey,
+    ...(options.allowsUnencrypted && { allowsUnencrypted: true }),
     ...(isReturningWorker && {
       certificate: files.certificate().toString(),
       signature: signRejoin(publicKey, files.identity()),

@@ -8,6 +8,8 @@ import { storeProblem } from "../client/store-problem.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
 import { verifiesAllClients } from "../config/tls.ts";
 import { placeOf } from "../config/urls.ts";
+import { plainOverlayProblem } from "../network/core/exposure.ts";
+import type { NetworkModule } from "../network/shell/module.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { Security } from "../trust/security.ts";
@@ -97,6 +99,7 @@ export class StatusGatherer implements StatusSource {
     for (const { cause: _, ...each } of hostProblems(this.#modules, areUnitsWanted && !isOwnHostOnly))
       problems.push({ ...each, subject });
     const network = this.#modules.network();
+    if (network && !isOwnHostOnly) problems.push(...plainOverlays(network, secured?.unencrypted ?? []));
     const { name, isWanted, problem } = network?.status() ?? {};
     if (problem && !isWanted && name === "default") off.network = problem;
     const balancer = this.#modules.balancer?.report;
@@ -251,6 +254,17 @@ export class StatusGatherer implements StatusSource {
       return unitsUnavailable;
     }
   }
+}
+
+/** `unencrypted` are the addresses of the hosts that joined with `--no-encrypt`. */
+function plainOverlays(network: NetworkModule, unencrypted: readonly string[]): Problem[] {
+  const { name, configText } = network.status();
+  const hosts = network
+    .leases()
+    .filter((lease) => lease.network === name)
+    .map(({ publicIp }) => ({ address: publicIp, allowsUnencrypted: unencrypted.includes(publicIp) }));
+  const problem = configText ? plainOverlayProblem(configText, hosts) : null;
+  return problem ? [problem] : [];
 }
 
 function throwExplained(error: unknown): never {

@@ -258,7 +258,11 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
         const verb = expires < clock.wallMs() ? "expired" : "expire";
         return `credentials ${name} ${verb} at ${new Date(expires).toISOString()}; run agent credentials renew ${name}, or revoke them`;
       });
-      return { hosts: await listHosts(), problems: [link.problem ?? [], sshProblem ?? [], expiring].flat() };
+      return {
+        hosts: await listHosts(),
+        problems: [link.problem ?? [], sshProblem ?? [], expiring].flat(),
+        unencrypted: state.hosts.filter((host) => host.allowsUnencrypted).map((host) => host.address),
+      };
     },
   };
 }

@@ -79,7 +79,12 @@ export interface Security {
   /** Starts the check-ins. Call it when the client port is listening. */
   start(): void;
   /** For `agent status`: all hosts on a server, and only this one on a worker. */
-  status(): Promise<{ readonly hosts: readonly HostView[]; readonly problems: readonly string[] }>;
+  status(): Promise<{
+    readonly hosts: readonly HostView[];
+    readonly problems: readonly string[];
+    /** The addresses of the hosts that joined with `--no-encrypt`. */
+    readonly unencrypted?: readonly string[];
+  }>;
 }
 
 export interface SecurityModules {

@@ -1,6 +1,6 @@
 /** A secured cluster of one server and two workers, and the checks that every backend must pass. */
 import type { Test } from "tap";
-import { type Host, Lab } from "../lab/hosts.ts";
+import { type Host, Lab, type LabOptions } from "../lab/hosts.ts";
 import { Overlay, type Subnet } from "../lab/overlay.ts";
 import { installImage } from "../lab/podman.ts";
 import { eventually, run } from "../lab/secured-hosts.ts";
@@ -36,8 +36,8 @@ export class Cluster {
   }
 
   /** Boots the hosts. They are powered off when `t` ends. */
-  static async boot(t: Test): Promise<Cluster> {
-    const lab = await Lab.up(3);
+  static async boot(t: Test, options: LabOptions = {}): Promise<Cluster> {
+    const lab = await Lab.up(3, options);
     t.teardown(() => lab.down());
     // No resolver listens there, so queries for other names fail at once.
     for (const host of lab.hosts)

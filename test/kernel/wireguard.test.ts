@@ -1,4 +1,4 @@
-/** A cluster made by `agent init --encrypt`. `wg` is the independent view of the kernel. Each step builds on the earlier ones. */
+/** A cluster made by `agent init` on public addresses. `wg` is the independent view of the kernel. Each step builds on the earlier ones. */
 import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import tap, { test } from "tap";
@@ -40,7 +40,7 @@ function areMeshed(hosts: readonly Host[]) {
 }
 
 test("wireguard", { timeout: 0 }, async (t) => {
-  const cluster = await Cluster.boot(t);
+  const cluster = await Cluster.boot(t, { subnet: "203.0.113" });
   const { hosts, overlay } = cluster;
   const [h1, h2, h3] = hosts;
   let config: { Backend: object };
@@ -57,10 +57,11 @@ test("wireguard", { timeout: 0 }, async (t) => {
       );
     });
 
-  await cluster.setup("containers reach each other across hosts", async (t) => {
-    await cluster.init(`--encrypt --network ${network}`);
+  await cluster.setup("WireGuard is the default, and containers reach each other across hosts", async (t) => {
+    await cluster.init(`--network ${network}`);
     await cluster.joinWorkers();
     config = JSON.parse(await cluster.agent("get --print-value-only /coreos.com/network/config"));
+    t.same(config.Backend, { Type: "wireguard" });
     await cluster.attachPods(mtu);
     t.equal(new Set(await areMeshed(hosts)).size, 3, "each host has its own key");
   });
@@ -87,6 +88,22 @@ test("wireguard", { timeout: 0 }, async (t) => {
       }
     });
     await overlay.meet();
+  });
+
+  await cluster.step("a plain overlay is a problem, whose remedy encrypts it", async (t) => {
+    const problems = async (): Promise<string> =>
+      JSON.parse((await attempt(h1, "agent status -o json")).stdout).problems.join("\n");
+    await configure({ Type: "vxlan" });
+    await eventually("the overlay is plain", async () => {
+      const devices = await Promise.all(hosts.map((host) => run(host, "ls /sys/class/net")));
+      return devices.every((names) => names.includes("flannel.1") && !names.includes(device));
+    });
+    await overlay.meet();
+    await run(h1, /agent net config set '[^']*'/.exec(await problems())![0]);
+    await areMeshed(hosts);
+    await overlay.meet();
+    t.same(await capturePing(h1, "pod", cluster.pods[1].inside), { replied: true, plaintext: false });
+    t.notMatch(await problems(), "plain text");
   });
 
   await cluster.step("repair", async (t) => {

@@ -101,32 +101,43 @@ test("agent doctor", { skip }, async (t) => {
     await run(h3, `rm -r ${dataDir}/plain`);
   });
 
-  steps.add("a public address causes a warning whose advice works", async (t) => {
-    const addresses = (verb) =>
-      Promise.all(
-        [h1, worker].map((host, at) => run(host, `ip address ${verb} 203.0.113.${at + 1}/24 dev eth0`)),
-      );
-    const warning = ({ ip }) =>
-      new RegExp(`is a public address.*UDP 8472.*--encrypt.*--advertise ${ip} `, "s");
-    await addresses("add");
-    t.match(await attempt(h1, "umask 077; agent init --advertise 203.0.113.1"), {
-      code: 0,
-      stderr: warning(h1),
-    });
+  steps.add("plain text over a public address needs --no-encrypt, and VXLAN needs a lease", async (t) => {
+    const address = (verb) => run(worker, `ip address ${verb} 203.0.113.2/32 dev eth0`);
+    const route = (verb) => run(h1, `ip route ${verb} 203.0.113.2 dev eth0`);
+    const problems = async () =>
+      JSON.parse((await attempt(h1, "agent status -o json")).stdout).problems.join();
+    await Promise.all([address("add"), route("add")]);
+    if (!hasWireguard) {
+      t.match(await attempt(worker, "agent init --advertise 203.0.113.2"), {
+        code: 1,
+        stderr: new RegExp(`cannot encrypt .* public address.*--advertise ${worker.ip}.*--no-encrypt`),
+      });
+    }
+    await run(h1, "umask 077; agent init");
     t.equal(await run(h1, "stat -c %a /usr/local/lib/argosy /etc/systemd/system/argosy.service"), "755\n644");
-    const join = `agent join ${await run(h1, "agent token create --role worker")}`;
-    t.match(await attempt(worker, join), { code: 0, stderr: warning(worker) });
+    const join = `agent join ${await run(h1, "agent token create --role worker")} --advertise 203.0.113.2`;
+    t.match(await attempt(worker, join), { code: 1, stderr: /plain text .*203\.0\.113\.2.*--no-encrypt/ });
+    await hostsAre(h1, { h1: "up" });
+    await run(worker, `${join} --no-encrypt`);
     await overlayCarries(worker, h1);
-    await isHealthy(worker);
-    const { code, stdout } = await attempt(worker, "agent doctor");
-    t.match(stdout, " 0 failed, 0 skipped");
-    t.match({ code, stdout }, { code: 0, stdout: warning(worker) });
+    t.notMatch(await problems(), "plain text", "the choice is recorded");
 
-    t.notMatch(await run(worker, `agent reset && ${join} --advertise ${worker.ip} 2>&1`), /public address/);
-    await run(h1, /agent net config set '.*'/.exec(stdout)![0]);
-    t.notMatch((await attempt(h1, "agent doctor")).stdout, /public address/);
+    // The input hook follows the agent's filter.
+    const count = `type filter hook input priority 0; ip saddr ${h3.ip} udp dport 8472 counter;`;
+    await run(h1, `nft 'table ip seen { chain in { ${count} }; }'`);
+    await run(
+      h3,
+      `ip link add stranger type vxlan id 1 remote ${h1.ip} dstport 8472 && ip address add 192.0.2.1/24 dev stranger && ip link set stranger up &&
+      ! ping -c1 -W0.3 192.0.2.2 && ip link del stranger`,
+    );
+    t.match(
+      await run(h1, "nft list table ip seen; nft delete table ip seen"),
+      "packets 0 ",
+      "h3 has no lease",
+    );
+
     for (const host of [worker, h1]) await run(host, "agent reset --force");
-    await addresses("del");
+    await Promise.all([address("del"), route("del")]);
   });
 
   steps.add("the agent configures needrestart at each start, until agent reset", async (t) => {

@@ -105,7 +105,7 @@ test("two hosts behind NAT and a witness", { skip }, async (t) => {
       code: 1,
       stderr: /not an address of this host/,
     });
-    t.match(await attempt(h1, `agent init --advertise ${publicOf(h1)}`), {
+    t.match(await attempt(h1, `agent init --no-encrypt --advertise ${publicOf(h1)}`), {
       code: 0,
       stderr: `must forward it to ${h1.ip}`,
     });

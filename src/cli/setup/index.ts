@@ -57,6 +57,10 @@ export const networkCheckOption: Readonly<Record<string, Option>> = {
     type: "boolean",
     describe: "Join even if the other hosts cannot reach the new one",
   },
+  "no-encrypt": {
+    type: "boolean",
+    describe: "Join even if the overlay is not encrypted and this host or another has a public address",
+  },
 };
 
 export const init: Action = {
@@ -77,7 +81,12 @@ export const init: Action = {
     },
     encrypt: {
       type: "boolean",
-      describe: "Encrypt the overlay with WireGuard, which every host's kernel must support",
+      describe:
+        "Encrypt the overlay with WireGuard, which every host's kernel must support; the default on a public address",
+    },
+    "no-encrypt": {
+      type: "boolean",
+      describe: "Send the traffic between containers in plain text, even between public addresses",
     },
     "from-snapshot": { type: "string", describe: "Start from a snapshot of an Argosy or etcd cluster" },
     "from-backup": {
@@ -104,7 +113,7 @@ export const init: Action = {
       "init --advertise 10.0.0.1 --network 10.200.0.0/16",
       "Choose the host's address and the overlay's range",
     ],
-    ["init --encrypt", "Encrypt the traffic between containers on different hosts"],
+    ["init --encrypt", "Encrypt the traffic between containers on a private network too"],
     ["init --from-snapshot backup.db --recovery-key-file recovery.key", "Bring back a lost cluster"],
     [
       "init --from-backup /mnt/backups --password-file pw --recovery-key-file recovery.key",

@@ -7,6 +7,7 @@ import type { RestoredAccess } from "../../trust/shell/found-cluster.ts";
 import { createToken } from "../access/token.ts";
 import { atOf, credentialsOf } from "../backup/flags.ts";
 import type { Arguments, Handler } from "../command.ts";
+import { usageError } from "../errors.ts";
 import { show, timeText } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { localClient, readSecret, setupOptions, setupPorts } from "./host.ts";
@@ -17,7 +18,7 @@ export const handleInit: Handler = async (given, terminal) => {
   const options = {
     ...setupOptions(given),
     network: given.maybe("network"),
-    encrypt: given.flag("encrypt"),
+    encrypt: encryptionFlag(given),
     snapshot: given.maybe("from-snapshot") ?? null,
     readBackup: repository === undefined ? undefined : () => backupSource(repository, given, terminal),
     readRecoveryKey:
@@ -48,6 +49,13 @@ export const handleInit: Handler = async (given, terminal) => {
     () => access + nextSteps(server, worker),
   );
 };
+
+function encryptionFlag(given: Arguments): boolean | undefined {
+  if (given.flag("encrypt") && given.flag("no-encrypt"))
+    throw usageError("--encrypt cannot be combined with --no-encrypt");
+  if (given.flag("no-encrypt")) return false;
+  return given.flag("encrypt") ? true : undefined;
+}
 
 const restoreHint =
   "The volumes are not restored yet. Join the other hosts, then run agent volume restore --all, with the same --at if you gave one.\n\n";

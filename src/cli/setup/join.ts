@@ -13,7 +13,11 @@ export const handleJoin: Handler = async (given, terminal) => {
   const token = parseToken(await tokenText(given, terminal));
   const joined = await joinCluster(
     token,
-    { ...setupOptions(given), checksNetwork: !given.flag("skip-network-check") },
+    {
+      ...setupOptions(given),
+      checksNetwork: !given.flag("skip-network-check"),
+      allowsUnencrypted: given.flag("no-encrypt"),
+    },
     setupPorts(terminal),
   );
   const { isStandby: _isStandby, ...json } = joined;

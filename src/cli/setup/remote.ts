@@ -26,7 +26,7 @@ export function hostFlagsOf(given: Arguments): string[] {
   );
   return [
     ...values,
-    ...["open-firewall", "encrypt", "skip-network-check"].flatMap((flag) =>
+    ...["open-firewall", "encrypt", "no-encrypt", "skip-network-check"].flatMap((flag) =>
       given.flag(flag) ? `--${flag}` : [],
     ),
   ];

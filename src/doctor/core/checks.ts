@@ -4,7 +4,6 @@ import { diskProblem } from "../../apps/health/core/messages.ts";
 import { programProblem } from "../../apps/runtime/core/programs.ts";
 import { type Problem, problemOfText } from "../../base/problem.ts";
 import { capacityText } from "../../base/size-text.ts";
-import { exposureOf } from "../../network/core/exposure.ts";
 import { type Facts, isUnknown, type LinkProbe, type Maybe, type OverlayPeer } from "./facts.ts";
 
 export interface Finding {
@@ -309,9 +308,7 @@ const versions: Check = ({ versions }, report) => {
   return `${agent} on ${count(others.length + 1, "host")}`;
 };
 
-const authentication: Check = ({ open, isSecured, publicAddress }, report) => {
-  const exposure = report.has(publicAddress) && publicAddress && exposureOf(publicAddress);
-  if (exposure) report.warnings.push({ problem: exposure.problem, fix: exposure.remedies.join(" ") });
+const authentication: Check = ({ open, isSecured }, report) => {
   if (report.has(open.clients) && open.clients.length > 0)
     report.fail(
       `no authentication on ${open.clients.join(", ")}, so anyone who can connect can run commands as root on every host`,

@@ -3,7 +3,6 @@
 import type { RouteList } from "../../apps/ingress/core/views.ts";
 import type { HostProgram } from "../../apps/runtime/core/programs.ts";
 import type { Problem } from "../../base/problem.ts";
-import type { ExposureFacts } from "../../network/core/exposure.ts";
 import type { DiskReport } from "../../units/core/host-checks.ts";
 
 /** A fact that could not be collected, with the reason. */
@@ -50,8 +49,6 @@ export interface Facts {
   /** Null without routes. */
   readonly ingress: Maybe<IngressFacts | null>;
   readonly versions: Maybe<VersionFacts>;
-  /** Null unless a secured host has a public address. */
-  readonly publicAddress: Maybe<ExposureFacts | null>;
   /** Addresses outside loopback that accept any client, and any peer. */
   readonly open: { readonly clients: Maybe<readonly string[]>; readonly peers: readonly string[] };
 }

@@ -22,6 +22,8 @@ export interface NetworkConfig extends SubnetRange<Ipv4> {
   readonly backend: BackendConfig;
   /** Sources outside the cluster that may connect to overlay addresses in a secured cluster. Absent if there are none. */
   readonly allowFrom?: readonly PrefixText[];
+  /** Set if the operator accepts plain text between public addresses. */
+  readonly allowUnencrypted?: true;
 }
 
 const allowFromMax = 256;
@@ -61,6 +63,7 @@ function readConfig(options: Options): NetworkConfig {
     ipv6: hasIpv6 ? readRange(options, "ipv6", Ipv6) : null,
     backend: readBackend(options.object("Backend", { Type: "vxlan" })),
     ...(allowFrom.length > 0 && { allowFrom }),
+    ...(options.boolean("AllowUnencrypted", false) && { allowUnencrypted: true }),
   };
 }
 

@@ -1,87 +1,100 @@
-/** The warning of `agent init`, `agent join` and `agent doctor` about an unencrypted overlay on a public address. */
-import type { BackendConfig } from "./backends/table.ts";
-import { parseNetworkConfig } from "./config.ts";
-import { contains, parseIpv4, parsePrefix } from "./ipv4.ts";
+/**
+ * Where an overlay would cross the internet in plain text. The path between two hosts is public if either has a public address. The
+ * operator can accept that for the cluster, with `AllowUnencrypted` in the configuration, or for one host when it joins.
+ */
+import type { Problem } from "../../base/problem.ts";
+import { isPrivateAddress, isPublicAddress } from "./address-scope.ts";
+import { type NetworkConfig, parseNetworkConfig } from "./config.ts";
 
-export interface ExposureFacts {
-  /** The advertised address. */
+export interface OverlayHost {
   readonly address: string;
-  readonly interfaces: Readonly<Record<string, readonly { readonly address: string }[] | undefined>>;
-  readonly role: "server" | "worker";
-  /** Null before `agent init`. `networkConfig` is the stored JSON, or null without an overlay. */
-  readonly cluster: { readonly networkConfig: string | null } | null;
+  /** It joined with `--no-encrypt`. */
+  readonly allowsUnencrypted?: boolean | undefined;
 }
 
-export interface Exposure {
-  readonly problem: string;
-  /** Alternatives, each a whole sentence. */
-  readonly remedies: readonly string[];
-}
+export type Interfaces = Readonly<Record<string, readonly { readonly address: string }[] | undefined>>;
 
-/** RFC 1918, and RFC 6598, which some clouds and VPNs use. */
-const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
-const unroutedRanges = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "198.18.0.0/15", "224.0.0.0/3"];
 /** Devices of containers and virtual machines, through which other hosts cannot reach this one. */
 const localDevice = /^(lo$|flannel|cni|docker|podman|veth|virbr|lx[cd]br|incusbr|br-[0-9a-f]{12}$)/;
+/** With `alloc` and `extension`, the operator's own software carries the packets. */
+const plainBackends: readonly string[] = ["vxlan", "udp", "ipip", "host-gw"];
+const listedMax = 3;
 
-function isIn(ranges: readonly string[], text: string): boolean {
-  const address = parseIpv4(text);
-  return address !== null && ranges.some((range) => contains(parsePrefix(range)!, address));
+/** True if the overlay sends plain text, and the operator has not accepted that for public addresses. */
+export function needsPrivatePaths({ backend, allowUnencrypted }: NetworkConfig): boolean {
+  return plainBackends.includes(backend.type) && !allowUnencrypted;
 }
 
-export function isPublicAddress(address: string): boolean {
-  return parseIpv4(address) !== null && !isIn([...privateRanges, ...unroutedRanges], address);
-}
-
-/** Null if only mutual TLS and WireGuard are exposed, which are made for untrusted networks. */
-export function exposureOf(facts: ExposureFacts): Exposure | null {
-  const { address, role, cluster } = facts;
-  const text = cluster ? cluster.networkConfig : '{"Network":"10.0.0.0/16","Backend":{"Type":"vxlan"}}';
-  if (text === null || !isPublicAddress(address)) return null;
-  const parsed = parseNetworkConfig(text);
-  const traffic = parsed.ok ? plainTraffic(parsed.config.backend) : null;
-  if (!parsed.ok || traffic === null) return null;
-  const ports = role === "server" ? "TCP 2379 and 2380 are" : "TCP 2379 is";
-  const own = privateAddress(facts);
-  const advertise = own ? `--advertise ${own.address} (${own.device})` : "--advertise PRIVATE_ADDRESS";
+/** The problem of an overlay between these hosts, if it has one. `configText` is the stored JSON. */
+export function plainOverlayProblem(configText: string, hosts: readonly OverlayHost[]): Problem | null {
+  const addresses = exposedAddresses(configText, hosts);
+  if (addresses === null) return null;
+  const accepted = shellWord(withFields(configText, { AllowUnencrypted: true }));
   return {
-    problem:
-      `${address} is a public address, and the overlay on it (${parsed.config.backend.type}, ${traffic}) is unencrypted and unauthenticated. ` +
-      "Anyone on the path can read the traffic between containers, and anyone who can reach the address can inject packets. " +
-      `${ports} exposed too, but protected by mutual TLS.`,
-    remedies: [
-      cluster
-        ? `To encrypt it, as agent init --encrypt does, allow UDP 51820 between the hosts, run agent net config set '${withWireguard(text)}' on a server, and restart the services.`
-        : "To encrypt it, run agent init --encrypt.",
-      // The tunnel's socket listens on all addresses, so a private network alone does not prevent injection.
-      `Or use a private network on every host, and block ${traffic} from the internet. On ${address}, ${cluster ? "run agent reset (on the only server, that deletes the cluster), then " : ""}pass ${advertise} to agent init, join or machine add.`,
-    ],
+    problem: `network: the overlay sends the traffic between containers in plain text over the public ${addresses}`,
+    advice: `${encryptionAdvice(configText)}. To keep it unencrypted, run agent net config set ${accepted}`,
   };
 }
 
-function plainTraffic(backend: BackendConfig): string | null {
-  if (backend.type === "vxlan" || backend.type === "udp") return `UDP ${backend.port ?? 8472}`;
-  if (backend.type === "ipip") return "IP protocol 4";
-  return backend.type === "host-gw" ? "routed packets" : null;
+/** Why `joining` must not join the overlay of `hosts`, or null if it may. */
+export function plainJoinProblem(
+  configText: string,
+  joining: OverlayHost,
+  hosts: readonly OverlayHost[],
+): string | null {
+  const addresses = joining.allowsUnencrypted ? null : exposedAddresses(configText, [joining, ...hosts]);
+  if (addresses === null) return null;
+  return (
+    `the cluster's overlay is not encrypted, and would send this host's traffic in plain text over the public ${addresses}; ` +
+    `${encryptionAdvice(configText)}. To join without encryption, pass --no-encrypt`
+  );
+}
+
+/** Such as "address 203.0.113.1". Null if no path is exposed. */
+function exposedAddresses(configText: string, hosts: readonly OverlayHost[]): string | null {
+  const verdict = parseNetworkConfig(configText);
+  if (!verdict.ok || !needsPrivatePaths(verdict.config)) return null;
+  const addresses = new Set(hosts.filter((host) => !host.allowsUnencrypted).map((host) => host.address));
+  const exposed = [...addresses].filter(isPublicAddress);
+  if (addresses.size < 2 || exposed.length === 0) return null;
+  const more = exposed.length > listedMax ? ` and ${exposed.length - listedMax} more` : "";
+  return `${exposed.length === 1 ? "address" : "addresses"} ${exposed.slice(0, listedMax).join(", ")}${more}`;
+}
+
+function encryptionAdvice(configText: string): string {
+  const command = `agent net config set ${shellWord(withBackend(configText, "wireguard"))}`;
+  return `to encrypt it, check each host with agent doctor --backend wireguard, allow UDP 51820 between the hosts, run ${command} on a server, and restart the services`;
 }
 
 /** Prefers another device, because a private address on the public one may only anchor a floating IP, as on DigitalOcean. */
-function privateAddress(facts: ExposureFacts): { address: string; device: string } | undefined {
-  const all = Object.entries(facts.interfaces).flatMap(([device, addresses = []]) =>
+export function privateAddressBeside(publicAddress: string, interfaces: Interfaces): string | null {
+  const all = Object.entries(interfaces).flatMap(([device, addresses = []]) =>
     addresses.map(({ address }) => ({ address, device })),
   );
-  const publicDevice = all.find(({ address }) => address === facts.address)?.device;
-  const usable = all.filter(
-    ({ address, device }) => isIn(privateRanges, address) && !localDevice.test(device),
-  );
-  return usable.find(({ device }) => device.split(":")[0] !== publicDevice) ?? usable[0];
+  const publicDevice = all.find(({ address }) => address === publicAddress)?.device;
+  const usable = all.filter(({ address, device }) => isPrivateAddress(address) && !localDevice.test(device));
+  return (usable.find(({ device }) => device.split(":")[0] !== publicDevice) ?? usable[0])?.address ?? null;
 }
 
-/** Keeps the other fields and the path MTU. Names are case-insensitive. The result fits between a shell's single quotes. */
-function withWireguard(config: string): string {
-  const fields = Object.entries<object>(JSON.parse(config));
-  const backend = fields.find(([name]) => /^backend$/i.test(name));
-  const MTU = Object.entries(backend?.[1] ?? {}).find(([name]) => /^mtu$/i.test(name))?.[1];
-  const others = Object.fromEntries(fields.filter((field) => field !== backend));
-  return JSON.stringify({ ...others, Backend: { Type: "wireguard", MTU } }).replaceAll("'", "\\u0027");
+/** Keeps the other fields and the path MTU. */
+export function withBackend(configText: string, type: "vxlan" | "wireguard"): string {
+  const MTU = fieldNamed(fieldNamed(JSON.parse(configText), "Backend"), "MTU");
+  return withFields(configText, { Backend: { Type: type, MTU }, AllowUnencrypted: undefined });
+}
+
+/** Sets fields of a configuration, whose names are case-insensitive. Undefined removes one. */
+export function withFields(configText: string, fields: Readonly<Record<string, unknown>>): string {
+  const replaced = Object.keys(fields).map((name) => name.toLowerCase());
+  const others = Object.entries(JSON.parse(configText)).filter(
+    ([name]) => !replaced.includes(name.toLowerCase()),
+  );
+  return JSON.stringify({ ...Object.fromEntries(others), ...fields });
+}
+
+export function fieldNamed(object: unknown, name: string): unknown {
+  return Object.entries(object ?? {}).find(([each]) => each.toLowerCase() === name.toLowerCase())?.[1];
+}
+
+function shellWord(json: string): string {
+  return `'${json.replaceAll("'", "\\u0027")}'`;
 }

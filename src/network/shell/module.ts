@@ -21,6 +21,8 @@ export interface NetworkStatus {
   /** False once the store has said that there is no configuration: most clusters begin so, and some want no overlay. */
   readonly isWanted: boolean;
   readonly config: NetworkConfig | null;
+  /** The configuration as it is stored, which may be invalid or not in force yet. */
+  readonly configText?: string | null;
   /** Our subnet as `a.b.c.d/n`. */
   readonly subnet: string | null;
   /** The same of IPv6, in a dual-stack network. */

@@ -156,6 +156,7 @@ class Network implements NetworkModule {
       name: this.#name,
       isWanted: this.#isWanted || store !== null,
       config,
+      configText: this.#configText,
       subnet: subnets?.ipv4 ?? null,
       subnet6: subnets?.ipv6 ?? null,
       backend: config?.backend.type ?? null,

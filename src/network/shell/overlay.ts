@@ -8,7 +8,7 @@ import { type AddressText, families } from "../core/address.ts";
 import type { BackendHost, BackendSelf } from "../core/backends/backend.ts";
 import { backendOf } from "../core/backends/table.ts";
 import type { NetworkConfig } from "../core/config.ts";
-import { hasUntunneledPeers, ingressOf } from "../core/firewall/ingress.ts";
+import { dependsOnLeases, ingressOf } from "../core/firewall/ingress.ts";
 import { tunnelsOf } from "../core/firewall/plaintext.ts";
 import type { ExternalChoice, ExternalInterface, KernelPort } from "../core/kernel-port.ts";
 import type { LeaseAttributes, SubnetLease, Subnets } from "../core/lease.ts";
@@ -122,7 +122,7 @@ export class Overlay {
 
   /** Call after another host's lease has appeared, changed or ended. */
   peersChanged(): void {
-    if (this.#self && this.#options.restrictsIngress && hasUntunneledPeers(this.config, this.#self))
+    if (this.#self && this.#options.restrictsIngress && dependsOnLeases(this.config, this.#self))
       this.#cover(this.#self);
   }
 

@@ -160,6 +160,7 @@ export const joinRequest = view<JoinRequest>("JoinRequest", {
   publicKey,
   certificate: optional(certificate),
   signature: optional(text("MEUCIQ...", "By the key of `certificate`; lets a worker replace its own record")),
+  allowsUnencrypted: optional(flag(false, "Accepts an unencrypted overlay over public addresses")),
 });
 
 export const joined = view<Joined>("Joined", {

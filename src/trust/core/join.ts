@@ -1,5 +1,6 @@
 /** Decides whether a host may join, and which records that changes. */
 import { lowestFormat } from "../../base/format.ts";
+import { plainJoinProblem } from "../../network/core/exposure.ts";
 import { parseIpv4 } from "../../network/core/ipv4.ts";
 import { formatKnownTo } from "../../previous-release/hosts.ts";
 import { TrustError } from "./errors.ts";
@@ -20,6 +21,8 @@ export interface JoinRequest {
   /** Sent by a worker that joins again: its last certificate, which may have expired, and a signature by that certificate's key. */
   readonly certificate?: string;
   readonly signature?: string;
+  /** For `--no-encrypt`. */
+  readonly allowsUnencrypted?: boolean;
 }
 
 /** What shows that a joining host is one that the cluster already has. Its name, address and machine ID do not: any client can claim them. */
@@ -70,6 +73,19 @@ export function assertKnowsFormat(request: JoinRequest, format: number): void {
   );
 }
 
+/** Throws TrustError if the host would add a public path to an unencrypted overlay. A host that joins again at its address adds none. */
+export function assertPrivateOrEncrypted(
+  networkConfig: string | null,
+  joining: HostRecord,
+  hosts: readonly HostRecord[],
+): void {
+  const members = hosts.filter((host) => !host.isWitness);
+  const isMember = members.some((host) => host.address === joining.address && !host.joining);
+  if (networkConfig === null || joining.isWitness || isMember) return;
+  const problem = plainJoinProblem(networkConfig, joining, members);
+  if (problem !== null) throw new TrustError("trust.conflict", problem);
+}
+
 /** Throws TrustError. */
 export function readJoinRequest(body: unknown): JoinRequest {
   const request = {
@@ -81,6 +97,7 @@ export function readJoinRequest(body: unknown): JoinRequest {
     ...releaseOf(body),
     publicKey: fieldOf(body, "publicKey"),
     name: checkedName((body as { name?: unknown }).name),
+    ...((body as JoinRequest).allowsUnencrypted === true && { allowsUnencrypted: true }),
     ...((body as JoinRequest).certificate !== undefined && {
       certificate: fieldOf(body, "certificate"),
       signature: fieldOf(body, "signature"),

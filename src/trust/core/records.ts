@@ -67,6 +67,8 @@ export interface HostRecord extends RoleFields {
   readonly issuer: string;
   /** The X25519 public key of a server. Absent until the server has reported it. */
   readonly encryptionKey?: string | undefined;
+  /** Set if it joined with `--no-encrypt`. */
+  readonly allowsUnencrypted?: true | undefined;
   /** Present until the host has checked in and, if it is a server, has become a member. */
   readonly joining?: { readonly token: string; readonly since: number; readonly attemptHash?: string };
 }

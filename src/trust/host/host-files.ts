@@ -25,7 +25,7 @@ export interface HostSettings extends RoleFields {
   readonly servers: readonly string[];
   /** Set on the host where `agent init` ran. */
   readonly isFounder?: true;
-  /** Set if it ran with `--encrypt`, so that resuming it cannot ignore that flag. */
+  /** Set if it encrypted the overlay, so that resuming it cannot ignore `--encrypt`. */
   readonly isEncrypted?: true;
 }
 

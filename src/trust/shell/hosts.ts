@@ -13,9 +13,21 @@ import { registryKeys } from "../../units/core/registry.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { TrustError } from "../core/errors.ts";
 import { userOf } from "../core/identity.ts";
-import { acceptedToken, assertKnowsFormat, hostsToReplace, type JoinRequest } from "../core/join.ts";
+import {
+  acceptedToken,
+  assertKnowsFormat,
+  assertPrivateOrEncrypted,
+  hostsToReplace,
+  type JoinRequest,
+} from "../core/join.ts";
 import type { Enrolled, Issued, Joined } from "../core/messages.ts";
-import { type AuthorityRecord, type HostRecord, peerUrlOf, type TrustState } from "../core/records.ts";
+import {
+  type AuthorityRecord,
+  type HostRecord,
+  networkPrefix,
+  peerUrlOf,
+  type TrustState,
+} from "../core/records.ts";
 import { roleOfHost } from "../core/roles.ts";
 import { isLeaseOf, subnetsPrefix } from "../core/worker-writes.ts";
 import { pinOf, randomHex, rejoiningHostId, sha256 } from "../host/ca.ts";
@@ -72,6 +84,7 @@ export class Hosts {
     const { role, isWitness } = token;
     const joining = { token: token.id, since: clock.wallMs(), attemptHash: hashes.attempt };
     const issuer = pinOf(state.authority.certificate);
+    const former = state.hosts.find((each) => each.name === name && each.address === address);
     const host: HostRecord = {
       name,
       id: randomHex(8),
@@ -82,6 +95,7 @@ export class Hosts {
       version,
       knownFormat,
       issuer,
+      ...((request.allowsUnencrypted || former?.allowsUnencrypted) && { allowsUnencrypted: true }),
       joining,
     };
     const issued = this.certify(state.authority, host, request.publicKey);
@@ -93,6 +107,7 @@ export class Hosts {
       hostId: rejoiningHostId(state.authority, request),
     };
     const replaced = hostsToReplace(state, claim, token, () => isNameInUse);
+    assertPrivateOrEncrypted(await readNetworkConfig(this.#modules.server), host, state.hosts);
     const plan = (current: TrustState): Change[] => {
       const fresh = acceptedToken(
         current.tokens.find(({ id }) => id === token.id),
@@ -252,4 +267,9 @@ export async function releaseSubnet(kv: KvClient, host: HostRecord, keepsSubnet:
 export function spendToken({ tokens }: TrustState, { joining }: HostRecord): Change[] {
   const token = tokens.find(({ id }) => id === joining?.token);
   return token?.used ? [["tokens", token.id, { ...token, used: { ...token.used, attemptHash: "" } }]] : [];
+}
+
+async function readNetworkConfig({ kv }: HostsModules["server"]): Promise<string | null> {
+  const { kvs } = await kv.range({ key: utf8.encode(`${networkPrefix}/config`) });
+  return kvs[0] ? utf8.decode(kvs[0].value) : null;
 }

@@ -52,7 +52,7 @@ export interface Backend<Config extends { readonly type: string }> {
   /** Reads the Backend object; refuses what cannot be used (options.ts). */
   parse(options: Options): Config;
   /** For containers and subnet.env (flannel.md 4). */
-  mtu(config: Config, host: Pick<BackendHost, "external" | "networks">): number;
+  mtu(config: Config, host: Pick<BackendHost, "external" | "networks" | "publicIps">): number;
   /** Absent or null: nothing. */
   needs?(config: Config): BackendNeed | null;
   /** Why this backend cannot work on this host, in one line that says what to do. Absent or null: it can. */

@@ -7,6 +7,7 @@ import { emptyState, type Route, unicastRoute } from "../kernel-state.ts";
 import type { Backend } from "./backend.ts";
 import { directRoute, isOnLink } from "./direct-route.ts";
 import { type Peer, peersOf } from "./peers.ts";
+import { underlayMtu } from "./underlay.ts";
 
 export interface IpipConfig {
   readonly type: "ipip";
@@ -23,7 +24,7 @@ export const ipip: Backend<IpipConfig> = {
 
   parse: (options) => ({ type: "ipip", directRouting: options.boolean("DirectRouting", false) }),
 
-  mtu: (_, { external }) => external.mtu - overhead,
+  mtu: (_, host) => underlayMtu(host) - overhead,
 
   refusal: (_, { networks }) =>
     networks.ipv6 === null ? null : "ipip supports only IPv4; set EnableIPv6 to false or use vxlan",
@@ -43,7 +44,7 @@ export const ipip: Backend<IpipConfig> = {
           kind: "ipip",
           name,
           mac: null,
-          mtu: external.mtu - overhead,
+          mtu: underlayMtu(self) - overhead,
           local: external.addresses.ipv4!,
           remote: "0.0.0.0",
         },

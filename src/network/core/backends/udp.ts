@@ -8,6 +8,7 @@ import { emptyState, unicastRoute } from "../kernel-state.ts";
 import type { Backend } from "./backend.ts";
 import { missingAddress } from "./missing-address.ts";
 import { peersOf } from "./peers.ts";
+import { underlayMtu } from "./underlay.ts";
 
 export interface UdpConfig {
   readonly type: "udp";
@@ -24,7 +25,7 @@ export const udp: Backend<UdpConfig> = {
 
   parse: (options) => ({ type: "udp", port: options.integer("Port", 0, 65535) || portDefault }),
 
-  mtu: (_, { external }) => external.mtu - overhead,
+  mtu: (_, host) => underlayMtu(host) - overhead,
 
   refusal: (_, host) =>
     host.networks.ipv6 === null
@@ -45,7 +46,7 @@ export const udp: Backend<UdpConfig> = {
           kind: "tun",
           name: device,
           mac: null,
-          mtu: external.mtu - overhead,
+          mtu: underlayMtu(self) - overhead,
           local: external.addresses.ipv4!,
           port,
         },

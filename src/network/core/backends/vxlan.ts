@@ -7,7 +7,6 @@
 import { isObject } from "../../../base/json.ts";
 import { type AddressText, baseOf, type Family, families, hostPrefix, type PerFamily } from "../address.ts";
 import { fieldOf } from "../json.ts";
-import type { ExternalInterface } from "../kernel-port.ts";
 import {
   emptyState,
   type Forwarding,
@@ -22,6 +21,7 @@ import type { Backend, BackendSelf } from "./backend.ts";
 import { directRoute, isOnLink } from "./direct-route.ts";
 import { missingAddress } from "./missing-address.ts";
 import { peersOf } from "./peers.ts";
+import { underlayMtu } from "./underlay.ts";
 
 /** Options of the vxlan backend (flannel.md 1). */
 export interface VxlanConfig {
@@ -34,7 +34,7 @@ export interface VxlanConfig {
   readonly learning: boolean;
   /** Whether peers on our own link are reached without the tunnel. */
   readonly directRouting: boolean;
-  /** MTU of the underlay; null means that of the external interface. 50 bytes are subtracted in either case. */
+  /** MTU of the underlay; null leaves it to `underlayMtu`. 50 bytes are subtracted in either case. */
   readonly mtu: number | null;
 }
 
@@ -60,8 +60,7 @@ export const vxlan: Backend<VxlanConfig> = {
   },
 
   /** Containers have one MTU for both families, so with IPv6 it is the lower one; flannel promises them 20 bytes that do not fit. */
-  mtu: (config, { external, networks }) =>
-    deviceMtu(config, external, networks.ipv6 === null ? "ipv4" : "ipv6"),
+  mtu: (config, host) => deviceMtu(config, host, host.networks.ipv6 === null ? "ipv4" : "ipv6"),
 
   refusal: (config, host) => longName(config, host.networks) ?? missingAddress(host),
 
@@ -114,8 +113,12 @@ function longName(config: VxlanConfig, networks: PerFamily<unknown>): string | n
  * A configured underlay MTU beyond that of the external interface is cut to it: the kernel does so to the device anyway,
  * and containers must not be promised more (flannel promises it).
  */
-function deviceMtu(config: VxlanConfig, external: ExternalInterface, family: Family): number {
-  return Math.min(config.mtu ?? external.mtu, external.mtu) - overhead[family];
+function deviceMtu(
+  config: VxlanConfig,
+  host: Pick<BackendSelf, "external" | "publicIps">,
+  family: Family,
+): number {
+  return underlayMtu(host, config.mtu) - overhead[family];
 }
 
 function deviceOf(config: VxlanConfig, self: BackendSelf, family: Family): VxlanDevice {
@@ -125,7 +128,7 @@ function deviceOf(config: VxlanConfig, self: BackendSelf, family: Family): Vxlan
     kind: "vxlan",
     name: deviceName(config, family),
     mac: vtepMac(machineId, config, family),
-    mtu: deviceMtu(config, external, family),
+    mtu: deviceMtu(config, self, family),
     vni,
     parent: external.index,
     local: external.addresses[family]!,

@@ -22,6 +22,7 @@ import type { Options } from "../options.ts";
 import type { Backend, BackendSelf } from "./backend.ts";
 import { missingAddress } from "./missing-address.ts";
 import { type Peer, peersOf } from "./peers.ts";
+import { underlayMtu } from "./underlay.ts";
 
 const modes = ["separate", "auto", "ipv4", "ipv6"] as const;
 type Mode = (typeof modes)[number];
@@ -33,7 +34,7 @@ export interface WireguardConfig {
   readonly port: number;
   /** Of the IPv6 device, where there is one. */
   readonly portV6: number;
-  /** MTU of the underlay; null means that of the external interface. 80 bytes are subtracted in either case. */
+  /** MTU of the underlay; null leaves it to `underlayMtu`. 80 bytes are subtracted in either case. */
   readonly mtu: number | null;
   readonly mode: Mode;
   /** Seconds; 0 is off. */
@@ -68,7 +69,7 @@ export const wireguard: Backend<WireguardConfig> = {
     };
   },
 
-  mtu: (config, { external }) => Math.min(config.mtu ?? external.mtu, external.mtu) - overhead,
+  mtu: (config, host) => underlayMtu(host, config.mtu) - overhead,
 
   needs: () => ({ type: "wireguard-key" }),
 

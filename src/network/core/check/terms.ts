@@ -36,7 +36,7 @@ function overheadOf(config: NetworkConfig): number | null {
   // Any interface will do, if it is no bottleneck.
   const addresses = { ipv4: null, ipv6: null };
   const external: ExternalInterface = { name: "", index: 0, mtu: 9000, addresses, neighbourhood: [] };
-  const host = { external, networks: networksOf(config) };
+  const host = { external, networks: networksOf(config), publicIps: addresses };
   const mtu = backendOf(backend).mtu({ ...backend, mtu: null }, host);
   return external.mtu - mtu;
 }

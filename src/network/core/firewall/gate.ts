@@ -11,7 +11,8 @@
  * Since version 28 Docker also drops what comes from other hosts straight to a container, in the table `raw` and so before all this. There our jump
  * stands in front of the first such rule. Where there is no nftables, the masquerade has a chain of this kind, too.
  */
-import type { Rule, Ruleset } from "./rules.ts";
+import { hostPrefix } from "../address.ts";
+import { type Rule, type Ruleset, within } from "./rules.ts";
 
 /** A chain of the kernel's, and ours behind it. */
 export interface Gate {
@@ -36,9 +37,19 @@ export function rulesAt(
   { table, base, own }: Gate,
   { forward, direct, masquerade, plaintext, ingress = [] }: Ruleset,
 ): readonly Rule[] {
-  if (own === ingressGate.own) return ingress;
+  if (own === ingressGate.own) return ingress.flatMap(perSender);
   if (table === "mangle") return plaintext?.[base === "PREROUTING" ? "inbound" : "outbound"] ?? [];
   return { filter: forward, raw: direct, nat: masquerade }[table];
+}
+
+/** iptables has no sets. */
+function perSender({ senders, ...rule }: Rule): Rule[] {
+  if (!senders) return [rule];
+  return senders.map((address) => ({
+    ...rule,
+    comment: `${rule.comment} ${address}`,
+    source: within(hostPrefix(address)),
+  }));
 }
 
 /** What the jump is called. */

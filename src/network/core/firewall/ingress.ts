@@ -5,7 +5,18 @@
  *
  * They run before destination NAT, where requests to published ports still carry the host's own address and do not match.
  */
-import { type AddressText, doOverlap, families, hostPrefix, isWithin, type PrefixText } from "../address.ts";
+import { utf8 } from "../../../base/bytes.ts";
+import { crc32c } from "../../../base/crc32c.ts";
+import {
+  type AddressText,
+  baseOf,
+  doOverlap,
+  type Family,
+  families,
+  hostPrefix,
+  isWithin,
+  type PrefixText,
+} from "../address.ts";
 import type { BackendSelf } from "../backends/backend.ts";
 import { peersOf } from "../backends/peers.ts";
 import { backendOf } from "../backends/table.ts";
@@ -13,7 +24,7 @@ import type { NetworkConfig } from "../config.ts";
 import { formatIpv4 } from "../ipv4.ts";
 import type { SubnetLease } from "../lease.ts";
 import { discoveryRules, overlayRanges, partsWithin } from "./plaintext.ts";
-import { familyOf, type Rule, rule, within } from "./rules.ts";
+import { familyOf, outside, type Rule, rule, within } from "./rules.ts";
 
 /** One address family of a network. */
 export interface Ingress {
@@ -30,9 +41,25 @@ export interface Ingress {
   readonly allowFrom: readonly PrefixText[];
   /** Sources that are forged if they arrive on the external interface. Empty if peers can send without a tunnel. */
   readonly tunneled: readonly PrefixText[];
+  /** Absent with other backends. */
+  readonly vxlan?: VxlanPort;
 }
 
-export function hasUntunneledPeers({ backend }: NetworkConfig, self: BackendSelf): boolean {
+/** The kernel unpacks VXLAN from any sender, on all of the host's addresses. */
+export interface VxlanPort {
+  readonly port: number;
+  /** The addresses that may send to it. */
+  readonly senders: readonly AddressText[];
+}
+
+const defaultVxlanPort = 8472;
+
+/** True if the rules change when another host's lease does. */
+export function dependsOnLeases(config: NetworkConfig, self: BackendSelf): boolean {
+  return config.backend.type === "vxlan" || hasUntunneledPeers(config, self);
+}
+
+function hasUntunneledPeers({ backend }: NetworkConfig, self: BackendSelf): boolean {
   const { devices, external } = backendOf(backend).desired(backend, self, []);
   return devices.length === 0 || external !== null;
 }
@@ -62,9 +89,32 @@ export function ingressOf(
         allowFrom: (config.allowFrom ?? []).filter((range) => familyOf(range) === familyOf(network)),
         // If the link overlaps the network, routed hosts and SSH clients are probably in it too.
         tunneled: isDirect || link.length > 0 ? [] : overlayRanges(config, family, self.external, hosts),
+        ...(config.backend.type === "vxlan" && {
+          vxlan: {
+            port: config.backend.port ?? defaultVxlanPort,
+            senders: sendersOf(config, leases, family),
+          },
+        }),
       },
     ];
   });
+}
+
+/** The hosts that hold a lease. A single address in AllowFrom stands for a host that sends from another address than its public IP. */
+function sendersOf(
+  { allowFrom = [] }: NetworkConfig,
+  leases: readonly SubnetLease[],
+  family: Family,
+): AddressText[] {
+  const leased = leases.flatMap(({ attributes }) =>
+    family === "ipv4" ? formatIpv4(attributes.publicIp) : (attributes.publicIpv6 ?? []),
+  );
+  const allowed = allowFrom
+    .filter(
+      (range) => range === hostPrefix(baseOf(range)) && (familyOf(range) === "ip") === (family === "ipv4"),
+    )
+    .map(baseOf);
+  return [...leased, ...allowed];
 }
 
 /** The rules for all networks of this host, whose containers may reach each other. */
@@ -72,11 +122,36 @@ export function ingressRules(all: readonly Ingress[]): Rule[] {
   const devices = new Set(["lo", ...all.flatMap(({ tunnels }) => tunnels)]);
   return [
     rule("established connections", { established: true }, "return"),
+    ...vxlanRules(all),
     ...[...devices].map((input) => rule(`in on ${input}`, { input }, "return")),
     ...all.flatMap((ingress) => fromContainers(ingress, all)),
     ...all.flatMap(fromOutside),
     ...all.flatMap(forgedSources),
   ];
+}
+
+/**
+ * They follow the rule for established connections, because masquerading can choose the tunnel's port for a container's connection.
+ * Networks can share a port, so all senders are accepted before anything is dropped.
+ */
+function vxlanRules(all: readonly Ingress[]): Rule[] {
+  const fromSubnet: Rule[] = [];
+  const fromHosts: Rule[] = [];
+  const fromOthers: Rule[] = [];
+  for (const { network, subnet, vxlan } of all) {
+    if (!vxlan) continue;
+    const toPort = { family: familyOf(network), udpPort: vxlan.port };
+    const name = `VXLAN of ${network} on port ${vxlan.port}`;
+    // Masquerading would give a container's packet this host's address, which the other hosts accept.
+    const leaving = { source: within(subnet), destination: outside(network) };
+    fromSubnet.push(rule(`${name} from ${subnet}`, { ...toPort, ...leaving }, "drop"));
+    const senders = [...new Set(vxlan.senders)].sort();
+    const digest = (crc32c(0, utf8.encode(senders.join())) >>> 0).toString(16);
+    if (senders.length > 0)
+      fromHosts.push(rule(`${name} from hosts ${digest}`, { ...toPort, senders, toLocal: true }, "return"));
+    fromOthers.push(rule(`${name} from others`, { ...toPort, toLocal: true }, "drop"));
+  }
+  return [...fromSubnet, ...fromHosts, ...fromOthers];
 }
 
 /** The host's firewall trusts overlay sources on every interface. These rules come last, so they see only destinations outside the overlay. */

@@ -100,6 +100,7 @@ function ruleText(rule: Rule): string {
     ...(rule.input ? [`-i ${rule.input}`] : []),
     ...(rule.output ? [`-o ${rule.output}`] : []),
     ...(rule.icmpv6 ? ["-p 58"] : []),
+    ...(rule.udpPort ? [`-p udp -m udp --dport ${rule.udpPort}`] : []),
     ...(rule.reversePath ? ["-m rpfilter"] : []),
     ...(rule.toLocal ? ["-m addrtype --dst-type LOCAL"] : []),
     ...(rule.established ? ["-m conntrack --ctstate RELATED,ESTABLISHED"] : []),

@@ -22,8 +22,13 @@ export function addRule(place: ChainPlace, rule: Rule): NftCommand {
 function expressionOf(rule: Rule): object[] {
   const mark = { "&": [meta("mark"), foreignMark] };
   return [
+    ...(rule.udpPort ? [match({ payload: { protocol: "udp", field: "dport" } }, rule.udpPort)] : []),
+    ...(rule.udpPort && rule.family ? [match(meta("nfproto"), rule.family === "ip" ? "ipv4" : "ipv6")] : []),
     ...(rule.marked ? [match(mark, foreignMark)] : []),
     ...(rule.source ? [matchSide("saddr", rule.source)] : []),
+    ...(rule.senders
+      ? [match({ payload: { protocol: rule.family, field: "saddr" } }, { set: rule.senders })]
+      : []),
     ...(rule.destination ? [matchSide("daddr", rule.destination)] : []),
     ...(rule.input ? [match(meta("iifname"), rule.input)] : []),
     ...(rule.output ? [match(meta("oifname"), rule.output)] : []),

@@ -52,6 +52,10 @@ export interface Rule {
   readonly established?: true;
   /** Only packets for an address of this host. */
   readonly toLocal?: true;
+  /** Only UDP packets for this port. */
+  readonly udpPort?: number;
+  /** Only packets from one of these addresses, which are of the rule's family. Never empty. */
+  readonly senders?: readonly string[];
   readonly verdict: "return" | "accept" | "drop" | "masquerade" | "masquerade-random";
 }
 
@@ -117,7 +121,7 @@ export function rule(comment: string, match: Partial<Rule>, verdict: Rule["verdi
 }
 
 export const within = (prefix: string): Side => ({ prefix, inside: true });
-const outside = (prefix: string): Side => ({ prefix, inside: false });
+export const outside = (prefix: string): Side => ({ prefix, inside: false });
 
 function spared({ network, subnet }: OverlayNetwork): Rule[] {
   return [

@@ -4,6 +4,7 @@ import { silent } from "../../../../src/base/ports.ts";
 import { parseFirewall } from "../../../../src/config/firewall.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { isWithin } from "../../../../src/network/core/address.ts";
+import { ingressGate, rulesAt } from "../../../../src/network/core/firewall/gate.ts";
 import type { Ruleset } from "../../../../src/network/core/firewall/rules.ts";
 import { Firewall } from "../../../../src/network/shell/firewall.ts";
 import { until } from "../../../support/until.ts";
@@ -82,4 +83,26 @@ test("a host whose public IP is inside the overlay's range is not dropped", asyn
 test("a cluster started with agent run has no such rules", async (t) => {
   const { seen } = await startHost(t, { Type: "vxlan" }, {});
   t.equal(seen.rules!.ingress, undefined);
+});
+
+test("VXLAN is accepted from a host only while it has a lease", async (t) => {
+  const { kv, seen } = await startHost(t, { Type: "vxlan", Port: 4789 }, { restrictsIngress: true });
+  const rules = () => seen.rules!.ingress!.filter(({ udpPort }) => udpPort === 4789);
+  const isAccepted = () => rules().some(({ senders }) => senders?.includes("192.168.0.99"));
+  await kv.put({ key: key("subnets/10.5.99.0-24"), value: bytes('{"PublicIP":"192.168.0.99"}') });
+  await until(isAccepted);
+  t.match(rules(), [
+    { source: { prefix: "10.5.1.0/24" }, verdict: "drop" },
+    { toLocal: true, verdict: "return" },
+    { toLocal: true, source: null, verdict: "drop" },
+  ]);
+  t.match(
+    rulesAt(ingressGate, seen.rules!).filter(({ source }) => source?.prefix === "192.168.0.99/32"),
+    [{ udpPort: 4789, verdict: "return" }],
+    "iptables gets a rule for each host",
+  );
+  const { comment } = rules()[1];
+  await kv.deleteRange({ key: key("subnets/10.5.99.0-24") });
+  await until(() => !isAccepted());
+  t.not(rules()[1].comment, comment, "rules are compared by their comments");
 });
