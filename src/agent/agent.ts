@@ -11,6 +11,7 @@ import { Scope } from "../base/scope.ts";
 import { SharedTurn } from "../base/turn-budget.ts";
 import { certificateFiles } from "../config/certificate-files.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { openAddressesOf } from "../config/open-addresses.ts";
 import { assertTlsUsable, openClientTls } from "../config/open-tls.ts";
 import { assertApart } from "../config/urls.ts";
 import type { OverlayListener } from "../context/context.ts";
@@ -21,13 +22,14 @@ import { networkRoutes } from "../network/api/routes.ts";
 import { StorePass } from "../server/auth/store-pass.ts";
 import { machineIdOf } from "../server/identity.ts";
 import type { Server } from "../server/server-types.ts";
-import { openAddressesOf, StatusGatherer } from "../status/gatherer.ts";
+import { StatusGatherer } from "../status/gatherer.ts";
 import { hostProblems } from "../status/host-problems.ts";
 import { probeServer } from "../status/plain-hosts.ts";
 import { statusRoutes } from "../status/routes.ts";
 import { unusable } from "../storage/data-dir/data-directory.ts";
 import { isNoSpace } from "../storage/no-space.ts";
 import type { KvClient } from "../store/kv.ts";
+import { openPortRoutes } from "../trust/api/open-port-routes.ts";
 import { certificateMetrics } from "../trust/certificate-metrics.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import type { HostProblem } from "../units/core/host-checks.ts";
@@ -39,6 +41,7 @@ import { MetricsOfAgent } from "./metrics.ts";
 import { NetworkOfAgent } from "./network.ts";
 import { alarmsOf, openMonitors, opsOf } from "./ops.ts";
 import { openLeaderLocator, openStore } from "./store.ts";
+import { openStoreGuard } from "./store-guard.ts";
 import { openSubsystems } from "./subsystems.ts";
 
 /** A running agent. */
@@ -121,9 +124,22 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const health = opsOf({ kv, server, metrics, clock });
   const security = (await secured?.open({ kv, server, machineId, leader, tls: servers, health })) ?? null;
   const storePass = new StorePass({ machineId }, { kv, clock, logger });
+  const leaderPass = {
+    // A server's token never expires, and needs no space in the store.
+    header: () => server?.httpAuthority.agentPass() ?? storePass.header(),
+    renew: () => storePass.renew(),
+  };
+  const guard = security
+    ? null
+    : openStoreGuard(config, { ...store, tls: servers, pass: leaderPass, scope, clock });
 
   // The subsystems. They do nothing until they are started below.
-  const network = new NetworkOfAgent(config, { ...base, machineId, kv });
+  const network = new NetworkOfAgent(config, {
+    ...base,
+    machineId,
+    kv,
+    ...(guard && { admit: () => guard.admit() }),
+  });
   const routes: FastifyPluginAsync[] = [];
   const overlayListeners: OverlayListener[] = [];
   const longRequests = new Scope();
@@ -139,11 +155,8 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     scope,
     clock,
     logger,
-    leaderPass: {
-      // A server's token never expires, and needs no space in the store.
-      header: () => server?.httpAuthority.agentPass() ?? storePass.header(),
-      renew: () => storePass.renew(),
-    },
+    guard,
+    leaderPass,
     tls: servers,
     network: network.operator,
     metrics: metrics.registry,
@@ -160,6 +173,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const parts = {
     server,
     security,
+    guard,
     images,
     memory,
     dns,
@@ -183,10 +197,11 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
 
   // The ports.
   const tls = openClientTls(config, { ...base, policy: security?.tls });
-  const ports = { ...store, security, metrics, tls, budget: memory.budget, clock, logger };
+  const ports = { ...store, security, guard, metrics, tls, budget: memory.budget, clock, logger };
   const { places } = config.network;
   const networks = new Map(places.map(({ name, prefix }) => [name, prefix]));
   routes.push(
+    serveRoutes(openPortRoutes, { guard }),
     serveRoutes(statusRoutes, { status }),
     serveRoutes(networkRoutes, { kv, network: network.operator, networkPrefix: places[0].prefix, networks }),
   );
@@ -200,6 +215,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
 
   // Other agents can reach this one now.
   security?.start();
+  guard?.watch({ runsCommands: config.units !== "off" || config.network.mode !== "off" }).catch(given.fatal);
   await units.start();
   await network.start((...overlay) => {
     for (const listener of overlayListeners) listener(...overlay);

@@ -27,6 +27,7 @@ import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPort } from "../host/tls/tls-port.ts";
 import { RemoteAuthority } from "../server/auth/remote-authority.ts";
 import { localUser, type Security } from "../trust/security.ts";
+import type { StoreGuard } from "../trust/shell/store-guard.ts";
 import { fleetRouter } from "../units/api/plugin.ts";
 import { certificateUserOf } from "./certificate-user.ts";
 import { rejectUnavailable } from "./external-etcd.ts";
@@ -38,10 +39,12 @@ import { refuseCertified } from "./refuse-certified.ts";
 import { describeCaller, guardHttp } from "./route-permissions.ts";
 import { routeAccess, routeGroups } from "./routes.ts";
 import type { StoreOfAgent } from "./store.ts";
+import { rejectStarts } from "./store-guard.ts";
 import { openV2 } from "./v2.ts";
 
 export interface ApiModules extends StoreOfAgent {
   readonly security: Security | null;
+  readonly guard: StoreGuard | null;
   /** Of the subsystems. */
   readonly routes: readonly FastifyPluginAsync[];
   readonly metrics: MetricsOfAgent;
@@ -106,6 +109,7 @@ export async function openApi(config: AgentConfig, modules: ApiModules): Promise
       serveRoutes(callerRoutes, { describeCaller: (request) => describeCaller(request, options, guard) }),
     );
   }
+  if (modules.guard) http.addHook("onRequest", rejectStarts(modules.guard));
   if (config.store.type === "etcd") http.addHook("onRequest", rejectUnavailable);
   await http.register(opsPlugin({ ...opsOf(modules), etcdVersion: config.etcdVersion }));
   const own = [

@@ -12,7 +12,7 @@ import { messageOf } from "../base/errors.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { UncertifiedRelay } from "../client/uncertified-relay.ts";
-import type { AgentConfig } from "../config/config.ts";
+import { type AgentConfig, isLoopback } from "../config/config.ts";
 import type { FleetPortConfig } from "../config/fleet.ts";
 import { type TlsConfig, verifiesAllClients } from "../config/tls.ts";
 import { activatedSockets } from "../host/activation.ts";
@@ -23,6 +23,7 @@ import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import { readAccounts } from "../supervisor/host/accounts.ts";
 import type { Security } from "../trust/security.ts";
+import type { StoreGuard } from "../trust/shell/store-guard.ts";
 import { answerAsFleet, fleetRouter } from "../units/api/plugin.ts";
 import { fleetVersion } from "../units/api/version.ts";
 import { certificateUserOf } from "./certificate-user.ts";
@@ -36,6 +37,7 @@ interface FleetPortModules {
   readonly admin: AdminClient;
   readonly server: Server | null;
   readonly security?: Security | null;
+  readonly guard?: Pick<StoreGuard, "addClientAddresses"> | null;
   readonly uncertified: UncertifiedRelay | null;
   readonly routes: readonly FastifyPluginAsync[];
   readonly metrics: MetricsOfAgent;
@@ -84,7 +86,15 @@ async function openGuarded(
   });
   // The overlay's keys are not served here.
   app.addHook("onRequest", guardHttp({ networkPrefix: "", certificateUser: certificateUserOf(tls) }, guard));
-  return serve(app, listen, modules);
+  const { close, addresses } = await serve(app, listen, modules);
+  // Only now is it known where the sockets from systemd listen. They have no TLS.
+  const handed = addresses.filter((_, at) => listen[at]!.descriptor !== undefined);
+  modules.guard?.addClientAddresses(
+    handed
+      .filter(({ host, path }) => path === undefined && !isLoopback(host))
+      .map(({ host, port }) => `${host}:${port}`),
+  );
+  return close;
 }
 
 /** The group that fleet's own socket belongs to, where there is one. */
@@ -101,7 +111,7 @@ async function openSocket(
     const group = modules.security ? undefined : (await readAccounts()).gid(socketGroup);
     const app = newApp();
     modules.security?.auditLocal(app, routeAccess);
-    const close = await serve(app, [{ host: "", port: 0, path }], modules);
+    const { close } = await serve(app, [{ host: "", port: 0, path }], modules);
     if (group !== undefined && process.getuid?.() === 0) chownSync(path, 0, group);
     chmodSync(path, modules.security ? 0o600 : 0o660);
     return close;
@@ -124,7 +134,7 @@ async function serve(
   app: FastifyInstance,
   listen: readonly ListenAddress[],
   { routes, metrics, tls, budget, clock, logger }: FleetPortModules,
-): Promise<() => Promise<void>> {
+): ReturnType<typeof serveHttp> {
   for (const plugin of routes) await app.register(plugin);
   metricsRoute(app, { registry: metrics.registry, clock });
   await app.ready();

@@ -19,6 +19,7 @@ interface NetworkModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly admit?: () => Promise<string | null>;
   readonly fatal: (error: unknown) => void;
 }
 

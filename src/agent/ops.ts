@@ -55,21 +55,22 @@ export const noGrpc: GrpcServer = {
   force() {},
 };
 
-/** Serves `app` without gRPC, and returns how to stop. Only its owner can open a Unix socket, from the moment that it exists. */
+/** Serves `app` without gRPC, and returns its addresses and how to stop. Only its owner can open a Unix socket, from the moment that it exists. */
 export async function serveHttp(
   app: FastifyInstance,
   { drainMs, ...options }: { listen: readonly ListenAddress[]; connectionsMax: number; drainMs: number },
   modules: { tls: TlsFront | null; budget?: MemoryBudget | undefined; clock: Clock; logger: Logger },
-): Promise<() => Promise<void>> {
+): Promise<{ readonly addresses: readonly ListenAddress[]; readonly close: () => Promise<void> }> {
   const listener = new ClientListener(options, { ...modules, grpc: noGrpc, http: app.server });
   const umask = process.umask(0o077);
   const listening = listener.listen();
   process.umask(umask);
   await listening;
-  return async () => {
+  const close = async (): Promise<void> => {
     await listener.close(drainMs);
     await app.close();
   };
+  return { addresses: listener.addresses, close };
 }
 
 /** Serves the monitoring endpoints on addresses of their own. Returns how to stop. Throws ListenError; nothing is open then. */

@@ -28,6 +28,7 @@ import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
 import { networkRoutes } from "../network/api/routes.ts";
 import { statusRoutes } from "../status/routes.ts";
 import { announceRoutes, hostRoutes, joinRoutes } from "../trust/api/host-routes.ts";
+import { openPortRoutes } from "../trust/api/open-port-routes.ts";
 import { credentialRoutes } from "../trust/api/routes.ts";
 import { fleetRoutes } from "../units/api/fleet-routes.ts";
 import { engineRoutes } from "../units/api/peer.ts";
@@ -66,6 +67,7 @@ export const routeGroups = [
   credentialRoutes,
   joinRoutes,
   announceRoutes,
+  openPortRoutes,
   statusRoutes,
   upgradeRoutes,
   upgradeUploadRoutes,

@@ -138,5 +138,5 @@ async function serve(
     await assertListenable("subnet-file", address);
   }
   const options = { listen: [address], connectionsMax, drainMs: 0 };
-  scope.defer(await serveHttp(app, options, { tls: null, clock, logger }));
+  scope.defer((await serveHttp(app, options, { tls: null, clock, logger })).close);
 }

@@ -17,6 +17,8 @@ export type AgentApiErrorDetail =
   | { readonly code: "agent-api.client-too-old" }
   /** The feature is not available with `--etcd-endpoints`. */
   | { readonly code: "agent-api.external-etcd" }
+  /** Others can write the store without credentials, so nothing is started. */
+  | { readonly code: "agent-api.open-store" }
   /** No network configuration has been set. */
   | { readonly code: "agent-api.no-network-config" };
 
@@ -34,6 +36,7 @@ const statusOf: Readonly<Record<string, number>> = {
   // The command line takes status 400 for a cluster without secrets, and prints its own advice for 404.
   "agent-api.external-etcd": 400,
   "agent-api.no-subnet": 409,
+  "agent-api.open-store": 409,
   "agent-api.busy": 429,
   "kv.request-too-large": 413,
   "kv.no-space": 507,

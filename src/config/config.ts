@@ -85,6 +85,8 @@ export interface AgentConfig {
   readonly units: "auto" | "off";
   /** True if a flag or `agent init` asks for units, so that a host that cannot run them has a problem before one is submitted. */
   readonly areUnitsRequested: boolean;
+  /** Units start even if others can write the store without credentials. */
+  readonly allowsUnauthenticatedUnits: boolean;
   /** Who runs them. auto: systemd where it is process 1, our own supervisor elsewhere. */
   readonly unitDriver: "auto" | "systemd" | "embedded";
   /** Whether units run on when the agent is told to stop, or go to other machines first. */
@@ -151,6 +153,7 @@ export function parseConfig(flags: RunFlags, rules: NameRules = {}): AgentConfig
     metadata: parseMetadata(flags.metadata ?? ""),
     units,
     areUnitsRequested: Boolean(rules.isSecured || flags.units || flags["unit-driver"]),
+    allowsUnauthenticatedUnits: read(flags, "allow-unauthenticated-units"),
     unitDriver: read(flags, "unit-driver"),
     fleet,
     onStop: read(flags, "on-stop"),

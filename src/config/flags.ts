@@ -84,7 +84,7 @@ const discovery = {
 
 // biome-ignore format: one row per flag
 const clientApi = {
-  "listen-client-urls": [string(), "Comma-separated URLs to listen on for client traffic. Without authentication, anyone who can reach them can run commands as root on every host", { common: true, derivedDefault: "port 2379 on loopback and on the peer address; https if a client TLS flag is set" }],
+  "listen-client-urls": [string(), "Comma-separated URLs to listen on for client traffic. While other machines can reach them without authentication, no unit is started", { common: true, derivedDefault: "port 2379 on loopback and on the peer address; https if a client TLS flag is set" }],
   "advertise-client-urls": [string(), "Comma-separated client URLs to advertise to the rest of the cluster", { common: true, derivedDefault: "from the listen addresses" }],
   "enable-v2": [boolean(true), "Serve the etcd v2 API under /v2"],
   "enable-grpc-gateway": [boolean(true), "Serve the JSON gateway under /v3"],
@@ -167,6 +167,7 @@ const units = {
   metadata: [string(), "Host metadata for placing units, as KEY=VALUE,KEY=VALUE", { common: true }],
   units: [oneOf(["auto", "off"], "auto"), "Whether to run units on this host"],
   "unit-driver": [oneOf(["auto", "systemd", "embedded"], "auto"), "Service manager for units. auto uses systemd if it is running, and otherwise the embedded supervisor"],
+  "allow-unauthenticated-units": [boolean(false), "Start units even if other machines can write the store without credentials. Anyone who reaches such a port is then root on this host"],
   "agent-ttl": [duration(30_000, [1000, dayMs]), "Time without a report from a host after which its units are rescheduled"],
   "on-stop": [oneOf(["keep", "leave"], "keep"), "What happens to this host's units when the agent stops: keep lets them run, leave moves them first"],
   "fleet-listen": [string(), "Comma-separated additional URLs for the fleet API, such as http://10.0.0.1:49153"],

@@ -14,6 +14,7 @@ import type { NetworkModule } from "../network/shell/module.ts";
 import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { Security } from "../trust/security.ts";
+import type { StoreGuard } from "../trust/shell/store-guard.ts";
 import type { HostProblem } from "../units/core/host-checks.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
 
@@ -26,6 +27,8 @@ export interface AgentContext {
   readonly leader: LeaderLocator;
   /** Null unless the cluster was created by `agent init`. */
   readonly security: Security | null;
+  /** Says whether the store may be trusted with root. Null if the cluster was created by `agent init`. */
+  readonly guard: StoreGuard | null;
   /** The agent token for requests to the leader. */
   readonly leaderPass: PassHolder;
   /** The agent token for requests to any host. It is in the store, because workers cannot verify the token of a server. */

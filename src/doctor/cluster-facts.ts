@@ -3,6 +3,7 @@ import type { ConnectionOptions } from "node:tls";
 import { AgentError } from "../base/errors.ts";
 import { agentVersion } from "../base/version.ts";
 import { type AgentConfig, isLoopback } from "../config/config.ts";
+import { openAddressesOf, openPeerAddressesOf } from "../config/open-addresses.ts";
 import { placeOf } from "../config/urls.ts";
 import { readOrEmpty } from "../host/read-file.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
@@ -11,7 +12,6 @@ import { peersPerCheckMax } from "../network/api/network-request.ts";
 import { isPublicAddress } from "../network/core/address-scope.ts";
 import { parseNetworkConfig } from "../network/core/config.ts";
 import type { AgentStatus } from "../status/document.ts";
-import { openAddressesOf } from "../status/gatherer.ts";
 import { clientUrlOf, peerUrlOf } from "../trust/core/records.ts";
 import type { MachineView } from "../units/core/service.ts";
 import { type AgentFacts, type Facts, isUnknown, type Maybe, type Unknown } from "./core/facts.ts";
@@ -116,7 +116,7 @@ export async function clusterFacts(
     network: config.network.mode === "off" ? null : backend ? { backend, network } : configured,
     memory: isUnknown(status) ? undefined : status.memory,
     versions: isUnknown(status) ? status : versionFacts(status, machines, config),
-    open: { clients: openClients(local, status), peers: openPeers(config) },
+    open: { clients: openClients(local, status), peers: openPeerAddressesOf(config) },
   };
 }
 
@@ -286,13 +286,4 @@ function openClients({ config }: LocalAgent, status: AgentStatus | Failure): May
   if (isUnknown(status))
     return status.isDenied ? [] : { unknown: `cannot tell whether users are enabled: ${status.unknown}` };
   return status.warnings.some((text) => text.startsWith("no authentication")) ? addresses : [];
-}
-
-function openPeers({ store }: AgentConfig): string[] {
-  if (store.type !== "member") return [];
-  const { listenPeer, peerTls } = store.server;
-  return listenPeer
-    .filter(({ path, host }) => path === undefined && !isLoopback(host))
-    .filter(({ tls }) => tls !== "only" || !peerTls?.port?.requireCertificate)
-    .map(placeOf);
 }

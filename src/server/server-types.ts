@@ -18,6 +18,7 @@ import type { V2Callers } from "./auth/v2-callers.ts";
 import type { DiskWatch } from "./disk/disk-space.ts";
 import type { ClusterIdentity } from "./identity.ts";
 import type { Member } from "./kv/member.ts";
+import type { ServerGate } from "./kv/server-gate.ts";
 import type { ServerMeters } from "./maintenance/server-meters.ts";
 import type { AppendStatistics } from "./replication/append-statistics.ts";
 import type { PendingProposals } from "./replication/pending.ts";
@@ -62,7 +63,7 @@ export interface Server {
   /** Who its clients are. */
   readonly v2Callers: V2Callers;
   readonly admin: AdminClient;
-  readonly gate: Gate;
+  readonly gate: Gate & Pick<ServerGate, "lastToEnableAuth">;
   /** Who may change something over our own HTTP interfaces while auth is on. */
   readonly httpAuthority: HttpAuthority;
   readonly store: Store;

@@ -5,9 +5,7 @@ import { hex, type MemberId } from "../base/ids.ts";
 import { type Problem, problemOfText, problemText } from "../base/problem.ts";
 import { agentVersion } from "../base/version.ts";
 import { storeProblem } from "../client/store-problem.ts";
-import { type AgentConfig, isLoopback } from "../config/config.ts";
-import { verifiesAllClients } from "../config/tls.ts";
-import { placeOf } from "../config/urls.ts";
+import type { AgentConfig } from "../config/config.ts";
 import { plainOverlayProblem } from "../network/core/exposure.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
@@ -17,16 +15,6 @@ import type { AgentStatus, MemberStatus, StatusProblem, StatusSource, SubnetStat
 import { type HostParts, hostProblems } from "./host-problems.ts";
 import { plainHosts } from "./plain-hosts.ts";
 import type { UnitsStatus } from "./units.ts";
-
-/** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
-export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {
-  return [...listenClient, ...fleet.listen]
-    .filter(
-      (address) =>
-        address.path === undefined && !isLoopback(address.host) && !verifiesAllClients(tls, [address]),
-    )
-    .map(placeOf);
-}
 
 interface StatusOptions {
   readonly name: string;
@@ -75,7 +63,7 @@ export class StatusGatherer implements StatusSource {
     const reading = isOwnHostOnly
       ? this.#clusterIfReachable(signal, problems)
       : this.#cluster(signal, problems);
-    const [cluster, probed, { reported, ...units }, secured, warnings] = await Promise.all([
+    const [cluster, probed, { reported, ...units }, secured, warnings, refusal] = await Promise.all([
       reading,
       reading.then(({ members }) => (this.#modules.security ? members : this.#probed(members))),
       isOwnHostOnly
@@ -83,6 +71,7 @@ export class StatusGatherer implements StatusSource {
         : this.#unitStatus(problems),
       this.#modules.security?.status(),
       this.#warnings(signal),
+      this.#config?.units === "off" ? null : this.#modules.guard?.refusal(),
     ]).catch(throwExplained);
     const off: { units?: string; network?: string } = {};
     if (this.#config?.units === "off") off.units = "disabled by --units off";
@@ -90,6 +79,7 @@ export class StatusGatherer implements StatusSource {
     const driverProblem = isOwnHostOnly ? null : this.#modules.units?.problem;
     const areUnitsWanted = this.#config?.areUnitsRequested || units.units.length > 0;
     if (driverProblem && !areUnitsWanted) off.units = driverProblem;
+    if (refusal) (areUnitsWanted ? problems : warnings).push(problemIn("units", refusal));
     problems.push(...(secured?.problems ?? []).map(problemOfText));
     const subject = this.#self.name;
     const hostFault = this.#modules.hostFault?.();
@@ -151,7 +141,7 @@ export class StatusGatherer implements StatusSource {
     const isOpen = this.#modules.server
       ? !this.#modules.server.store.auth.table.enabled
       : await this.#servesAnonymous(signal);
-    const danger = "anyone who can connect can run commands as root on every host";
+    const danger = "anyone who can connect can read and write all keys";
     const problem = `no authentication on ${this.#openAddresses.join(", ")}: ${danger}`;
     return isOpen ? [{ problem, advice: "see docs/guide/compat/security.md" }] : [];
   }

@@ -5,6 +5,7 @@ import type { NetworkModule } from "../network/shell/module.ts";
 import type { StorePass } from "../server/auth/store-pass.ts";
 import type { Server } from "../server/server-types.ts";
 import type { Security } from "../trust/security.ts";
+import type { StoreGuard } from "../trust/shell/store-guard.ts";
 import type { HostProblem } from "../units/core/host-checks.ts";
 import type { BalancerReport } from "../units/core/report.ts";
 import type { UnitsStatusSource } from "./units.ts";
@@ -13,6 +14,7 @@ export interface HostParts {
   readonly server: Server | null;
   readonly pass?: Pick<StorePass, "problem">;
   readonly security?: Pick<Security, "witnesses"> | null;
+  readonly guard?: Pick<StoreGuard, "problem" | "refusal"> | null;
   readonly memory?: MemoryGuard;
   readonly units: UnitsStatusSource | null;
   /** Null until it has started, which is after the API. */
@@ -29,6 +31,7 @@ export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostPro
   const rows: [HostProblem["kind"], cause: string, part: string, text: string | null | undefined | false][] =
     [
       ["units-failed", "driver", "units", areUnitsWanted && parts.units?.problem],
+      ["units-failed", "open-store", "units", parts.guard?.problem],
       ["units-failed", "token", "units", parts.pass?.problem],
       [
         "store-degraded",

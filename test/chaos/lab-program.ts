@@ -1,5 +1,7 @@
 /** What runs on a lab host, and how its systemd runs it: the executable in two versions, and the service. */
+
 import { copyFileSync } from "node:fs";
+import { openStoreAccepted } from "../lab/agent-service.ts";
 import { executable } from "../lab/cluster.ts";
 import { writeNextRelease } from "../support/next-release.ts";
 
@@ -15,6 +17,7 @@ StartLimitIntervalSec=0
 
 [Service]
 Type=exec
+Environment=${openStoreAccepted}
 ExecStartPre=/bin/sh -c 'while test -e /run/hold/argosy; do sleep 0.05; done'
 ExecStart=${program} run ${words.join(" ")}
 StandardOutput=append:${log}

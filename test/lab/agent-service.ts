@@ -4,6 +4,9 @@ import type { Host } from "./hosts.ts";
 /** Where the service finds the executable: a link, so that another one can be put there. */
 export const installed = "/usr/local/bin/argosy-agent";
 
+/** The lab's clusters have no credentials. A variable, because the previous release would reject the flag. */
+export const openStoreAccepted = "AGENT_ALLOW_UNAUTHENTICATED_UNITS=true";
+
 const log = "/var/log/argosy.log";
 
 export interface AgentService {
@@ -26,6 +29,7 @@ Description=Argosy agent
 StartLimitIntervalSec=0
 
 [Service]
+Environment=${openStoreAccepted}
 ExecStart=${installed} ${words.join(" ")}
 StandardOutput=append:${log}
 StandardError=append:${log}
@@ -60,7 +64,7 @@ const shellService: AgentService = {
   async install(host, words) {
     const text = `#!/bin/sh
 while :; do
-  ${installed} ${words.join(" ")} >>${log} 2>&1 &
+  ${openStoreAccepted} ${installed} ${words.join(" ")} >>${log} 2>&1 &
   echo $! >${pidFile}
   wait $! && break
   sleep 0.2

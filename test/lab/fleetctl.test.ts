@@ -31,6 +31,31 @@ test("fleetctl on three hosts", { skip: reason ?? false }, async (t) => {
     for (const host of lab.hosts) host.put(original, "/root/fleetctl");
     await story(t, lab, "/root/fleetctl", "b");
   });
+  await t.test("a host that does not accept the open store starts nothing new", async (t) => {
+    const [accepting, guarded] = lab.hosts;
+    const pinned = (seconds: number) =>
+      `[Service]\nExecStart=/bin/sleep ${seconds}\n[X-Fleet]\nMachineID=${guarded.machineId}\n`;
+    const isRunning = async (seconds: number) =>
+      (await guarded.exec(["pgrep", "-fx", `/bin/sleep ${seconds}`])).code === 0;
+    const start = (name: string, seconds: number) => {
+      accepting.write(`/root/${name}.service`, pinned(seconds));
+      return cluster.agent(accepting, "unit", "start", "--no-block", "--replace", `/root/${name}.service`);
+    };
+    await start("old", 9001);
+    await until("the unit runs", () => isRunning(9001));
+    await cluster.configure(guarded, "--allow-unauthenticated-units=false");
+    await start("new", 9002);
+    await start("old", 9003);
+    await until("both are held back", async () => {
+      const log = await guarded.must("grep 'held back' /var/log/argosy.log || true");
+      return log.includes("new.service") && log.includes("old.service");
+    });
+    t.same(await Promise.all([9001, 9002, 9003].map(isRunning)), [true, false, false]);
+    guarded.write("/root/third.service", unit);
+    const refusal = /no unit is started.*--allow-unauthenticated-units/;
+    t.match((await guarded.exec([executable, "status"])).stdout, refusal);
+    t.match(await guarded.exec("fleetctl start /root/third.service"), { code: 1, stderr: refusal });
+  });
 });
 
 test("fleetctl on a host without systemd", { skip: reason ?? false }, async (t) => {

@@ -30,6 +30,7 @@ import { answerHeaders, okTrailers, trailersOf, trailersOnly } from "./answer-he
 import { GrpcError } from "./errors.ts";
 import { GrpcMessages } from "./grpc-messages.ts";
 import {
+  authEnablePath,
   authenticatePath,
   type GrpcObserver,
   type GrpcStream,
@@ -141,7 +142,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   ) {
     super(client.account);
     this.metadata =
-      client.user === null && headers.path !== authenticatePath
+      client.user === null && headers.path !== authenticatePath && headers.path !== authEnablePath
         ? headers
         : new ClientMetadata(headers, client);
     this.path = headers.path;

@@ -13,12 +13,13 @@ import type { GrpcStatus } from "../../store/wire/status.ts";
 export interface Metadata {
   /** Who the certificate of the connection says the client is. */
   readonly certificateUser?: string | undefined;
-  /** The client's IP address. May be absent except for `authenticatePath`, to save other calls an allocation. */
+  /** The client's IP address. May be absent except for the two paths below, to save other calls an allocation. */
   readonly address?: string | undefined;
   get(name: string): string | undefined;
 }
 
 export const authenticatePath = "/etcdserverpb.Auth/Authenticate";
+export const authEnablePath = "/etcdserverpb.Auth/AuthEnable";
 
 /** One unary call. `message` is the request without framing or compression, a view that is valid for good. The
  * handler may replace it once it is decoded, to free the buffer behind it. */

@@ -15,7 +15,11 @@ export function openCertificates(context: AppsContext & { readonly secrets: Secr
   const host = { clock, logger: context.logger.child({ module: "certificates" }) };
   const leader = leadCertificates(services, async (controller) => {
     const { CertificateOperations, realPorts } = await import("./shell/open.ts");
-    return new CertificateOperations(controller, { ...realPorts(host), ...host, secrets });
+    return new CertificateOperations(controller, {
+      ...realPorts({ ...host, guard: context.guard }),
+      ...host,
+      secrets,
+    });
   });
   ingressCertificateMetrics(metrics, async () =>
     leader.isOpen ? (await leader.local())?.list() : undefined,

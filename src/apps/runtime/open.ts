@@ -190,6 +190,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
       clock,
       ...(security && server && (await openHostIdentities(context))),
       checkIns: security?.checkIns,
+      guard: context.guard,
       startController: (engine) => points.controller.get()(engine),
       driver: probe.driver,
       ...(mayHaveDriver && { reopenDriver }),

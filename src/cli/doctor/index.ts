@@ -26,7 +26,7 @@ export const doctor: Action = {
   examples: [
     ["doctor", "Check this host; exit with code 1 if there is a problem"],
     ["doctor -o json", "Print the results as JSON"],
-    ["doctor --backend wireguard", "Check a new host before agent init --encrypt"],
+    ["doctor --backend wireguard", "Check whether this host can encrypt the overlay"],
     ["doctor -- --config-file agent.conf", "Check a stopped agent that agent run starts with these flags"],
   ],
   load: async () => (await import("./handler.ts")).handleDoctor,

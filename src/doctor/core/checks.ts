@@ -311,7 +311,7 @@ const versions: Check = ({ versions }, report) => {
 const authentication: Check = ({ open, isSecured }, report) => {
   if (report.has(open.clients) && open.clients.length > 0)
     report.fail(
-      `no authentication on ${open.clients.join(", ")}, so anyone who can connect can run commands as root on every host`,
+      `no authentication on ${open.clients.join(", ")}, so anyone who can connect can read and write all keys, unit files included`,
       "create the cluster with agent init, or enable authentication; see docs/guide/compat/security.md",
     );
   if (open.peers.length > 0)

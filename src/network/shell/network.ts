@@ -73,6 +73,8 @@ export interface NetworkModules {
   readonly logger: Logger;
   /** Makes what a backend needs first; rejects with AgentError. Absent: nothing can be made. */
   readonly prepare?: (need: BackendNeed) => Promise<string>;
+  /** Resolves with the reason why commands from the store must not run, or null. Absent: they may. */
+  readonly admit?: () => Promise<string | null>;
   /** What other networks of this process have; absent where there are none. */
   readonly claims?: Claims;
   /** Stays the caller's to close. Absent: the host's firewall is not touched. */
@@ -126,7 +128,7 @@ class Network implements NetworkModule {
     this.#options = options;
     this.#modules = modules;
     const { prepare = async () => "" } = modules;
-    this.#preparation = new Preparation({ prepare, changed: () => this.#follow() });
+    this.#preparation = new Preparation({ prepare, admit: modules.admit, changed: () => this.#follow() });
     this.#name = options.name ?? "default";
     this.#keys = new NetworkKeys(prefix);
     this.#store = new LeaseStore({ keys: this.#keys, signal }, modules);

@@ -15,6 +15,7 @@ interface Request {
 
 export class Preparation {
   readonly #prepare: (need: BackendNeed) => Promise<string>;
+  readonly #admit: (() => Promise<string | null>) | undefined;
   readonly #changed: () => void;
   #request: Request | null = null;
   #isPending = false;
@@ -23,8 +24,10 @@ export class Preparation {
   /** `changed` is called when there is another verdict. */
   constructor(modules: {
     readonly prepare: (need: BackendNeed) => Promise<string>;
+    readonly admit?: (() => Promise<string | null>) | undefined;
     readonly changed: () => void;
   }) {
+    this.#admit = modules.admit;
     this.#prepare = modules.prepare;
     this.#changed = modules.changed;
   }
@@ -46,18 +49,22 @@ export class Preparation {
     const request = { config, need };
     if (isDeepStrictEqual(request, this.#request)) return this.#verdict;
     this.#request = request;
-    this.#isPending = need !== null;
-    this.#verdict = need
+    this.#isPending = need !== null || (config.type === "extension" && this.#admit !== undefined);
+    this.#verdict = this.#isPending
       ? { ok: false, problem: `the ${config.type} backend is initializing` }
       : { ok: true, prepared: null };
-    if (need) void this.#make(request, need);
+    if (this.#isPending) void this.#make(request);
     return this.#verdict;
   }
 
-  async #make(request: Request, need: BackendNeed): Promise<void> {
+  async #make(request: Request): Promise<void> {
+    const { config, need } = request;
     let verdict: PreparationVerdict;
     try {
-      verdict = { ok: true, prepared: await this.#prepare(need) };
+      const refusal = config.type === "extension" ? await this.#admit?.() : null;
+      if (refusal)
+        verdict = { ok: false, problem: `the extension backend's commands are not run: ${refusal}` };
+      else verdict = { ok: true, prepared: need && (await this.#prepare(need)) };
     } catch (error) {
       verdict = { ok: false, problem: messageOf(error) };
     }

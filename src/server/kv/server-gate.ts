@@ -1,6 +1,6 @@
 /** Who may come in at a server's gRPC front (api/v3/gate.ts): is there a leader, does a learner answer this, who calls. */
 import { isUtf8 } from "node:buffer";
-import { authenticatePath, type Metadata } from "../../api/transport/grpc-method.ts";
+import { authEnablePath, authenticatePath, type Metadata } from "../../api/transport/grpc-method.ts";
 import { anonymous, callerWithToken, type Gate, tokenOf } from "../../api/v3/gate.ts";
 import { KvError } from "../../store/errors.ts";
 import { type Caller, relayedHeader } from "../../store/kv.ts";
@@ -40,6 +40,8 @@ const behindPaths: ReadonlySet<string> = new Set([
 ]);
 
 export class ServerGate implements Gate {
+  /** The last client that asked this server to enable authentication while it was off. */
+  lastToEnableAuth: { readonly address: string; readonly hasCertificate: boolean } | null = null;
   readonly #modules: ServerGateModules;
 
   constructor(modules: ServerGateModules) {
@@ -52,6 +54,11 @@ export class ServerGate implements Gate {
     if (isLearner() && !learnerPaths.has(path)) throw new KvError("kv.learner-unsupported");
     if (!isText(metadata.get("client-api-version"))) throw new KvError("kv.invalid-client-api-version");
     if (metadata.get("hasleader") === "true" && !hasLeader()) throw new KvError("kv.no-leader");
+    if (path === authEnablePath && !authEnabled())
+      this.lastToEnableAuth = {
+        address: metadata.address ?? "",
+        hasCertificate: this.#certified(metadata) !== null,
+      };
     const token = tokenOf(metadata);
     // To authenticate is how a client gets rid of a token that is not good any more.
     if (path === authenticatePath) return { ...callerWithToken(metadata), address: metadata.address };

@@ -1,4 +1,5 @@
 /** Which units a machine is to hold (fleet.md 7.1): those assigned to it, and global ones that fit. */
+import type { UnitTask } from "./machine.ts";
 import type { Registry, Unit } from "./registry.ts";
 import { inConflict, machineFits } from "./requirements.ts";
 
@@ -26,4 +27,13 @@ function wanted(units: ReadonlyMap<string, Unit>): Unit[] {
   return [...units.values()]
     .filter((unit) => unit.desired !== "inactive")
     .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/**
+ * True if the task runs the unit's text, or stops the unit only to run it anew. A loaded file counts, because another unit can start it.
+ * `unit` is undefined if the machine is not to hold it.
+ */
+export function leadsToStart(task: UnitTask, unit: Pick<Unit, "desired"> | undefined): boolean {
+  if (task === "unload") return unit !== undefined;
+  return task !== "stop" || unit?.desired === "launched";
 }

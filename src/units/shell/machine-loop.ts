@@ -9,11 +9,11 @@ import { crc32c } from "../../base/crc32c.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import { desiredUnits } from "../core/desired.ts";
+import { desiredUnits, leadsToStart } from "../core/desired.ts";
 import type { DriverEvent, UnitDriver } from "../core/driver.ts";
 import { Machine, type MachineEffect, type MachineEvent } from "../core/machine.ts";
 import { batchMsFor, stretchFor } from "../core/pace.ts";
-import type { RegistryDelta } from "../core/registry.ts";
+import type { RegistryDelta, Unit } from "../core/registry.ts";
 import {
   drainingKey,
   duplicateIdAdvice,
@@ -29,6 +29,7 @@ import {
 } from "../core/report.ts";
 import { ReportDelta } from "../core/report-delta.ts";
 import { hashOfUnitText } from "../core/unit-file.ts";
+import type { StartGuard } from "./ports.ts";
 import type { RegistryView } from "./registry-view.ts";
 
 export interface MachineLoopOptions {
@@ -46,6 +47,7 @@ export interface MachineLoopModules {
   readonly logger: Logger;
   /** Brings a report to the engine, wherever it is. Rejects when there is none. */
   readonly send: (report: MachineReport) => Promise<ReportAnswer>;
+  readonly guard?: StartGuard | null | undefined;
   /** The driver is of no further use, and this loop has closed itself. */
   readonly lost: () => void;
 }
@@ -60,6 +62,7 @@ export class MachineLoop {
   readonly #machine: Machine;
   readonly #delta = new ReportDelta();
   readonly #session: number;
+  #wanted: ReadonlyMap<string, Unit> = new Map();
   #sending = false;
   #unreported = false;
   #confirmed: boolean | null = null;
@@ -179,6 +182,7 @@ export class MachineLoop {
     if (delta && !delta.everywhere && !delta.machines.has(id) && !delta.metadata.has(id)) return;
     const units = this.#letsGo ? new Map() : desiredUnits(registry, this.#options.machine);
     const { defaultLost, revision } = registry;
+    this.#wanted = units;
     this.#step({ now: this.#now(), type: "wanted", units, defaultLost, revision });
   }
 
@@ -225,7 +229,14 @@ export class MachineLoop {
   }
 
   async #run({ task, unit, given, order, reason }: Task): Promise<void> {
-    const { driver, logger } = this.#modules;
+    const { driver, guard, logger } = this.#modules;
+    const problem = guard && leadsToStart(task, this.#wanted.get(unit)) ? await guard.admit() : null;
+    if (this.#closed) return;
+    if (problem !== null) {
+      logger.warn({ task, unit, reason, problem }, "unit task held back");
+      this.#step({ now: this.#now(), type: "failed", unit, task });
+      return;
+    }
     try {
       if (task === "load") await driver.load(unit, given.text, given.fenced);
       else if (task === "start") await driver.start(unit, order);

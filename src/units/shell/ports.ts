@@ -51,3 +51,11 @@ export interface PeerHttp {
   /** True if a TCP connection is neither accepted nor refused in time. Any doubt, such as a local error, gives false. */
   isUnreachable(url: string, timeoutMs: number): Promise<boolean>;
 }
+
+/** Keeps units from starting while others can write the store without credentials. Each method resolves with the reason, or null. */
+export interface StartGuard {
+  /** For a client's request. */
+  refusal(): Promise<string | null>;
+  /** For a step on this host. */
+  admit(): Promise<string | null>;
+}

@@ -29,7 +29,7 @@ import { EngineLoop } from "./engine-loop.ts";
 import { type LeavingOptions, leaveMachine } from "./leaving.ts";
 import { MachineLoop } from "./machine-loop.ts";
 import { NameOrder } from "./name-order.ts";
-import type { CheckIns, FindHost, LeaderLocator, PeerHttp, WatchedHosts } from "./ports.ts";
+import type { CheckIns, FindHost, LeaderLocator, PeerHttp, StartGuard, WatchedHosts } from "./ports.ts";
 import { RegistryView } from "./registry-view.ts";
 import { UnitStore } from "./unit-store.ts";
 import { listUnits, viewOfUnit } from "./unit-view.ts";
@@ -77,6 +77,8 @@ export interface UnitsModules {
   readonly findHost?: FindHost | undefined;
   readonly checkIns?: CheckIns | undefined;
   readonly joined?: WatchedHosts | undefined;
+  /** Absent or null where only clients with credentials can write the store. */
+  readonly guard?: StartGuard | null;
   /** Starts the service controller, which runs for as long as this agent's engine does. */
   readonly startController?: (context: EngineContext) => EngineCompanion;
 }
@@ -278,7 +280,20 @@ export class UnitsModule implements UnitsService {
     options: readonly UnitOption[],
     desired: string | undefined,
   ): Promise<UnitChange> {
+    const message = desired === "inactive" ? null : await this.#modules.guard?.refusal();
+    if (message && (await this.#wouldStart(name, options, desired)))
+      return { type: "refused", status: 409, message };
     return this.#wrote(await this.#store.put(name, options, desired));
+  }
+
+  /** A unit can still be submitted, stopped and unloaded. */
+  async #wouldStart(
+    name: string,
+    options: readonly UnitOption[],
+    desired: string | undefined,
+  ): Promise<boolean> {
+    if (desired !== "loaded") return desired === "launched";
+    return options.length > 0 || (await this.#store.read(name))?.desired === "inactive";
   }
 
   async deleteUnit(name: string): Promise<UnitChange> {
@@ -350,6 +365,7 @@ export class UnitsModule implements UnitsService {
         clock,
         logger,
         send: (report) => this.access.report(report),
+        guard: this.#modules.guard,
         lost: () => this.#lostDriver(),
       },
     );

@@ -2,7 +2,8 @@
 
 import { test } from "tap";
 import { parseConfig } from "../../../src/config/config.ts";
-import { openAddressesOf, StatusGatherer } from "../../../src/status/gatherer.ts";
+import { openAddressesOf } from "../../../src/config/open-addresses.ts";
+import { StatusGatherer } from "../../../src/status/gatherer.ts";
 import { plainHosts } from "../../../src/status/plain-hosts.ts";
 import type { UnitsStatusSource } from "../../../src/status/units.ts";
 import { type KvClient, KvError } from "../../../src/store/kv.ts";

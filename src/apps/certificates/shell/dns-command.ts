@@ -3,6 +3,7 @@ import { Resolver } from "node:dns/promises";
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
+import type { StartGuard } from "../../../units/shell/ports.ts";
 import { rejected } from "../core/errors.ts";
 import { runOperatorCommand } from "./operator-command.ts";
 import type { DnsRecords } from "./ports.ts";
@@ -17,14 +18,20 @@ export interface DnsCommandOptions {
   readonly resolvers?: readonly string[];
 }
 
+export interface DnsCommandModules {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly guard?: StartGuard | null;
+}
+
 const propagation = { pollMs: 2000, totalMs: 120_000 } as const;
 const serversMax = 8;
 
 export class DnsCommand implements DnsRecords {
   readonly #options: DnsCommandOptions;
-  readonly #modules: { readonly clock: Clock; readonly logger: Logger };
+  readonly #modules: DnsCommandModules;
 
-  constructor(options: DnsCommandOptions, modules: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(options: DnsCommandOptions, modules: DnsCommandModules) {
     this.#options = options;
     this.#modules = modules;
   }
@@ -52,6 +59,8 @@ export class DnsCommand implements DnsRecords {
 
   async #run(action: string, name: string, value: string): Promise<void> {
     const { command, signal, timeoutMs = 120_000 } = this.#options;
+    const refusal = await this.#modules.guard?.admit();
+    if (refusal) throw rejected(refusal);
     const variables = await this.#options.environment();
     const problem = await runOperatorCommand(
       { kind: "DNS", command, args: [action, name, value], subject: name, variables, timeoutMs, signal },

@@ -1,14 +1,13 @@
 /** The real cryptography and network behind the ports. */
-import type { Clock, Logger } from "../../../base/ports.ts";
 import { AcmeClient } from "./acme-client.ts";
-import { DnsCommand } from "./dns-command.ts";
+import { DnsCommand, type DnsCommandModules } from "./dns-command.ts";
 import { checkName } from "./name-check.ts";
 import { pki } from "./pki.ts";
 import type { CertificatePorts } from "./ports.ts";
 
 export { CertificateOperations } from "./operations.ts";
 
-export function realPorts(modules: { readonly clock: Clock; readonly logger: Logger }): CertificatePorts {
+export function realPorts(modules: DnsCommandModules): CertificatePorts {
   return {
     pki,
     checkName,

@@ -84,6 +84,8 @@ function defaults(given: EtcdValues): RunFlags {
     "advertise-client-urls": given["listen-client-urls"] === undefined ? "http://localhost:2379" : undefined,
     "discovery-fallback": "proxy",
     units: "off",
+    // It runs no units, and has no such flag. The agents that run them decide for themselves.
+    "allow-unauthenticated-units": "true",
     network: "off",
   };
 }

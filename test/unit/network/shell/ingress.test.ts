@@ -61,7 +61,7 @@ for (const [backend, accepted] of backends)
   test(`${JSON.stringify(backend)} drops overlay sources on eth0 only if all peers use the tunnel`, async (t) => {
     const { seen } = await startHost(t, backend, { restrictsIngress: true });
     const drops = seen.rules!.ingress!.filter(
-      ({ verdict, destination }) => verdict === "drop" && !destination,
+      ({ verdict, destination, udpPort }) => verdict === "drop" && !destination && !udpPort,
     );
     const sources = new Set(drops.map(({ input, source }) => `${input} ${source?.prefix}`));
     // SubnetMax leaves the rest of the network to other machines.
@@ -73,7 +73,7 @@ test("a host whose public IP is inside the overlay's range is not dropped", asyn
   const dropsHost = (): boolean =>
     seen.rules!.ingress!.some(
       ({ verdict, source, destination }) =>
-        verdict === "drop" && !destination && isWithin("10.5.1.77", source!.prefix),
+        verdict === "drop" && !destination && source && isWithin("10.5.1.77", source.prefix),
     );
   t.ok(dropsHost());
   await kv.put({ key: key("subnets/10.5.99.0-24"), value: bytes('{"PublicIP":"10.5.1.77"}') });

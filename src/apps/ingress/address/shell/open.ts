@@ -16,7 +16,7 @@ import { runsProxy } from "../../core/table.ts";
 import type { AddressCheck } from "../../core/views.ts";
 import type { IngressUnit } from "../../host/ingress-unit.ts";
 import { KernelAddress } from "../host/device.ts";
-import { commandRunner } from "./command.ts";
+import { commandRunner, type RunCommand } from "./command.ts";
 import { type Health, HostAddress } from "./host-address.ts";
 import { AddressLeader } from "./leader.ts";
 
@@ -30,8 +30,10 @@ export interface AddressContext extends AppsContext {
 
 const readTimeoutMs = 2000;
 
-export function leadAddress(controller: Controller, { secrets, clock, logger }: AddressContext): void {
-  new AddressLeader({ controller, runCommand: commandRunner(secrets, logger), clock, logger });
+export function leadAddress(controller: Controller, { secrets, guard, clock, logger }: AddressContext): void {
+  const run = commandRunner(secrets, logger);
+  const runCommand: RunCommand = async (...call) => (await guard?.admit()) ?? run(...call);
+  new AddressLeader({ controller, runCommand, clock, logger });
 }
 
 /** Rejects with AgentError. */
