@@ -21,7 +21,7 @@ export interface NetworkStatus {
   /** False once the store has said that there is no configuration: most clusters begin so, and some want no overlay. */
   readonly isWanted: boolean;
   readonly config: NetworkConfig | null;
-  /** The configuration as it is stored, which may be invalid or not in force yet. */
+  /** The configuration as it is stored, which may be invalid or not in force yet. It can hold a preshared key. */
   readonly configText?: string | null;
   /** Our subnet as `a.b.c.d/n`. */
   readonly subnet: string | null;

@@ -39,6 +39,6 @@ export class NetworkOperator implements NetworkSource {
   }
 }
 
-function reportOf({ config, peers, ...status }: NetworkStatus): NetworkReport {
+function reportOf({ config, configText: _, peers, ...status }: NetworkStatus): NetworkReport {
   return { network: config && formatPrefix(config.network), ...status, peers: peers.length };
 }

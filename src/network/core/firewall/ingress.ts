@@ -24,7 +24,7 @@ import type { NetworkConfig } from "../config.ts";
 import { formatIpv4 } from "../ipv4.ts";
 import type { SubnetLease } from "../lease.ts";
 import { discoveryRules, overlayRanges, partsWithin } from "./plaintext.ts";
-import { familyOf, outside, type Rule, rule, within } from "./rules.ts";
+import { familyOf, type Rule, rule, within } from "./rules.ts";
 
 /** One address family of a network. */
 export interface Ingress {
@@ -132,26 +132,23 @@ export function ingressRules(all: readonly Ingress[]): Rule[] {
 
 /**
  * They follow the rule for established connections, because masquerading can choose the tunnel's port for a container's connection.
- * Networks can share a port, so all senders are accepted before anything is dropped.
+ * Networks can share a port, so all senders are accepted before anything is dropped. What a container sends to another host's port
+ * leaves with this host's address; apps/isolation drops that.
  */
 function vxlanRules(all: readonly Ingress[]): Rule[] {
-  const fromSubnet: Rule[] = [];
   const fromHosts: Rule[] = [];
   const fromOthers: Rule[] = [];
-  for (const { network, subnet, vxlan } of all) {
+  for (const { network, vxlan } of all) {
     if (!vxlan) continue;
     const toPort = { family: familyOf(network), udpPort: vxlan.port };
     const name = `VXLAN of ${network} on port ${vxlan.port}`;
-    // Masquerading would give a container's packet this host's address, which the other hosts accept.
-    const leaving = { source: within(subnet), destination: outside(network) };
-    fromSubnet.push(rule(`${name} from ${subnet}`, { ...toPort, ...leaving }, "drop"));
     const senders = [...new Set(vxlan.senders)].sort();
     const digest = (crc32c(0, utf8.encode(senders.join())) >>> 0).toString(16);
     if (senders.length > 0)
       fromHosts.push(rule(`${name} from hosts ${digest}`, { ...toPort, senders, toLocal: true }, "return"));
     fromOthers.push(rule(`${name} from others`, { ...toPort, toLocal: true }, "drop"));
   }
-  return [...fromSubnet, ...fromHosts, ...fromOthers];
+  return [...fromHosts, ...fromOthers];
 }
 
 /** The host's firewall trusts overlay sources on every interface. These rules come last, so they see only destinations outside the overlay. */

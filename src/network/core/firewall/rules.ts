@@ -121,7 +121,7 @@ export function rule(comment: string, match: Partial<Rule>, verdict: Rule["verdi
 }
 
 export const within = (prefix: string): Side => ({ prefix, inside: true });
-export const outside = (prefix: string): Side => ({ prefix, inside: false });
+const outside = (prefix: string): Side => ({ prefix, inside: false });
 
 function spared({ network, subnet }: OverlayNetwork): Rule[] {
   return [

@@ -92,7 +92,6 @@ test("VXLAN is accepted from a host only while it has a lease", async (t) => {
   await kv.put({ key: key("subnets/10.5.99.0-24"), value: bytes('{"PublicIP":"192.168.0.99"}') });
   await until(isAccepted);
   t.match(rules(), [
-    { source: { prefix: "10.5.1.0/24" }, verdict: "drop" },
     { toLocal: true, verdict: "return" },
     { toLocal: true, source: null, verdict: "drop" },
   ]);
@@ -101,8 +100,8 @@ test("VXLAN is accepted from a host only while it has a lease", async (t) => {
     [{ udpPort: 4789, verdict: "return" }],
     "iptables gets a rule for each host",
   );
-  const { comment } = rules()[1];
+  const { comment } = rules()[0];
   await kv.deleteRange({ key: key("subnets/10.5.99.0-24") });
   await until(() => !isAccepted());
-  t.not(rules()[1].comment, comment, "rules are compared by their comments");
+  t.not(rules()[0].comment, comment, "rules are compared by their comments");
 });
