@@ -7,7 +7,7 @@ import { withoutPrivateValues } from "../apps/spec/private-values.ts";
 import { parseRecord } from "../records/core/record.ts";
 import { registryKeys, type Unit } from "../units/core/registry.ts";
 import { putUnitContent, putUnitObject, remove } from "../units/core/registry-writes.ts";
-import { hasHiddenValues } from "../units/core/replica.ts";
+import { hasHiddenValues, showsVariablesOption } from "../units/core/replica.ts";
 import { hashOfUnitText, serializeUnitFile } from "../units/core/unit-file.ts";
 import type { Rewrite, StoredCluster } from "./migration.ts";
 
@@ -60,9 +60,12 @@ function rewriteUnits(service: string, catalog: Catalog): Rewrite[] {
 }
 
 /** Null if it stays as it is. Without its version, a host could not fetch the values. */
-function textWithoutValues({ content, requirements }: Unit, catalog: Catalog): string | null {
+function textWithoutValues({ content, requirements, desired }: Unit, catalog: Catalog): string | null {
   if (hasHiddenValues(content.options)) return null;
   const version = catalog.version(requirements.replica!.service, requirements.replica!.version);
   const options = version ? withoutPrivateValues(content.options, version.createdAt) : content.options;
-  return options === content.options ? null : serializeUnitFile(options);
+  if (options === content.options) return null;
+  const { container, mode } = version!.spec;
+  const isVisible = desired === "launched" && mode === "service" && Boolean(container?.environment.length);
+  return serializeUnitFile(isVisible ? [...options, showsVariablesOption] : options);
 }

@@ -13,6 +13,8 @@ import { backupKeys } from "../../src/apps/backup/core/records.ts";
 import { certificateKeys } from "../../src/apps/certificates/core/records.ts";
 import { storeKey } from "../../src/apps/services/core/records.ts";
 import { ingressAddressKey } from "../../src/apps/spec/ingress.ts";
+import { readSpec } from "../../src/apps/spec/spec.ts";
+import { highestFormat, lowestFormat } from "../../src/base/format.ts";
 import { finish } from "../../src/base/steps.ts";
 import { loadAllCommands } from "../../src/cli/agent-commands.ts";
 import { problemLines } from "../../src/cli/status/screen.ts";
@@ -23,7 +25,7 @@ import { databaseWorld, db } from "../support/database-world.ts";
 import { healthWorld } from "../support/health-world.ts";
 import { openPorts } from "../support/open-ports.ts";
 import { openProject } from "../support/open-project.ts";
-import { spec } from "../support/services-world.ts";
+import { servicesWorld, spec } from "../support/services-world.ts";
 import { Project } from "./standby/project.ts";
 
 const dayMs = 86_400_000;
@@ -212,6 +214,16 @@ const scenarios = {
     await deploy();
     await openProject(site, "shop");
     return [site, deploy];
+  },
+  async "variables-visible"(t) {
+    let allowed = lowestFormat;
+    const hosts = { h1: { offer: { features: ["podman", "overlay"] } } };
+    const world = await servicesWorld(t, hosts, { allowedFormat: async () => allowed });
+    const container = { image: "box", environment: [{ name: "KEY", value: "hunter2" }] };
+    await world.deploy(readSpec({ ...spec("web"), unit: [], container }, "web"));
+    allowed = highestFormat;
+    const site = { ...world, facts: { hosts: [], alarms: [] }, wait: (ms) => world.pass(ms, 500) };
+    return [site, () => world.call("restart", "web")];
   },
   async "backup-failed"(t) {
     const site = await services(t);

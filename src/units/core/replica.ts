@@ -6,6 +6,19 @@ export const replicaSection = "X-Replica";
 /** Marks a unit that has placeholders for its private values (apps/spec/private-values.ts). */
 export const valuesKey = "Values";
 
+/** Marks a unit whose container was started with its variables as arguments, before they were hidden. */
+export const showsVariablesOption: UnitOption = {
+  section: replicaSection,
+  name: "ShowsVariables",
+  value: "true",
+};
+
+export function showsVariables(options: readonly UnitOption[]): boolean {
+  return options.some(
+    ({ section, name }) => section === replicaSection && name === showsVariablesOption.name,
+  );
+}
+
 export function hasHiddenValues(options: readonly UnitOption[]): boolean {
   return options.some(({ section, name }) => section === replicaSection && name === valuesKey);
 }

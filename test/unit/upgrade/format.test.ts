@@ -92,8 +92,8 @@ test("a later migration waits for the hosts, and runs beside the controller", as
   t.notOk(succeeded, "a write that was decided in the old format fails");
 });
 
-function withPassword(value: string) {
-  const plain = spec("web", "good", { replicas: 20 });
+function withPassword(value: string, replicas = 20) {
+  const plain = spec("web", "good", { replicas });
   return { ...plain, unit: [...plain.unit, { section: "Service", name: "Environment", value }] };
 }
 
@@ -105,6 +105,7 @@ test("the migration takes the variables out of the store and its history, and re
     return kvs.map(({ value }) => utf8.decode(value)).join();
   };
   await world.deploy(withPassword("KEY=hunter2"));
+  await world.pass(60_000);
   t.match(await stored(), "hunter2", "hosts of the previous release need it there");
   const { revision } = world.view.registry;
   const running = [...world.running.values()];
@@ -125,12 +126,12 @@ test("the migration takes the variables out of the store and its history, and re
 
 test("without its key, a version is not deployed with placeholders", async (t) => {
   const world = await servicesWorld(t);
-  await world.deploy(withPassword("KEY=hunter2"));
+  await world.deploy(withPassword("KEY=hunter2", 1));
   await world.kv.deleteRange({ key: utf8.encode("/_argosy/secrets/values/.values-key/0") });
   await world.replaceLeader();
   await world.pass(5000);
   await t.rejects(world.call("restart", "web"), /encrypted with another key; deploy it again from its files/);
-  t.match(await world.deploy(withPassword("KEY=hunter2")), [{ action: "update" }]);
+  t.match(await world.deploy(withPassword("KEY=hunter2", 1)), [{ action: "update" }]);
   t.match(await world.call("restart", "web"), { changes: [{ action: "update" }] });
 });
 

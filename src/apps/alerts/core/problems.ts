@@ -25,6 +25,7 @@ import { isRestoring, serviceFindings } from "./services.ts";
 import { standbyFindings } from "./standby.ts";
 import { unitFindings } from "./units.ts";
 import type { AlertView, ClusterProblem } from "./views.ts";
+import { visibleVariableFindings } from "./visible-variables.ts";
 
 export interface Facts {
   readonly cluster: Cluster;
@@ -88,7 +89,11 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   outages.keepOnly(cluster.catalog.names);
   all.push(...routeFindings(table.routes, down, cluster), ...(yield* unitFindings(cluster)));
   all.push(...backupFindings(cluster, lost), ...certificateFindings(cluster, [...table.secureHosts]));
-  all.push(...standbyFindings(cluster, lost), ...isolationFindings(cluster));
+  all.push(
+    ...standbyFindings(cluster, lost),
+    ...isolationFindings(cluster),
+    ...visibleVariableFindings(cluster),
+  );
   const findings = withReleaseCauses(
     all.filter((each) => typeof each !== "string"),
     cluster,

@@ -17,6 +17,7 @@ export const problemKinds = [
   "operation-failed",
   "job-failed",
   "project-open",
+  "variables-visible",
   "backup-failed",
   "standby-waiting",
   "standby-stale",
