@@ -61,8 +61,10 @@ export function openIngress(context: Context): OpenIngress {
     logger: context.logger.child({ module: "ingress" }),
     proxyStatus: () => opened?.proxyStatus,
   });
+  // Only a cluster with a key deploys routes. In any other, a client of the store has written them, and may have chosen the proxy's image.
+  const hasIngress = security !== null;
   directory.onChange((changes) => {
-    if (changes.some(({ after }) => after?.routes)) void host();
+    if (hasIngress && changes.some(({ after }) => after?.routes)) void host();
   });
   const hostStatus = async (proposed = ""): Promise<HostStatus> => {
     const none = { program: null, problem: null, routeProblems: [], counts: [] };
@@ -113,6 +115,7 @@ export function openIngress(context: Context): OpenIngress {
   );
   context.onOverlay((attacher) => {
     overlay.resolve(attacher);
+    if (!hasIngress) return;
     // The previous agent's proxy may have to stop.
     if (existsSync(runDirectory) || [...directory.services.values()].some(({ routes }) => routes))
       void host();

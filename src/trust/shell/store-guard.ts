@@ -49,6 +49,8 @@ export interface StoreGuardModules {
 /** The units of one deploy share a check. */
 const freshMs = 1000;
 const retryMs = 500;
+/** A client port that is silent for this long is behind a firewall, and counts as closed until it responds. */
+const filteredMs = 15_000;
 const announceMs = 5000;
 const announcementMs = 3 * announceMs;
 const announcementsMax = 1000;
@@ -67,6 +69,8 @@ export class StoreGuard {
   readonly #announced = new Map<string, { readonly port: OpenPort; readonly until: Instant }>();
   /** The members whose client port has responded. */
   readonly #reached = new Set<string>();
+  /** When each of the others was first found running. */
+  readonly #silentSince = new Map<string, Instant>();
   #hasMembers = false;
   #checking: Promise<void> | null = null;
   #checkedAt = Number.NEGATIVE_INFINITY;
@@ -183,7 +187,10 @@ export class StoreGuard {
     if (members === null) return;
     await Promise.all(members.map((member) => this.#checkMember(member)));
     // A member that is down must not hold up a failover, but one that is only slow may be open.
-    this.#hasMembers = members.every(({ id, isConnected }) => !isConnected || this.#reached.has(id));
+    const awaited = members.filter(({ id, isConnected }) => isConnected && !this.#reached.has(id));
+    const now = this.#modules.clock.now();
+    for (const { id } of awaited) if (!this.#silentSince.has(id)) this.#silentSince.set(id, now);
+    this.#hasMembers = awaited.every(({ id }) => now >= this.#silentSince.get(id)! + filteredMs);
   }
 
   async #checkMember({ id, name: host, clientUrls, peerUrls }: StoreMember): Promise<void> {

@@ -90,6 +90,8 @@ test("nothing starts before the first check", async (t) => {
   t.equal(await guard.refusal(), null, "a request fails with the store's own error");
   t.equal(await after({ members: [other], response: null }), null, "a member that is down");
   t.ok(await after({ members: [{ ...other, isConnected: true }] }), "one that runs, but does not respond");
+  t.equal(await after({ now: 60_000 }), null, "a firewall drops its client port");
+  t.ok(await after({ response: [openPort] }), "it responds after all");
   t.equal(await after({ response: [] }), null);
 });
 
