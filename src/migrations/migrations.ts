@@ -37,6 +37,11 @@ export function migrationWrites(cluster: StoredCluster, target: number): Init<Tx
   return registry.format < target ? [raise(target, registry)] : [];
 }
 
+/** A store that reached its format without a key gets one from `agent init --from-snapshot`. The migration can be repeated for it. */
+export function encryptionWrites(cluster: StoredCluster): Init<TxnRequest>[] {
+  return migratePrivateValues(cluster).map((each) => rewrite(each, cluster.catalog.registry));
+}
+
 /** True if the records would need no change for the format `target`. */
 export function isMigrated(cluster: StoredCluster, target: number): boolean {
   return migrations

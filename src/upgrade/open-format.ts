@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { AppsContext } from "../apps/runtime/open.ts";
+import { hasUnsealedVersions } from "../apps/services/core/sealed-values.ts";
 import type { Services } from "../apps/services/open.ts";
 import type { MigrationContext } from "../apps/services/shell/controller.ts";
 import { messageOf } from "../base/errors.ts";
@@ -32,7 +33,7 @@ export async function openFormat(context: AppsContext & Services): Promise<void>
   refuseOldHosts(context);
   migrations.provide(async (engine) => {
     const { format } = engine.view.registry;
-    if (format === highestFormat) return;
+    if (format === highestFormat && !(engine.valuesKey && hasUnsealedVersions(engine.view.registry))) return;
     if (format === 0) await awaitReports(engine, clock);
     const reporting = [...engine.table.machines.values()].map(({ report }) => report.machine);
     const error = format === 0 ? oldHostError(reporting) : laterFormatError(format);

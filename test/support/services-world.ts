@@ -56,6 +56,7 @@ export async function servicesWorld(
   hosts = { h1: {}, h2: {}, h3: {} },
   {
     hasHostRecords = false,
+    hasKey = () => true,
     allowedFormat = async () => highestFormat,
     lookUpImage = async () => ({ type: "hosts", problem: null }),
   } = {},
@@ -89,7 +90,11 @@ export async function servicesWorld(
   });
   const migrate = (context) => startMigrations(context, { ...modules, allowedFormat });
   const startController = (context) => {
-    controller = new Controller(context, { ...modules, migrate, valuesKey: new StoredValuesKey(store) });
+    controller = new Controller(context, {
+      ...modules,
+      migrate,
+      valuesKey: hasKey() ? new StoredValuesKey(store) : undefined,
+    });
     const ports = {
       clock,
       agentPorts: [2379],

@@ -1,15 +1,15 @@
 /** Runs the migrations on the leader. All progress is in the store, so the next leader continues wherever this one stops. */
 
 import { Catalog } from "../../apps/services/core/catalog.ts";
-import { noCipher } from "../../apps/services/core/sealed-values.ts";
+import { hasUnsealedVersions, noCipher } from "../../apps/services/core/sealed-values.ts";
 import type { MigrationContext } from "../../apps/services/shell/controller.ts";
 import { AgentError } from "../../base/errors.ts";
 import { formats, highestFormat, lowestFormat } from "../../base/format.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { TaskLoop } from "../../base/task-loop.ts";
 import type { StoredCluster } from "../../migrations/migration.ts";
-import { isMigrated, migrationWrites } from "../../migrations/migrations.ts";
-import { type KvClient, KvError } from "../../store/kv.ts";
+import { encryptionWrites, isMigrated, migrationWrites } from "../../migrations/migrations.ts";
+import { type Init, type KvClient, KvError, type TxnRequest } from "../../store/kv.ts";
 import { claimed } from "../../units/core/registry-writes.ts";
 
 export interface MigratorModules {
@@ -37,6 +37,7 @@ export function startMigrations(context: MigrationContext, modules: MigratorModu
     try {
       const target = await modules.allowedFormat();
       while (registry.format < target) if (!(await advance(target, context, modules))) return conflictMs;
+      if (!(await encryptRest(context, modules))) return conflictMs;
     } catch (error) {
       // A full store must not hold up the controller only because it cannot take the new number.
       if (isMigrated(storedCluster(context, modules), lowestFormat)) readable.resolve();
@@ -71,16 +72,37 @@ async function advance(
   context: MigrationContext,
   modules: MigratorModules,
 ): Promise<boolean> {
-  const { view, claim, signal } = context;
-  const { kv, logger } = modules;
-  const { registry } = view;
+  const { registry } = context.view;
   const from = registry.format;
-  const encrypts = context.valuesKey && target >= formats.closed && from < formats.closed;
-  if (encrypts && registry.records.size > 0) await context.valuesKey.create();
+  const key = target >= formats.closed && registry.records.size > 0 ? context.valuesKey : undefined;
+  await key?.create();
   const cluster = storedCluster(context, modules);
   const writes = migrationWrites(cluster, target);
-  if (encrypts && registry.records.size > 0 && isMigrated(cluster, target))
+  // The format rises only afterwards, so no leader can skip this.
+  if (key && from < formats.closed && isMigrated(cluster, target))
     await compactHistory(registry.revision, modules);
+  if (!(await writeAll(writes, context, modules))) return false;
+  if (registry.format > from)
+    modules.logger.info({ from, to: registry.format }, "raised the cluster's format");
+  return true;
+}
+
+/** Encrypts what was stored before the cluster had a key. False if something else wrote first. */
+async function encryptRest(context: MigrationContext, modules: MigratorModules): Promise<boolean> {
+  const { valuesKey, view } = context;
+  if (!valuesKey || view.registry.format < formats.closed || !hasUnsealedVersions(view.registry)) return true;
+  await valuesKey.create();
+  const writes = encryptionWrites(storedCluster(context, modules));
+  if (!(await writeAll(writes, context, modules))) return false;
+  if (writes.length > 0) await compactHistory(view.registry.revision, modules);
+  return true;
+}
+
+async function writeAll(
+  writes: readonly Init<TxnRequest>[],
+  { view, claim, signal }: MigrationContext,
+  { kv }: MigratorModules,
+): Promise<boolean> {
   for (const { compare = [], success = [] } of writes) {
     // The controller waits for this, and without it no command could free disk space.
     const options = { signal, onFullDisk: "command" } as const;
@@ -89,11 +111,10 @@ async function advance(
     await view.reached(response.header!.revision);
     if (signal.aborted) return false;
   }
-  if (registry.format > from) logger.info({ from, to: registry.format }, "raised the cluster's format");
   return true;
 }
 
-/** Snapshots include the history, in which the variables are not encrypted. The format rises only afterwards, so no leader can skip this. */
+/** Snapshots include the history, in which the variables are not encrypted. */
 async function compactHistory(revision: number, { kv }: MigratorModules): Promise<void> {
   await kv.compact({ revision, physical: true }).catch((error: unknown) => {
     if (!(error instanceof KvError && error.code === "kv.compacted")) throw error;

@@ -124,6 +124,22 @@ test("the migration takes the variables out of the store and its history, and re
   t.notMatch(await stored(), "hunter");
 });
 
+test("a store that gets a key later has its variables encrypted then", async (t) => {
+  let hasKey = false;
+  const world = await servicesWorld(t, undefined, { hasKey: () => hasKey });
+  await world.deploy(withPassword("KEY=hunter2", 1));
+  const key = utf8.encode(storeKey("versions/web/1"));
+  const stored = async (revision = 0) => utf8.decode((await world.kv.range({ key, revision })).kvs[0].value);
+  const { format, revision } = world.view.registry;
+  t.match([format, await stored()], [highestFormat, /hunter2/]);
+  hasKey = true;
+  await world.replaceLeader();
+  await world.pass(5000);
+  t.notMatch(await stored(), "hunter2");
+  await t.rejects(stored(revision), { code: "kv.compacted" });
+  t.match(await world.deploy(withPassword("KEY=hunter2", 1)), [{ action: "none" }]);
+});
+
 test("without its key, a version is not deployed with placeholders", async (t) => {
   const world = await servicesWorld(t);
   await world.deploy(withPassword("KEY=hunter2", 1));
@@ -132,6 +148,7 @@ test("without its key, a version is not deployed with placeholders", async (t) =
   await world.pass(5000);
   await t.rejects(world.call("restart", "web"), /encrypted with another key; deploy it again from its files/);
   t.match(await world.deploy(withPassword("KEY=hunter2", 1)), [{ action: "update" }]);
+  await t.rejects(world.call("rollback", "web", 1), /version 1 of web were encrypted with another key/);
   t.match(await world.call("restart", "web"), { changes: [{ action: "update" }] });
 });
 

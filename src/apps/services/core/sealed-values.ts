@@ -2,10 +2,10 @@
  * In a cluster with a key, a version's record has its private values only encrypted, and placeholders in its spec. The leader
  * decrypts them when it reads the record, so no other decision needs to know. See docs/internals/format-services.md.
  */
+import type { Registry } from "../../../units/core/registry.ts";
 import { conflict } from "../../spec/errors.ts";
 import { hasPlaceholders } from "../../spec/hidden-values.ts";
 import { specWithoutPrivateValues } from "../../spec/private-values.ts";
-import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Version } from "./records.ts";
 
 export interface ValuesCipher {
@@ -34,15 +34,17 @@ export function openedVersion(stored: Version, cipher: ValuesCipher): Version {
   return values === null ? stored : { ...version, spec: { ...stored.spec, ...JSON.parse(values) } };
 }
 
-/** A new version must not be made from one that could not be opened, or from what a viewer got. Throws ServiceError. */
-export function assertHasValues(spec: ServiceSpec): void {
-  // A label may have a placeholder for another reason (spec/proxy-labels.ts).
-  const withoutLabels = { ...spec, container: spec.container && { ...spec.container, labels: [] } };
-  if (
-    hasPlaceholders(withoutLabels) &&
-    JSON.stringify(specWithoutPrivateValues(spec)) === JSON.stringify(spec)
-  )
-    throw conflict(
-      `the variables and commands of ${spec.name} are hidden, or were encrypted with another key; deploy it again from its files`,
-    );
+/** No replica can start from a version that could not be opened, and no new version can be made from it. Throws ServiceError. */
+export function assertOpened(version: Version | undefined): void {
+  if (version?.sealedValues === undefined) return;
+  throw conflict(
+    `the variables and commands of version ${version.version} of ${version.spec.name} were encrypted with another key; deploy it again from its files`,
+  );
+}
+
+/** A quick look at the records' text. It is also true for a version that has nothing to hide. */
+export function hasUnsealedVersions({ records }: Registry): boolean {
+  for (const [key, { value }] of records)
+    if (/^(versions|pruned)\//.test(key) && !value.includes('"sealedValues":')) return true;
+  return false;
 }

@@ -31,7 +31,7 @@ import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import { type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
 import { releasedImages } from "../core/releases.ts";
-import { assertHasValues } from "../core/sealed-values.ts";
+import { assertOpened } from "../core/sealed-values.ts";
 import { bindMounts } from "../core/slots/binding.ts";
 import { settingOf, withPresentStandby } from "../core/standby.ts";
 import type { DeployResponse } from "../core/views.ts";
@@ -178,6 +178,10 @@ export class Deploys {
 
   /** Deploys specs that are complete, such as stored ones. */
   async apply(specsOf: SpecsOf, intent: Intent): Promise<DeployResponse> {
+    const { cluster } = this.#controller;
+    // Other causes than a deploy take the specs from the deployed versions.
+    if (intent.cause !== "deploy")
+      for (const { name } of specsOf(cluster)) assertOpened(cluster.catalog.stableVersion(name));
     return this.#commit(specsOf, { ...intent, ...(await this.#gather(specsOf, intent)) });
   }
 
@@ -253,7 +257,6 @@ export class Deploys {
     intent: Intent,
     ownSecrets: ReadonlyMap<string, number> = new Map(),
   ): Promise<GatheredFacts> {
-    for (const spec of specsOf(this.#controller.cluster)) assertHasValues(spec);
     await this.#assertSettingsKnown(specsOf(this.#controller.cluster), intent);
     const { cluster } = this.#controller;
     const machines = [...cluster.table.machines.values()];

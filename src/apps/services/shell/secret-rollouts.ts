@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../../spec/spec.ts";
 import { deployedSpec, stateOf } from "../core/commands.ts";
 import type { Cluster } from "../core/observe.ts";
 import { isInProgress, recordKeys, type ServiceState, type Version } from "../core/records.ts";
+import { assertOpened } from "../core/sealed-values.ts";
 import { type CurrentSecrets, decideJobSecrets } from "../core/secret-values.ts";
 import type { DeployResponse, ServiceChange } from "../core/views.ts";
 import { type Controller, NotWrittenError } from "./controller.ts";
@@ -115,10 +116,9 @@ export class SecretRollouts {
   }
 }
 
-export async function assertSecretsKept(
-  { spec, secretVersions }: Version,
-  { hasSecret }: OperationPorts,
-): Promise<void> {
+export async function assertSecretsKept(earlier: Version, { hasSecret }: OperationPorts): Promise<void> {
+  assertOpened(earlier);
+  const { spec, secretVersions } = earlier;
   for (const [secret, version] of Object.entries(secretVersions)) {
     if (await hasSecret(secret, version)) continue;
     const problem = `that version of ${spec.name} uses a value of the secret ${secret} that has been deleted`;
