@@ -15,6 +15,8 @@ const protocols = ["tcp", "udp"] as const;
 const accepted = "a590:0";
 /** After every chain of another program, and before conntrack confirms the connection. */
 const lastPriority = 2 ** 31 - 2;
+/** That of IPv6. No overlay has a smaller one in practice. */
+const smallestMtu = 1280;
 const sendCopy = 'dup to 127.0.0.1 device "lo"';
 
 /** Replaces the table with one that has no frontends. */
@@ -32,6 +34,7 @@ ${each((p) => `set ${p}_bound { type inet_service; }\nset ${p}_bound_to { type i
 ${each((p) => `set ${p}_bypassing { type inet_service; }`)}
 set checked { type ifname; }
 chain unchecked { }
+chain large_datagram { }
 chain reinject { }
 chain virtual_pick { }
 chain to_proxy { }
@@ -51,6 +54,7 @@ chain arriving {
   ip saddr ${network} ip daddr ${subnet} goto published
   ${each((p) => `${p} dport @${p}_bypassing goto published`)}
   iifname != @checked goto unchecked
+  meta l4proto udp ip length > ${smallestMtu} jump large_datagram
 }
 chain after_firewall {
   type filter hook input priority ${lastPriority};
@@ -148,6 +152,7 @@ export function firewallRules(checked: CheckedInterfaces, hasFirewall: boolean):
     `flush set ${table} checked`,
     `flush chain ${table} reinject`,
     `flush chain ${table} unchecked`,
+    `flush chain ${table} large_datagram`,
   ];
   // nft has no way to write a quotation mark, and reads an asterisk as a wildcard.
   const names = "names" in checked ? checked.names.filter((name) => !/["*\\]/.test(name)) : [];
@@ -156,7 +161,12 @@ export function firewallRules(checked: CheckedInterfaces, hasFirewall: boolean):
       `add element ${table} checked { ${names.map((name) => `"${name}"`).join(", ")} }`,
       `add rule ${table} reinject meta priority set ${accepted} ${sendCopy} drop`,
     );
-  if (!hasFirewall) commands.push(`add rule ${table} unchecked goto published`);
+  // Some kernels leave "don't fragment" on a copy, which may then not fit into the overlay. Without a firewall, no copy is needed.
+  if (!hasFirewall)
+    commands.push(
+      `add rule ${table} unchecked goto published`,
+      `add rule ${table} large_datagram goto published`,
+    );
   else if ("problem" in checked)
     commands.push(
       ...protocols.map((p) => `add rule ${table} unchecked ${p} dport @${p}_bound goto published`),

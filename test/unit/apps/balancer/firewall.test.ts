@@ -73,6 +73,15 @@ test("the host's input rules decide", { skip }, async (t) => {
   const ports = [...both(80), ...both(81, { localOnly: true }), ...both(82, { address: wan })];
   await publish([local], ports);
 
+  await t.test("without a firewall, a datagram that the overlay must fragment arrives", async (t) => {
+    await publish([remote], ports);
+    host.sh("ip link set lan mtu 1400");
+    outside.sh("sysctl -qw net.ipv4.ip_no_pmtu_disc=1");
+    t.match(await outside.call("udp", wan, 80, 0, 5000, 1450), "remote");
+    outside.sh("sysctl -qw net.ipv4.ip_no_pmtu_disc=0");
+    await publish([local], ports);
+  });
+
   await t.test("a firewall applies at once, even while the agent is stopped", async (t) => {
     t.equal(await host.call("firewall"), null);
     t.equal(await outside.call("tcpHeld", wan, 80), "local 192.0.2.2");
