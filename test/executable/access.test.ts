@@ -132,6 +132,7 @@ const routes = [
   ["AOD", "", "", /^\/argosy\/v1\/logs\/:name$/],
   ["A", "", "server", /^\/argosy\/v1\/host-logs\/:name$/],
   ["", "", "server", /^\/argosy\/v1\/announce$/],
+  ["", "A", "", /^\/argosy\/v1\/open-ports$/],
   ["A", "A", "", /^\/argosy\/v1\/upgrade(\/(continue|cancel))?$/],
   ["AW", "A", "", /^\/argosy\/v1\/(upgrade\/files\/:sha256|self\/upgrade)$/],
   ["A", "A", "server", /^\/argosy\/v1\/host-upgrade(\/:action)?$/],
