@@ -52,10 +52,14 @@ export function firewallNotes(specs: readonly ServiceSpec[], cluster: Cluster): 
   const ports = specs.flatMap((spec) => newlyFirewalled(spec, cluster.catalog));
   const [first] = ports;
   if (first === undefined) return [];
-  return Array.from(firewallHosts(cluster), ([kind, hosts]) => {
-    const subject = ports.length === 1 ? `port ${first} is` : `the ports ${shortList(ports)} are`;
+  const subject = ports.length === 1 ? `port ${first} is` : `the ports ${shortList(ports)} are`;
+  const closed = Array.from(firewallHosts(cluster), ([kind, hosts]) => {
     return `${subject} closed to other machines on ${shortList(hosts)} unless a rule of the firewall allows them; to open ${first} to all, ${openingAdvice(kind, first)}`;
   });
+  const machines = [...cluster.table.machines.values()].map(({ report }) => report.machine);
+  const open = machines.filter(({ balancer }) => balancer && !balancer.firewall).map(({ name }) => name);
+  if (closed.length === 0 || open.length === 0) return closed;
+  return [...closed, `${subject} not protected on ${shortList(open.sort())}, where there is no firewall`];
 }
 
 function newlyFirewalled(spec: ServiceSpec, catalog: Catalog): string[] {
