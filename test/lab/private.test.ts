@@ -21,6 +21,7 @@ const variables = {
   EMPTY: "",
 };
 const quick = { stop_signal: "SIGKILL", "x-argosy": { HealthyFor: "200ms", DrainFor: 0 } };
+const healthcheck = { test: `PASSWORD=${mark}-check sleep 0.5; test -n "$$LINES"`, interval: "1h" };
 const on = (host: string) => ({ deploy: { placement: { constraints: [`node.hostname == ${host}`] } } });
 
 const compose = {
@@ -35,7 +36,7 @@ const compose = {
       environment: variables,
       labels: { token: `${mark}-label` },
       annotations: { token: `${mark}-annotation` },
-      healthcheck: { test: 'test -n "$$LINES"', interval: "1h", start_interval: "1s" },
+      healthcheck,
       secrets: ["key"],
     },
     // podman stays in the foreground for a container with an open input.
@@ -45,6 +46,7 @@ const compose = {
       image: "localhost/box",
       command: "sleep 9999",
       stdin_open: true,
+      healthcheck,
       environment: variables,
     },
   },

@@ -67,6 +67,16 @@ export function containerFiles(unit: ReplicaUnit, container: ContainerSpec, imag
   };
 }
 
+/** Compose may have put a password into a check's shell script, so the shell gets that through its environment. */
+export function withScriptInVariable(command: readonly string[]): {
+  readonly words: readonly string[];
+  readonly variables: Readonly<Record<string, string>>;
+} {
+  const [shell = "", flag, script, ...rest] = command;
+  if (!/^(\/bin\/)?sh$/.test(shell) || flag !== "-c" || !script) return { words: command, variables: {} };
+  return { words: [shell, flag, 'eval "$ARGOSY_SCRIPT"', ...rest], variables: { ARGOSY_SCRIPT: script } };
+}
+
 /** In the syntax of EnvironmentFile= (systemd.exec(5)). */
 export function environmentFileText(variables: readonly Variable[]): string {
   return linesOf(variables.map(({ name, value }) => `${name}="${value.replace(/["\\`$]/g, "\\$&")}"`));

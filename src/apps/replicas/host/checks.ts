@@ -19,6 +19,7 @@ import {
   type HttpCheck,
   httpCheck,
 } from "../core/http-check.ts";
+import { withScriptInVariable } from "../core/private-files.ts";
 import { containerNameOf, type ReplicaUnit } from "../core/unit.ts";
 import { likeUnit, mainPidOf } from "./like-unit.ts";
 import { kill, podman } from "./programs.ts";
@@ -214,18 +215,20 @@ async function checkCommand(
   host: ReplicaHost,
 ): Promise<Failure | null> {
   const mark = `${host.runDirectory}/${randomUUID()}`;
+  const { words, variables } = withScriptInVariable(command);
   // podman would log two events per check.
   const inContainer = [
     "exec",
     "--events-backend=none",
     `--env=${markVariable}=${mark}`,
+    ...Object.keys(variables).map((name) => `--env=${name}`),
     "--",
     containerNameOf(unit.name),
-    ...command,
+    ...words,
   ];
   try {
     const { status, output, errors } = unit.settings.container
-      ? await podman(host.commands, inContainer, timeoutMs)
+      ? await podman(host.commands, inContainer, timeoutMs, variables)
       : await runLikeUnit(unit, command, { mark, timeoutMs }, host);
     if (status === 0) return null;
     // podman's complaint would hide the cause of a crash in the replica's log.

@@ -22,10 +22,12 @@ export function podman(
   commands: Pick<Commands, "run">,
   args: readonly string[],
   timeoutMs: number,
+  variables: Readonly<Record<string, string>> = {},
 ): Promise<CommandResult> {
   // Go's collector and scheduler take a sixth of a short command's CPU time. A pull unpacks on several CPUs.
   const short = args[0] !== "pull" && { GOGC: "400", GOMAXPROCS: "1" };
-  return commands.run("podman", args, { environment: { ...podmanEnvironment(), ...short }, timeoutMs });
+  const environment = { ...podmanEnvironment(), ...short, ...variables };
+  return commands.run("podman", args, { environment, timeoutMs });
 }
 
 export async function podmanDisablesCgroups(): Promise<boolean> {
