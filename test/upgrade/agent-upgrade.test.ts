@@ -297,8 +297,8 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
     t.equal(JSON.parse(await agent("status -o json")).cluster.format, highestFormat);
     const ended = await stored(upgradeKey);
     t.match(JSON.parse(atob(ended.value)), { state: "succeeded" });
-    const atEnd = { key: base64(registryKeys.format()), revision: ended.mod_revision };
-    t.equal(Number(atob((await call(h1, "/v3/kv/range", atEnd)).kvs[0].value)), lowestFormat);
+    // The migration has compacted the history.
+    t.ok(Number((await stored(registryKeys.format())).mod_revision) > Number(ended.mod_revision));
   });
 
   steps.setup("no request has failed, and no write is lost", async (t) => {
