@@ -28,6 +28,9 @@ export class Store {
 
   async reached(): Promise<void> {}
 
+  /** It keeps no history. */
+  async compact(): Promise<void> {}
+
   /** The engine only asks whether the store is in use. */
   async range() {
     return { kvs: [{}] };
