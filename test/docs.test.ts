@@ -119,7 +119,7 @@ test("the index lists every page of the manual", async (t) => {
 
 test("the changelog has fewer than 2,000 words", async (t) => {
   const words = read("CHANGELOG.md").trim().split(/\s+/).length;
-  t.ok(words < 2000, `it has ${words} words; of earlier releases, keep only the security fixes`);
+  t.ok(words < 2000, `it has ${words} words; move the security fixes of earlier releases to SECURITY.md`);
 });
 
 test("the README is short", async (t) => {
