@@ -1,7 +1,10 @@
 /** A host that runs the units assigned to it behind the real volume gate. Its processes write the model's tokens. */
 
 import { gateVerdict } from "../../../src/apps/replicas/core/volume-gate.ts";
+import type { Version } from "../../../src/apps/services/core/records.ts";
 import { recordKeys } from "../../../src/apps/services/core/records.ts";
+import { openedVersion } from "../../../src/apps/services/core/sealed-values.ts";
+import { privateValuesOf, withPrivateValues } from "../../../src/apps/spec/private-values.ts";
 import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/replica-unit.ts";
 import { nameOfMount } from "../../../src/apps/spec/volumes.ts";
 import { highestFormat } from "../../../src/base/format.ts";
@@ -10,6 +13,7 @@ import { drainingKey } from "../../../src/units/core/report.ts";
 import type { UnitOption } from "../../../src/units/core/unit-file.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
 import { openPorts, reachingIngress } from "../../support/route-checks.ts";
+import { fakeValuesKey } from "../../support/values-key.ts";
 import { ImageVolumes, isImageVolume, seedPrefix } from "./image-volumes.ts";
 import { imageVolumePath, isPath } from "./steps.ts";
 import { clusterView, features, slotOf } from "./wiring.ts";
@@ -96,15 +100,22 @@ export class Host {
     );
   }
 
-  /** Each process, with the digest of its image. */
+  /** Each process, with its private values and the digest of its image. */
   get processes(): { settings: ReplicaSettings; digest: string | undefined }[] {
     const running = [...this.#replicas.values()].filter(({ process }) => process);
-    return running.map(({ settings, unit }) => ({ settings, digest: this.#digestOf(unit) }));
+    return running.map((replica) => {
+      const { spec, image } = openedVersion(this.#versionOf(replica.unit), fakeValuesKey);
+      return { settings: withPrivateValues(replica, privateValuesOf(spec)).settings, digest: image?.digest };
+    });
   }
 
-  #digestOf({ requirements }: Unit): string | undefined {
+  #digestOf(unit: Unit): string | undefined {
+    return this.#versionOf(unit).image?.digest;
+  }
+
+  #versionOf({ requirements }: Unit): Version {
     const { service, version } = requirements.replica!;
-    return JSON.parse(this.registry.records.get(recordKeys.version(service, version))!.value).image?.digest;
+    return JSON.parse(this.registry.records.get(recordKeys.version(service, version))!.value);
   }
 
   /** The fence stops the units with Lost=stop, unless the host is back in time. */
