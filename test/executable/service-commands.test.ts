@@ -98,7 +98,7 @@ test("an agent accepts the files of the corpus that translate", { skip: notBuilt
   await must("secret create db-password --file value");
   const accepted = serviceCorpus.filter(({ deploys }) => deploys);
   const { changes } = JSON.parse(
-    await must(`deploy ${accepted.map(({ file }) => file).join(" ")} --dry-run -o json`),
+    await must(`deploy ${accepted.map(({ file }) => file).join(" ")} -p default --dry-run -o json`),
   );
   t.strictSame(
     changes.map(({ name }) => name),
