@@ -10,6 +10,7 @@ import { TaskLoop } from "../../base/task-loop.ts";
 import type { StoredCluster } from "../../migrations/migration.ts";
 import { encryptionWrites, isMigrated, migrationWrites } from "../../migrations/migrations.ts";
 import { type Init, type KvClient, KvError, type TxnRequest } from "../../store/kv.ts";
+import type { Registry } from "../../units/core/registry.ts";
 import { claimed } from "../../units/core/registry-writes.ts";
 
 export interface MigratorModules {
@@ -74,7 +75,7 @@ async function advance(
 ): Promise<boolean> {
   const { registry } = context.view;
   const from = registry.format;
-  const key = target >= formats.closed && registry.records.size > 0 ? context.valuesKey : undefined;
+  const key = target >= formats.closed && hasHadServices(registry) ? context.valuesKey : undefined;
   await key?.create();
   const cluster = storedCluster(context, modules);
   const writes = migrationWrites(cluster, target);
@@ -85,6 +86,11 @@ async function advance(
   if (registry.format > from)
     modules.logger.info({ from, to: registry.format }, "raised the cluster's format");
   return true;
+}
+
+/** A store without services keeps its history, because its clients may watch from any revision. */
+function hasHadServices({ records }: Registry): boolean {
+  return [...records.keys()].some((key) => /^(versions|pruned|removed)\//.test(key));
 }
 
 /** Encrypts what was stored before the cluster had a key. False if something else wrote first. */
