@@ -1,7 +1,7 @@
 /** Runs the migrations on the leader. All progress is in the store, so the next leader continues wherever this one stops. */
 
 import { Catalog } from "../../apps/services/core/catalog.ts";
-import { hasUnsealedVersions, noCipher } from "../../apps/services/core/sealed-values.ts";
+import { hasHadServices, hasUnsealedVersions, noCipher } from "../../apps/services/core/sealed-values.ts";
 import type { MigrationContext } from "../../apps/services/shell/controller.ts";
 import { AgentError } from "../../base/errors.ts";
 import { formats, highestFormat, lowestFormat } from "../../base/format.ts";
@@ -10,7 +10,6 @@ import { TaskLoop } from "../../base/task-loop.ts";
 import type { StoredCluster } from "../../migrations/migration.ts";
 import { encryptionWrites, isMigrated, migrationWrites } from "../../migrations/migrations.ts";
 import { type Init, type KvClient, KvError, type TxnRequest } from "../../store/kv.ts";
-import type { Registry } from "../../units/core/registry.ts";
 import { claimed } from "../../units/core/registry-writes.ts";
 
 export interface MigratorModules {
@@ -75,6 +74,7 @@ async function advance(
 ): Promise<boolean> {
   const { registry } = context.view;
   const from = registry.format;
+  // A store without services keeps its history, because its clients may watch from any revision.
   const key = target >= formats.closed && hasHadServices(registry) ? context.valuesKey : undefined;
   await key?.create();
   const cluster = storedCluster(context, modules);
@@ -86,11 +86,6 @@ async function advance(
   if (registry.format > from)
     modules.logger.info({ from, to: registry.format }, "raised the cluster's format");
   return true;
-}
-
-/** A store without services keeps its history, because its clients may watch from any revision. */
-function hasHadServices({ records }: Registry): boolean {
-  return [...records.keys()].some((key) => /^(versions|pruned|removed)\//.test(key));
 }
 
 /** Encrypts what was stored before the cluster had a key. False if something else wrote first. */

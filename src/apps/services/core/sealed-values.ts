@@ -48,3 +48,8 @@ export function hasUnsealedVersions({ records }: Registry): boolean {
     if (/^(versions|pruned)\//.test(key) && !value.includes('"sealedValues":')) return true;
   return false;
 }
+
+/** True if the store or its history may have private values. */
+export function hasHadServices({ records }: Registry): boolean {
+  return [...records.keys()].some((key) => /^(versions|pruned|removed)\//.test(key));
+}
