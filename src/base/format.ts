@@ -19,9 +19,11 @@ export const formats = {
   keptData: 6,
   /** No record holds a variable's value in plain text, and hosts keep networks and ports closed by default. */
   closed: 7,
+  /** Hosts request the routes of a release, and know the inputs that it records. */
+  checkedReleases: 8,
 } as const;
 
 /** The oldest format that the service controller can work with. Every host of the previous release knows it. */
 export const lowestFormat: number = formats.usageFiles;
 
-export const highestFormat: number = formats.closed;
+export const highestFormat: number = formats.checkedReleases;

@@ -21,6 +21,8 @@ export const migrations: readonly Migration[] = [
   // Format 6 only adds optional fields.
   () => [],
   migratePrivateValues,
+  // Format 8 only adds optional fields.
+  () => [],
 ];
 
 /** The next transactions on the way to the format `target`. The store's format rises only when no record of an older one is left. */
