@@ -99,6 +99,9 @@ const application = object({
     .optional()
     .describe("The `pull` policy `always` does not follow the tags that builds have moved"),
   imagesFrom: line.optional().describe("A project whose deployed images the services get"),
+  builtServices: list(serviceName, listMax)
+    .optional()
+    .describe("With `imagesFrom`, the services whose images the files build"),
 });
 
 export type ReleaseOrigin = ValueOf<typeof origin>;

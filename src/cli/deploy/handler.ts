@@ -20,7 +20,7 @@ import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
 import { previewText } from "./preview.ts";
-import { withProjectImages } from "./project-images.ts";
+import { builtServices, withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
 import { withStoredTiming } from "./stored-timing.ts";
 
@@ -101,6 +101,7 @@ export async function deployFiles(
     startEmpty: given.flag("start-empty"),
     ...(given.flag("share-hosts") && { sharesHosts: true }),
     ...lifetimeOf(given),
+    ...(files.application.imagesFrom && { builtServices: builtServices(files) }),
     ...(!given.flag("pull") &&
       [...files.sources.values()].some(({ pull }) => pull === "always") && { keepsBuilds: true }),
   };

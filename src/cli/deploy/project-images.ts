@@ -12,6 +12,12 @@ import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { failure } from "../errors.ts";
 
+/** The services with `build:`, and those that share an image with them. */
+export function builtServices({ specs, sources }: ServiceFiles): string[] {
+  const images = specs.flatMap(({ name, container }) => (sources.get(name)?.build && container?.image) || []);
+  return specs.filter(({ container }) => images.includes(container?.image ?? "")).map(({ name }) => name);
+}
+
 export async function withProjectImages(
   { specs, sources, application }: ServiceFiles,
   client: ApiClient,

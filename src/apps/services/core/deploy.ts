@@ -18,6 +18,7 @@ import { chooseImage, type ImageLookup, imageChanges } from "./image-choice.ts";
 import { type Cluster, replicasOf } from "./observe.ts";
 import { type Draft, type Outcome, type PlanFacts, planRollout } from "./project-plan.ts";
 import type { ProjectDeploy } from "./projects.ts";
+import { assertPromotionComplete } from "./promotion.ts";
 import { goalOf, type ServiceState, unitVersionOf, type Version } from "./records.ts";
 import { releasedImages } from "./releases.ts";
 import { bindMounts } from "./slots/binding.ts";
@@ -46,7 +47,10 @@ export interface DeployFacts extends PlanFacts {
 }
 
 export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, cluster: Cluster): Outcome {
-  return planRollout(draftsOf(boundSpecs(given, facts, cluster), facts, cluster), facts, cluster);
+  const drafts = draftsOf(boundSpecs(given, facts, cluster), facts, cluster);
+  const versions = drafts.map(({ version }) => version);
+  if (facts.application) assertPromotionComplete(versions, facts.application, cluster.catalog);
+  return planRollout(drafts, facts, cluster);
 }
 
 /** A restart or an update of an image or a secret deploys a stored spec, whose mounts are bound already. */

@@ -61,13 +61,15 @@ function releasedVersion(service: string, catalog: Catalog): Version | undefined
 }
 
 /** A job that shares its image with a service is left out, because only the service shows which build is live. */
-export function releasedImages(project: string, catalog: Catalog): ReleasedImage[] {
+export function releasedVersions(project: string, catalog: Catalog): Version[] {
   const versions = catalog.inProject(project).flatMap((name) => releasedVersion(name, catalog) ?? []);
   const served = versions.filter(({ spec }) => !isOneShot(spec)).map(({ spec }) => spec.container?.image);
-  return versions.flatMap(({ spec, spec: { name, container }, image: pin }) =>
-    pin && container && (!isOneShot(spec) || !served.includes(container.image))
-      ? { service: name, name: container.image, pin }
-      : [],
+  return versions.filter(({ spec }) => !isOneShot(spec) || !served.includes(spec.container?.image));
+}
+
+export function releasedImages(project: string, catalog: Catalog): ReleasedImage[] {
+  return releasedVersions(project, catalog).flatMap(({ spec: { name, container }, image: pin }) =>
+    pin && container ? { service: name, name: container.image, pin } : [],
   );
 }
 

@@ -4,10 +4,9 @@ import type { Grant } from "../../../api/core/access.ts";
 import { formats } from "../../../base/format.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { promotedPins } from "../../releases/core/images.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { assertProject, hasProject, projectOfImage } from "../../spec/grant.ts";
+import { hasProject, projectOfImage } from "../../spec/grant.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, projectOf } from "../../spec/names.ts";
@@ -30,7 +29,7 @@ import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import { type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
-import { releasedImages } from "../core/releases.ts";
+import { pinsOfPromotion } from "../core/promotion.ts";
 import { assertOpened } from "../core/sealed-values.ts";
 import { bindMounts } from "../core/slots/binding.ts";
 import { settingOf, withPresentStandby } from "../core/standby.ts";
@@ -150,7 +149,8 @@ export class Deploys {
     const request = checkDeploy(command, this.#grant);
     const { specs, application, dryRun = false, user } = request;
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
-    const promoted = this.#promotedPins(request);
+    if (application?.imagesFrom) await awaitRecords(this.#controller);
+    const promoted = pinsOfPromotion(specs, application, this.#grant, this.#controller.cluster.catalog);
     const images = await this.#lookUpImages(request, promoted);
     const pull = pullPolicies(request, images, promoted);
     await this.#measureForBudget();
@@ -322,17 +322,6 @@ export class Deploys {
       ...(isDeploy(facts) && { plan }),
       ...(release && { release }),
     };
-  }
-
-  #promotedPins({ specs, application }: CheckedDeploy): Map<string, ImagePin> {
-    const source = application?.imagesFrom;
-    if (source === undefined) return new Map();
-    assertProject(this.#grant, source, source);
-    // Any other name could be that of another project's repository, or need its login.
-    const own = specs.filter(
-      ({ container }) => !this.#grant || projectOfImage(container?.image ?? "") === application!.project,
-    );
-    return promotedPins(own, source, releasedImages(source, this.#controller.cluster.catalog));
   }
 
   /** Once per name, so that the services of one deploy get the same image. */

@@ -1,6 +1,6 @@
 import { test } from "tap";
-import { promotedPins } from "../../../../src/apps/releases/core/images.ts";
 import { planOf } from "../../../../src/apps/releases/core/plan.ts";
+import { assertNoBuildMissing, promotedPins } from "../../../../src/apps/releases/core/promotion.ts";
 import {
   lastFailure,
   liveNumber,
@@ -145,7 +145,8 @@ test("--images-from takes builds under any name, and a registry's image only und
     { service: "db.staging", name: "postgres:16", pin: pin("b", "registry") },
     { service: "cache.staging", name: "redis:7", pin: pin("c", "registry") },
   ];
-  t.same(Object.fromEntries(promotedPins(specs, "staging", images)), {
+  const promotion = { source: "staging", sourceImages: images, ownImages: [], built: [] };
+  t.same(Object.fromEntries(promotedPins(specs, promotion)), {
     web: pin("a"),
     cron: pin("a"),
     cache: pin("c", "registry"),
@@ -154,6 +155,23 @@ test("--images-from takes builds under any name, and a registry's image only und
     { container: { image: "redis:7" }, volumes: [{ source: "data", target: "/d" }] },
     "cache",
   );
-  t.notOk(promotedPins([specs[0], withData], "staging", images).has("cache"), "a database keeps its image");
-  t.throws(() => promotedPins(specs, "typo", []), /typo has deployed none/);
+  t.notOk(promotedPins([specs[0], withData], promotion).has("cache"), "a database keeps its image");
+  t.throws(
+    () => promotedPins(specs, { ...promotion, source: "typo", sourceImages: [] }),
+    /typo has deployed none/,
+  );
+
+  const ofOperator = [named("web", "shop-app"), specs[3]];
+  t.notOk(promotedPins(ofOperator, promotion).has("web"), "a name alone may be that of a registry's image");
+  t.same(promotedPins(ofOperator, { ...promotion, built: ["web"] }).get("web"), pin("a"));
+
+  const check = (services, ownImages) => () => {
+    const given = { ...promotion, ownImages, built: ["web", "app"] };
+    assertNoBuildMissing(services, promotedPins(services, given), given);
+  };
+  const app = named("app", "localhost/shop-app");
+  const ownBuild = [{ service: "app.shop", name: "localhost/shop-app", pin: pin("d") }];
+  t.doesNotThrow(check([specs[0], app], ownBuild), "a service that only this project has keeps its build");
+  t.throws(check([specs[0], app], []), /staging runs no build for app; deploy app to staging first/);
+  t.throws(check([specs[3], app], ownBuild), /no service would get the build of web.staging/);
 });
