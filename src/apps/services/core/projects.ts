@@ -10,7 +10,8 @@ import { claimTableOf } from "./claim-table.ts";
 import { invalid } from "./guards.ts";
 import { bareNameNotes, isolated } from "./isolation.ts";
 import type { Cluster } from "./observe.ts";
-import { chooseProject, orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
+import { orphansOf, provenanceOf, replacementNotes } from "./ownership.ts";
+import { chooseProject } from "./project-choice.ts";
 import type { Lifetime } from "./project-record.ts";
 import type { Provenance } from "./records.ts";
 
