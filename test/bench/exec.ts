@@ -28,7 +28,7 @@ laptop.write(
   "/root/compose.yaml",
   `services:\n  far: ${service(worker.name)}\n  near: ${service(server.name)}\n`,
 );
-await run(laptop, "agent deploy");
+await run(laptop, "agent deploy -p default");
 
 const ways = [
   [

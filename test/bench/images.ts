@@ -109,7 +109,8 @@ async function build(title: string): Promise<void> {
 }
 
 function compose(name: string, source: string, parallelism: number): string {
-  return `services:
+  return `name: default
+services:
   ${name}:
     ${source}
     command: [/busybox, sleep, "9999"]

@@ -140,7 +140,7 @@ export async function compareOptions(t: Test, server: Host, host: Host): Promise
     await run(each, files);
   }
   server.write("/root/compose.yaml", composeFile(host));
-  await run(server, "agent deploy --detach compose.yaml");
+  await run(server, "agent deploy -p default --detach compose.yaml");
   const names = Object.keys(services);
   const expected = await Promise.all(names.map((name) => underDocker(host, name)));
   for (const name of names) await outputWith(host, name, "waiting");

@@ -84,7 +84,9 @@ class LabDriver implements Driver {
     if (command.type === "deploy")
       this.#server.write(`/root/${command.file.directory}/compose.yaml`, composeText(command.file, program));
     const before = await this.#names();
-    const { code, stdout, stderr } = await attempt(this.#server, `${commandLine(command)} -o json`);
+    // The processes of a file without a name report as services of the default project.
+    const project = command.type === "deploy" && !command.file.project ? " -p default" : "";
+    const { code, stdout, stderr } = await attempt(this.#server, `${commandLine(command)}${project} -o json`);
     await until("the cluster has settled", () => this.#isSettled());
     const after = await this.#names();
     const { changes, volumes } = JSON.parse(stdout || "{}");

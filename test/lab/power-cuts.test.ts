@@ -114,7 +114,7 @@ test("power cuts", { skip }, async (t) => {
   });
 
   steps.setup("a deploy that pulls an image and fills a volume", async (t) => {
-    await run(server, "agent deploy compose.yaml");
+    await run(server, "agent deploy -p default compose.yaml");
     await powerCycle(server);
     await serves(server, "base seed secret");
     t.notMatch(await run(server, "journalctl --unit=argosy"), "damaged", "the image needed no repair");

@@ -281,7 +281,9 @@ networks: {shared: {external: true}, closed: {internal: true}}\n`,
       `name: b\nservices: {guest: {${quick}, ${on("h2")}, networks: [shared]}}\nnetworks: {shared: {external: true}}\n`,
     );
     h1.write("/root/open.yaml", `services: {open: {${quick}, ${on("h2")}}}\n`);
-    await Promise.all(["-p a a.yaml", "b.yaml", "open.yaml"].map((words) => agent(`deploy ${words}`)));
+    await Promise.all(
+      ["-p a a.yaml", "b.yaml", "-p default open.yaml"].map((words) => agent(`deploy ${words}`)),
+    );
     const [near, far, inner, guest, open] = await Promise.all(
       ["near", "far", "inner", "guest", "open"].map(replicaOf),
     );

@@ -89,7 +89,7 @@ test("reaching services", { skip: await missingRequirement() }, async (t) => {
 
   function deploy(files: Record<string, string>) {
     for (const [name, text] of Object.entries(files)) h1.write(`/root/${name}`, text);
-    return attempt(h1, `agent deploy ${Object.keys(files).join(" ")}`);
+    return attempt(h1, `agent deploy -p default ${Object.keys(files).join(" ")}`);
   }
 
   /** Asserts that no HTTP request fails from the start of `action` until shortly after its end. Returns those from outside. */

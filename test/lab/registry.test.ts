@@ -418,7 +418,8 @@ services:
     stop_signal: SIGKILL
     x-argosy: {Health: http 8080 /, HealthyFor: 200ms, DrainFor: 0}`,
       );
-      const command = "agent deploy full/compose.yaml --service full --credentials dev.credentials";
+      const command =
+        "agent deploy -p default full/compose.yaml --service full --credentials dev.credentials";
       await run(dev, `BUILDAH_ISOLATION=chroot TOKEN=second ${command} --build`);
       t.same(await texts("full"), ["FIRSTSECOND"]);
       t.notMatch(await agent("secret list"), /^[ab]\b/m);

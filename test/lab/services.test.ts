@@ -41,6 +41,7 @@ const siteFile = (command: string) =>
   );
 
 const compose = `
+name: default
 services:
   store:
     image: localhost/box

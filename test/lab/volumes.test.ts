@@ -109,7 +109,7 @@ test("volumes", { skip }, async (t) => {
       });
     const hostOf = async (name: string) => (await cluster.service(name)).replicas[0].host;
     h1.write("/root/shop/compose.yaml", compose);
-    t.match(await cluster.agent("deploy shop/compose.yaml"), /cache\/cache\.data/);
+    t.match(await cluster.agent("deploy -p default shop/compose.yaml"), /cache\/cache\.data/);
     t.equal(await get("8080/welcome"), "from the image\n");
     await get("8000/cgi-bin/visits");
     t.equal(

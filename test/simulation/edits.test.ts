@@ -226,9 +226,9 @@ const regressions: Record<string, (Command | Step)[]> = {
     scale("cron", 2),
   ],
   "a file that returns to an earlier path is the same application": [
-    deployAs({ project: null }, db),
-    deployAs({ project: null, directory: "copy" }, db),
-    { ...deployAs({ project: null }, { ...db, name: "postgres" }), prune: true },
+    deployAs({ project: "default" }, db),
+    deployAs({ project: "default", directory: "copy" }, db),
+    { ...deployAs({ project: "default" }, { ...db, name: "postgres" }), prune: true },
   ],
   "a copy of the file with a newer image gets no host path that is in use": [
     deploy(db),
@@ -298,16 +298,16 @@ const regressions: Record<string, (Command | Step)[]> = {
     scale("db", 1),
   ],
   "a removed service returns to the volume of a stopped orphan": [
-    deployAs({ project: null }, web),
-    deployAs({ project: null }, cron),
-    deployAs({ project: null, directory: "new/app" }, cron),
+    deployAs({ project: "default" }, web),
+    deployAs({ project: "default" }, cron),
+    deployAs({ project: "default", directory: "new/app" }, cron),
     { type: "remove", services: ["cron"] },
-    deployAs({ project: null, directory: "new/app" }, cron),
+    deployAs({ project: "default", directory: "new/app" }, cron),
   ],
   "a moved file finds the volume of a service that it has pruned": [
-    deployAs({ project: null }, web, db),
-    { ...deployAs({ project: null, directory: "new/app" }, db), prune: true },
-    deployAs({ project: null, directory: "new/app" }, cron),
+    deployAs({ project: "default" }, web, db),
+    { ...deployAs({ project: "default", directory: "new/app" }, db), prune: true },
+    deployAs({ project: "default", directory: "new/app" }, cron),
   ],
   "the first slot returns to a drained host": [deploy(db), drain, scale("db", 0), scale("db", 2)],
   "a replica stays stopped while a new leader repeats its restore": [
@@ -340,13 +340,13 @@ const regressions: Record<string, (Command | Step)[]> = {
     { command: restore("web.shop/uploads@2"), fault: newLeader({ afterWrites: 1 }) },
   ],
   "members keep their hosts through a cancelled deploy that gives their host path away": [
-    deployAs({ project: null }, idle, members, reader),
+    deployAs({ project: "default" }, idle, members, reader),
     { command: { type: "scale", service: "db", replicas: 2 }, fault: newLeader({ afterWrites: 2 }) },
     {
-      command: deployAs({ project: null }, { ...db, name: "worker" }, reader),
+      command: deployAs({ project: "default" }, { ...db, name: "worker" }, reader),
       interruption: { afterMs: 95, next: "cancel" },
     },
-    deployAs({ project: null }, idle, members, reader),
+    deployAs({ project: "default" }, idle, members, reader),
   ],
   "members return to their host paths after a stop": [
     deploy(idle, members),

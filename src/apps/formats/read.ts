@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import { basename, dirname, extname, resolve } from "node:path";
 import { type Application, withDependencies } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
-import { isProjectName, localName } from "../spec/names.ts";
+import { defaultProject, isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
 import { withStandby } from "../spec/standby.ts";
 import { checkedSpecs } from "../spec/validate.ts";
@@ -80,13 +80,14 @@ export async function readServiceFiles(
     ? [options.project]
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
   if (names.length > 1) problems.note("the files have different names, so neither name is used");
+  const directories = new Set(models.map((_model, index) => dirname(resolve(compose[index]!))));
   const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
   const unsetValues = drafts.flatMap(({ name, unsetValues }) =>
     unsetValues.map((each) => ({ service: name, ...each, isOptional: !problems.isUnset(each.variable) })),
   );
   const application: Application = {
-    ...(names.length > 1
-      ? { otherNames: names.flatMap((name) => name ?? []) }
+    ...(names.length > 1 || (!names[0] && directories.size > 1)
+      ? { otherNames: names.map((name) => name ?? defaultProject) }
       : names[0] && { project: names[0] }),
     ...{ explicit: options.project !== undefined, compose: models.length > 0 },
     source: hash("sha256", `${hostname()} ${models.length > 0 ? first : dirname(first)}`).slice(0, 16),

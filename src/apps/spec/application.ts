@@ -36,11 +36,17 @@ const application = object({
     .optional(),
   otherNames: list(line, listMax)
     .optional()
-    .describe("The names of files that disagree, and so have no `project`"),
+    .describe(
+      "The names of files that disagree, and so have no `project`. One without a name counts as `default`.",
+    ),
   explicit: flag.optional().describe("The project was named with -p"),
   compose: flag.optional().describe("The services come from a Compose file"),
   source: line.default("").describe("Identifies the machine and the place of the files"),
-  directory: line.default("").describe("The last part of the files' directory"),
+  directory: line
+    .default("")
+    .describe(
+      "The last part of the files' directory. It names the project of a Compose file without a `project`.",
+    ),
   path: line.optional().describe("The first Compose file on the client, or the directory of other files"),
   profiles: list(line, 32).optional().describe("The active profiles"),
   readsStandby: flag

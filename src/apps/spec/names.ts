@@ -20,6 +20,14 @@ export function isProjectName(name: string): boolean {
   return new RegExp(`^${labelPattern}$`).test(name) && !reserved.test(name);
 }
 
+/** What Compose makes of a directory's name, or of `name:`. The result need not be valid here. */
+export function composeNameOf(text: string): string {
+  return text
+    .toLowerCase()
+    .replace(/[^a-z0-9_-]/g, "")
+    .replace(/^[_-]+/, "");
+}
+
 /** The project that a drill starts, and removes again. */
 export function drillProjectOf(operation: number): string {
   return `argosy-drill-${operation}`;

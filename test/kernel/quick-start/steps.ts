@@ -74,7 +74,7 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
   const eventually = <Result>(what: string, probe: () => Promise<Result>) =>
     until(what, probe, { withinMs: guestTimeoutMs, everyMs: 5000 });
   const deploy = (name: string, file: string) =>
-    guest.run(`mkdir -p ${name}; cd ${name}; cat >compose.yaml; agent deploy`, file);
+    guest.run(`mkdir -p ${name}; cd ${name}; cat >compose.yaml; agent deploy -p default`, file);
   const pids = async (pattern: string) => (await guest.exec(`pgrep ${pattern}`)).stdout.match(/\d+/g) ?? [];
   const writePage = (text: string) => agent(`exec notes -- sh -c 'cat >${page}'`, text);
   const served = (name: string, text: string) =>

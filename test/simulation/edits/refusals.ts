@@ -143,6 +143,7 @@ const refusals: Record<string, [RegExp, (given: Case) => boolean]> = {
   "second writer": [/writ/, addsWriter],
   "writers of different files": [/would be a second writer/, startsRivals],
   "another application": [/may belong to another application/, changesIdentity],
+  "second copy without the data": [/would start without the data of/, changesIdentity],
   "host down or busy": [
     /in progress|is down|no machine has that ID|not a running host|not responding|leader changed|try again|being removed/,
     ({ hasFault }) => hasFault,

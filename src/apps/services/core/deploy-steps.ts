@@ -35,6 +35,7 @@ export interface CheckedDeploy extends Omit<DeployCommand, "services" | "applica
 export interface DeployContext {
   readonly user: string | undefined;
   readonly grant: Grant | undefined;
+  readonly hasOverlay: boolean;
   readonly serverNames: () => readonly string[];
   readonly storeId?: string | undefined;
   readonly lacksClusterKey?: boolean;
@@ -96,7 +97,7 @@ export function completeDeploy(
   context: DeployContext,
   cluster: Cluster,
 ): ProjectDeploy {
-  let deploy = planProject(specs, application, cluster);
+  let deploy = planProject(specs, application, cluster, context.hasOverlay);
   for (const step of steps) {
     const { notes = [], ...changes } = step(deploy, context, cluster);
     deploy = { ...deploy, ...changes, notes: [...deploy.notes, ...notes] };

@@ -2,7 +2,7 @@
 
 import type { Application } from "../../spec/application.ts";
 import { keepsData } from "../../spec/mounts.ts";
-import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
+import { defaultProject, fullName, localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { storedProject } from "./project-record.ts";

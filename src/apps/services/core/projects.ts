@@ -44,9 +44,10 @@ export function planProject(
   given: readonly ServiceSpec[],
   application: Application,
   cluster: Cluster,
+  hasOverlay: boolean,
 ): ProjectDeploy {
   const { catalog } = cluster;
-  const project = chooseProject(given, application, cluster);
+  const project = chooseProject(given, application, { catalog, hasOverlay });
   const context = {
     application,
     project,

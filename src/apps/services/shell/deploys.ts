@@ -190,8 +190,9 @@ export class Deploys {
     application: Application,
     intent: Intent,
   ): Promise<DeployResponse> {
+    const hasOverlay = await this.#hasOverlay();
     const { cluster } = this.#controller;
-    const context = { ...this.#ports, grant: this.#grant, user: intent.user };
+    const context = { ...this.#ports, hasOverlay, grant: this.#grant, user: intent.user };
     const complete = completeDeploy(given, application, context, cluster);
     const { project, orphans, provenance, lifetime } = complete;
     assertNoneOf(operationsOn(project, this.#controller, "remove"));
@@ -259,10 +260,7 @@ export class Deploys {
   ): Promise<GatheredFacts> {
     await this.#assertSettingsKnown(specsOf(this.#controller.cluster), intent);
     const { cluster } = this.#controller;
-    const machines = [...cluster.table.machines.values()];
-    const hasOverlay =
-      machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
-      (await this.#ports.hasOverlay());
+    const hasOverlay = await this.#hasOverlay();
     const secretVersions = new Map([...(await this.#secretVersions(specsOf(cluster))), ...ownSecrets]);
     let bound = boundSpecs(specsOf(cluster), intent, cluster);
     if (await searchVolumes(bound, cluster, this.#ports))
@@ -280,6 +278,14 @@ export class Deploys {
       paths: await searchPaths(bound, cluster, this.#ports),
       agentPorts: this.#ports.agentPorts,
     };
+  }
+
+  async #hasOverlay(): Promise<boolean> {
+    const machines = [...this.#controller.cluster.table.machines.values()];
+    return (
+      machines.some(({ report }) => report.machine.offer?.features.includes("overlay")) ||
+      this.#ports.hasOverlay()
+    );
   }
 
   /** A store without services has no format yet, and a dry run gives it none. */

@@ -1,6 +1,7 @@
 /** Deploys of applications on the real controller: projects, ownership, stored files and membership. */
 import { test } from "tap";
-import { isArchive } from "../../../../../src/apps/spec/application.ts";
+import { chooseProject } from "../../../../../src/apps/services/core/project-choice.ts";
+import { isArchive, readApplication } from "../../../../../src/apps/spec/application.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 const offer = { features: ["overlay", "systemd", "podman", "volumes"] };
@@ -30,7 +31,13 @@ async function open(t, hosts = { h1: { offer }, h2: { offer, metadata: { disk: "
       specs,
       dryRun,
       {},
-      { compose: true, source: "here", directory: "shop", services: specs.map(({ name }) => name), ...more },
+      {
+        compose: true,
+        source: "here",
+        directory: "default",
+        services: specs.map(({ name }) => name),
+        ...more,
+      },
     );
   const { catalog } = world.cluster();
   return {
@@ -73,6 +80,57 @@ test("the default project stops another application, and accepts the same from e
   for (const [specs, more, wanted] of cases) t.match(await preview(specs, more), wanted);
   await call("remove", "db");
   t.match(await preview([db()], elsewhere), "the volume of db may belong to another application");
+});
+
+test("a file without a name gets that of its directory, and never starts without its data", async (t) => {
+  const { apply, preview, call } = await open(t);
+  const routed = (host) => web({ routes: [{ host, port: 80 }] });
+  const here = { directory: "My Shop", path: "/srv/My Shop/compose.yaml" };
+  const sameName = { source: "there", directory: "myshop", path: "/home/ann/myshop/compose.yaml" };
+  const renamed = { source: "there", directory: "store", path: "/srv/store/compose.yaml" };
+  const wiki = db({ environment: [{ name: "POSTGRES_DB", value: "wiki" }] });
+  await apply([db(), routed("shop.test")], here);
+  const cases = [
+    [[db(), routed("shop.test")], here, "none db.myshop, none web.myshop"],
+    [[db(), routed("shop.test")], sameName, "none db.myshop, none web.myshop"],
+    [[db(), routed("wiki.test")], sameName, "it has the route shop.test; pass -p"],
+    [[db({ command: ["other"] })], sameName, "it runs another command"],
+    [[wiki, web()], sameName, "another value of POSTGRES_DB"],
+    [[spec("cache")], sameName, "the project myshop may belong to another application"],
+    [[spec("cache")], here, "create cache.myshop"],
+    [[db(), web()], renamed, "db.store would start without the data of db.myshop"],
+    [[db(), web()], { ...here, project: "store" }, "pass -p myshop to update that, or -p store for"],
+    [[db(), web()], { ...renamed, project: "store", explicit: true }, "create db.store, create web.store"],
+    [[db(), web()], { ...here, project: "default", explicit: true }, "create db, create web"],
+    [[wiki, web()], renamed, "create db.store, create web.store"],
+    [[wiki], { source: "there", directory: "日本" }, "cannot be the name of a project; pass -p"],
+    [[wiki], { source: "there", directory: "service" }, "cannot be the name of a project; pass -p"],
+    [[wiki], { ...renamed, otherNames: ["default"] }, /^create db$/],
+  ];
+  for (const [specs, more, wanted] of cases) t.match(await preview(specs, more), wanted);
+  await call("remove", "db.myshop");
+  t.match(await preview([db()], renamed), "would start without the data of db.myshop");
+});
+
+test("a file without a name stays with its services in the default project", async (t) => {
+  const { apply, preview } = await open(t);
+  const here = { directory: "shop" };
+  await apply([db(), web()], { ...here, explicit: true });
+  await apply([db(), web()], { ...here, project: "shop", explicit: true });
+  for (const from of [here, { ...here, source: "ci" }, elsewhere, { source: "there", directory: "日本" }])
+    t.equal(await preview([db(), web()], from), "none db, none web");
+  t.equal(await preview([spec("renamed")], here), "create renamed");
+  t.equal(await preview([spec("wiki")], { source: "there", directory: "wiki" }), "create wiki.wiki");
+  await apply([db(), web()], { ...elsewhere, project: "copy", explicit: true });
+  t.equal(await preview([db(), web()], elsewhere), "none db.copy, none web.copy");
+});
+
+test("without the overlay, a file without a name goes to the default project", async (t) => {
+  const { cluster } = await open(t);
+  const application = readApplication({ compose: true, source: "here", directory: "shop" });
+  const { catalog } = cluster();
+  t.equal(chooseProject([db()], application, { catalog, hasOverlay: false }), "default");
+  t.equal(chooseProject([db()], application, { catalog, hasOverlay: true }), "shop");
 });
 
 test("a named file that an earlier release deployed keeps its services and volumes", async (t) => {
@@ -130,7 +188,7 @@ test("the default project has only the application's own orphans", async (t) => 
   const { apply, preview } = await open(t);
   await apply([db(), web()]);
   t.match(await preview([{ ...db(), name: "pg" }, web()], { prune: true }), "create pg, none web, scale db");
-  await apply([spec("other")], elsewhere);
+  await apply([spec("other")], { ...elsewhere, explicit: true });
   for (const _again of [1, 2]) t.same((await apply([db()])).orphans, ["web"]);
 });
 
@@ -168,7 +226,7 @@ test("files and secrets are stored once, and only by a deploy that is accepted",
     /reserved/,
   );
   await t.rejects(
-    apply([db({}, uses)], { ...elsewhere, ...values("1", "two") }),
+    apply([db({}, uses)], { ...elsewhere, explicit: true, ...values("1", "two") }),
     /secret key exists with another value/,
   );
   t.equal(await store.nextVersion(), written);
@@ -255,7 +313,7 @@ test("a project's data and secrets are not reached by accident", async (t) => {
   t.equal(specOf("db.staging").volumes[0].owner, undefined, "a volume stops being external");
   await t.rejects(volume("import", "db/data", {}), /name the project/);
   secrets.set("key.staging", (await store.create("key.staging", Buffer.from("theirs"))).version);
-  await apply([db({}, { secrets: [{ name: "key.staging" }] })], elsewhere);
+  await apply([db({}, { secrets: [{ name: "key.staging" }] })], { ...elsewhere, explicit: true });
   await t.rejects(
     apply([web({ secrets: [{ name: "key" }] })], {
       ...staging,
