@@ -317,6 +317,7 @@ function validUnit(unit: UnitReport, host: HostIdentity | null): UnitReport {
     ...(unit.openPorts && { openPorts: line(unit.openPorts, reportLimits.ports) }),
     ...(unit.refusedPorts && { refusedPorts: line(unit.refusedPorts, reportLimits.ports) }),
     ...(unit.listensOn && { listensOn: line(unit.listensOn, reportLimits.listeners) }),
+    ...(typeof unit.listens === "boolean" && { listens: unit.listens }),
     ...(unit.cannotStart === true && { cannotStart: true }),
     ...(address && { address }),
     ...(address6 && { address6 }),

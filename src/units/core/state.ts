@@ -63,6 +63,8 @@ export interface SystemdState {
   readonly refusedPorts?: string;
   /** With `refusedPorts`, where it listens instead, such as "3000, 127.0.0.1:9229". */
   readonly listensOn?: string;
+  /** Whether it has had a socket that other replicas can reach. Absent if it declares a port, or the host has not looked yet. */
+  readonly listens?: boolean;
   /** Its overlay address. */
   readonly address?: string;
   /** Its IPv6 address, if it has one of each family. */
@@ -101,6 +103,7 @@ const stateFields = [
   "openPorts",
   "refusedPorts",
   "listensOn",
+  "listens",
   "address",
   "address6",
   "imageVolumes",

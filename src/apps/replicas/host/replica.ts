@@ -17,6 +17,7 @@ import { type CheckState, checkHealth, checkPrimary, checkRoutePorts } from "./c
 import { checkImageDevices, hasUntrustedImage } from "./image-devices.ts";
 import { checkImageMetadata } from "./image-facts.ts";
 import { Launch } from "./launch.ts";
+import { ListenerWatch } from "./listener-watch.ts";
 import type { LocalReplica } from "./local-replicas.ts";
 import { rememberDisks } from "./mounts.ts";
 import { hasLink } from "./network.ts";
@@ -37,6 +38,7 @@ export class Replica implements LocalReplica {
   readonly #primary: PrimaryCheck | undefined;
   readonly #resources: Readonly<ReplicaResources>;
   readonly #routeProbe: RouteProbe;
+  readonly #listeners: ListenerWatch;
   #order = 0;
   #reported: SystemdState = unknownState;
   #timer: Timer | null = null;
@@ -57,6 +59,7 @@ export class Replica implements LocalReplica {
     this.#resources = new ReplicaResources(unit, host);
     this.#primary = unit.settings.primary && new PrimaryCheck(unit.settings.primary);
     this.#routeProbe = new RouteProbe(unit, host, () => this.#report());
+    this.#listeners = new ListenerWatch(unit, host, () => this.#report());
     this.#log = new FailureLog(unit.name, host);
     const { mode, health, healthyForMs, container, memoryBytes } = unit.settings;
     const restartsEnded = (serviceOption(unit, "Restart") ?? "always") === "always";
@@ -260,6 +263,7 @@ export class Replica implements LocalReplica {
 
   close(): void {
     this.#routeProbe.close();
+    this.#listeners.close();
     this.#resources.close();
     this.#timer?.cancel();
     this.#monitor.cancelAction();
@@ -292,6 +296,7 @@ export class Replica implements LocalReplica {
     const problem = withoutProgramOutput(oneLine(state.problem ?? "")).slice(0, problemLengthMax);
     const primary = this.#primary?.result;
     const primaryFailure = this.#primary?.failure;
+    const { listens } = this.#listeners;
     const [address, address6] = this.#resources.addresses;
     const imageVolumes = this.#resources.record.imageVolumes
       ?.filter(({ isCache }) => !isCache)
@@ -304,6 +309,7 @@ export class Replica implements LocalReplica {
       ...(primary !== undefined && { primary }),
       ...(primaryFailure && { primaryFailure }),
       ...this.#routeProbe.state,
+      ...(listens !== undefined && { listens }),
       ...(address && { address }),
       ...(address6 && { address6 }),
       ...(imageVolumes && { imageVolumes }),
@@ -330,6 +336,7 @@ export class Replica implements LocalReplica {
     if (result && !job?.result && !record.wasStable)
       this.#resources.finishJob({ order: this.#order, result }).then(() => this.#advance(), warn);
     this.probeRoutes();
+    this.#listeners.update(this.#monitor.isRunning);
     this.#report();
     if (this.unit.settings.volumes.length > 0) this.#host.local.changed();
     if (action === "launch") void this.#launch(signal);

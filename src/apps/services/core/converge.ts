@@ -8,6 +8,7 @@
 import { answersProbes } from "../../../units/core/host-state.ts";
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
+import { runsAlone } from "./background.ts";
 import { creationLimit } from "./batching.ts";
 import { isHeldFor } from "./hold.ts";
 import { isSilentMember, mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
@@ -67,12 +68,12 @@ export function converge(plan: Plan, goal: Target, version: Version): Progress {
   leaveDrainingHosts(step);
   removeSurplus(step);
   const hasOutdated = plan.replicas.some((replica) => replica.version !== goal.version);
-  const { defaultLost } = plan.cluster.catalog.registry;
+  const { catalog } = plan.cluster;
   // A host port does not forbid starting first on another host.
   const isMoving = !hasOutdated && step.outgoing.size > 0 && hosts === null;
   const cannotOverlap = isMoving
-    ? forbidsOverlap(version.spec, defaultLost)
-    : stopsFirst(version, defaultLost) || holdsOldVolume(step);
+    ? forbidsOverlap(version.spec, catalog.registry.defaultLost) || runsAlone(version.spec, catalog)
+    : stopsFirst(version, catalog) || holdsOldVolume(step);
   const stopFirst =
     cannotOverlap || (step.outgoing.size > 0 && replacesImageData(version.spec, plan.cluster.catalog));
   removeOutgoing(step, stopFirst);

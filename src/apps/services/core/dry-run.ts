@@ -62,7 +62,7 @@ function surgeProblem({ action, version, replicas }: Draft, cluster: Cluster): S
     !version.unitsOf &&
     replicas !== 0 &&
     catalog.replicasOf(version.spec.name).length > 0;
-  if (!isReplacing || stopsFirst(version, catalog.registry.defaultLost)) return [];
+  if (!isReplacing || stopsFirst(version, catalog)) return [];
   if (replacesImageData(version.spec, catalog)) return [];
   const { machine, verdicts } = engine.tryPlacing({
     units: [trialUnit(version, 0)],

@@ -37,7 +37,7 @@ export function assertNotDraining(version: Version, cluster: Cluster): void {
     replicas === "all" ||
     mode === "job" ||
     keepsData(version.spec) ||
-    !stopsFirst(version, cluster.catalog.registry.defaultLost)
+    !stopsFirst(version, cluster.catalog)
   )
     return;
   const stuck = replicasOf(name, cluster).find(({ draining, health }) => draining && health !== "draining");

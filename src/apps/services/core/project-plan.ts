@@ -255,8 +255,7 @@ function deployedAs(name: string, { catalog }: Cluster): Version | undefined {
 
 function transitionOf(draft: Draft, { name, data = [] }: ServiceChange, cluster: Cluster): Transition {
   const after = goalOfDraft(draft);
-  const stops =
-    stopsFirst(after, cluster.catalog.registry.defaultLost) || replacesImageData(after.spec, cluster.catalog);
+  const stops = stopsFirst(after, cluster.catalog) || replacesImageData(after.spec, cluster.catalog);
   const order = stops ? "stop-first" : "start-first";
   return {
     name,

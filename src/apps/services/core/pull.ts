@@ -18,7 +18,7 @@ export function pullImages(plan: Plan, version: Version): PullState {
   const { container } = version.spec;
   const { rollout, pulledFor } = plan.state;
   const { catalog } = plan.cluster;
-  const stops = stopsFirst(version, catalog.registry.defaultLost) || replacesImageData(version.spec, catalog);
+  const stops = stopsFirst(version, catalog) || replacesImageData(version.spec, catalog);
   if (!container || pulledFor === rollout.id || !stops) return { type: "done" };
   const needs = needsOf(version);
   const hosts = hostsWithout(version, plan).filter((id) => {

@@ -191,6 +191,8 @@ export interface ServiceState {
   readonly removing: boolean;
   /** A replica has been stable and has not completed, so its successors fail if they exit, in spite of `mayComplete`. */
   readonly keepsRunning?: boolean;
+  /** Its last stable replica had no port that anything could connect to (background.ts). */
+  readonly listensNowhere?: true | undefined;
   readonly provenance?: Provenance | undefined;
   /** Its bare names stay within its project. Absent in the default project, and in old records until the next deploy. */
   readonly hasOwnNames?: true;

@@ -10,6 +10,7 @@
 import { shortDurationText } from "../../../base/duration.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import { outageRoundMs } from "../../../units/core/outage.ts";
+import { recordListening } from "./background.ts";
 import { badReleaseOf } from "./bad-release.ts";
 import { batchWrites } from "./batching.ts";
 import { converge, type Progress } from "./converge.ts";
@@ -90,6 +91,7 @@ function planReplicas(plan: Plan): void {
   if (plan.isEmpty && state.rollout.phase === "rolling" && changesOnlyRoutes(plan))
     awaitProxy(plan, version!);
   if (plan.isEmpty && version?.spec.mayComplete) recordRunning(plan);
+  if (plan.isEmpty && version?.spec.mode === "service") recordListening(plan);
   if (plan.isEmpty) stopForOthers(plan);
   if (plan.isEmpty && version) planDrains(plan, version);
   if (plan.needsHold) return;

@@ -11,6 +11,8 @@ import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } 
 import { withoutPrivateValues } from "../../spec/private-values.ts";
 import { replicaName, settingsOptions } from "../../spec/replica-unit.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
+import { runsAlone } from "./background.ts";
+import type { Catalog } from "./catalog.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 
 /** Where one replica must, or should not, go. */
@@ -203,9 +205,9 @@ export function forbidsOverlap(spec: ServiceSpec, defaultLost: LostMode): boolea
 }
 
 /** True if a rollout to this version stops each old replica before it starts the new one. */
-export function stopsFirst(version: Version, defaultLost: LostMode): boolean {
+export function stopsFirst(version: Version, catalog: Catalog): boolean {
   const { spec } = version;
-  if (forbidsOverlap(spec, defaultLost)) return true;
+  if (forbidsOverlap(spec, catalog.registry.defaultLost) || runsAlone(spec, catalog)) return true;
   if (spec.rollout.order === "start-first") return false;
   // The new replica returns to the directory of the old one.
   if (plainPathsOf(spec).length > 0) return true;

@@ -1,5 +1,5 @@
 import { test } from "tap";
-import { listenersIn, probedPorts } from "../../../../src/apps/replicas/core/route-ports.ts";
+import { hasServerSocket, listenersIn, probedPorts } from "../../../../src/apps/replicas/core/route-ports.ts";
 import { checkedPortsOf } from "../../../../src/apps/spec/route-check.ts";
 
 const route = (port: number, path = "/") => ({ host: "shop.example.com", path, port });
@@ -45,4 +45,18 @@ test("a host probes only the replicas of a rollout's target", async (t) => {
   t.same(ports("rolling", {}, 1), [], "an old replica");
   t.same(ports("deployed", {}, 2), []);
   t.same(ports("rolling", { spec: { pod: "vpn" } }, 2), [], "a pod");
+});
+
+test("the sockets that make a replica a server", async (t) => {
+  const cases = [
+    ["tcp", "00000000:1F90", "0A", true],
+    ["tcp", "0100007F:1F90", "0A", false],
+    ["tcp", "0200000A:9C40", "01", false],
+    ["udp", "00000000:1FBD", "07", true],
+    ["udp", "00000000:9C40", "07", false],
+  ];
+  for (const [protocol, local, state, expected] of cases) {
+    const tables = { tcp: "", udp: "", [protocol]: `  0: ${local} 00000000:0000 ${state} 0\n` };
+    t.equal(hasServerSocket(tables), expected, `${protocol} ${local} ${state}`);
+  }
 });
