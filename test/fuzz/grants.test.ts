@@ -131,7 +131,7 @@ async function runCase(random, number: number, counts) {
   const cleanups = [];
   const { world, as } = await deployerWorld({ teardown: (each) => cleanups.push(each) }, grants.pr);
   using _ = { [Symbol.dispose]: () => cleanups.map((each) => each()) };
-  world.secrets.set("key", (await world.store.set("key", Buffer.from("operator"))).version);
+  world.secrets.set("key", (await world.store.create("key", Buffer.from("operator"))).version);
   const isDeployers = (name: string) => {
     const { catalog } = world.cluster();
     return catalog.state(name)?.versions.some((each) => catalog.version(name, each).confined);

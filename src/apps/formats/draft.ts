@@ -121,8 +121,6 @@ export class Draft {
   ignoresProxyLabels = false;
   /** TCP ports. */
   readonly exposedPorts: number[] = [];
-  /** The fields of the health check that have Compose's default. */
-  readonly defaultTiming: ("intervalMs" | "timeoutMs")[] = [];
   /** The dependencies for which the file states `service_started`. */
   readonly startsAfter: string[] = [];
   defaultUser: string | undefined;

@@ -23,8 +23,6 @@ export interface ServiceFiles {
   readonly application: Application;
   /** By service. */
   readonly sources: ReadonlyMap<string, ImageSource>;
-  /** By service, the fields of its health check that have the defaults of Compose. */
-  readonly defaultTiming: ReadonlyMap<string, Draft["defaultTiming"]>;
   /** The services that have a profile. */
   readonly optional: readonly string[];
   readonly notes: readonly string[];
@@ -81,7 +79,6 @@ export async function readServiceFiles(
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
   if (names.length > 1) problems.note("the files have different names, so neither name is used");
   const directories = new Set(models.map((_model, index) => dirname(resolve(compose[index]!))));
-  const timed = drafts.filter((draft) => draft.defaultTiming.length > 0);
   const unsetValues = drafts.flatMap(({ name, unsetValues }) =>
     unsetValues.map((each) => ({ service: name, ...each, isOptional: !problems.isUnset(each.variable) })),
   );
@@ -116,7 +113,6 @@ export async function readServiceFiles(
     application,
     optional: models.flatMap(({ optional }) => optional),
     sources,
-    defaultTiming: new Map(timed.map((draft) => [draft.name, draft.defaultTiming])),
     notes,
     needsEncryption,
     locate,

@@ -6,7 +6,7 @@ import { isatty } from "node:tty";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
 import type { ClientFailure } from "../../apps/releases/core/views.ts";
-import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
+import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
@@ -22,7 +22,6 @@ import { withImages } from "./images.ts";
 import { previewText } from "./preview.ts";
 import { builtServices, withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
-import { withStoredTiming } from "./stored-timing.ts";
 
 /** The leader looks up the images before it responds. */
 const deployTimeoutMs = 45_000;
@@ -125,9 +124,8 @@ export async function deployFiles(
     application,
     ...(given.flag("force") && { force: true }),
   };
-  const submit = (request: DeployRequest): Promise<DeployResponse> =>
-    client.call("POST /argosy/v1/deploys", { body: request, timeoutMs: deployTimeoutMs });
-  const response = await submit(await withStoredTiming(body, files.defaultTiming, submit))
+  const response = await client
+    .call("POST /argosy/v1/deploys", { body, timeoutMs: deployTimeoutMs })
     .catch(failing("refused"))
     .catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;

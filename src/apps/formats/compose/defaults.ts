@@ -8,11 +8,8 @@ const checkMs = 30_000;
 export function completeAsCompose(draft: Draft, drafts: readonly Draft[]): void {
   const test = draft.originOf("health.probe");
   if (test?.key.endsWith(".healthcheck.test"))
-    for (const field of ["intervalMs", "timeoutMs"] as const) {
-      if (draft.get(`health.${field}`) !== undefined) continue;
-      draft.at(test).set(`health.${field}`, checkMs);
-      draft.defaultTiming.push(field);
-    }
+    for (const field of ["intervalMs", "timeoutMs"] as const)
+      if (draft.get(`health.${field}`) === undefined) draft.at(test).set(`health.${field}`, checkMs);
   noteSeparateVolumes(draft);
   const checked = drafts.filter(
     (other) => draft.startsAfter.includes(other.name) && other.get("health.probe"),

@@ -3,10 +3,11 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/ports.ts";
-import type { RecordKey } from "../../../records/core/record.ts";
+import type { RecordKey, RecordWrite } from "../../../records/core/record.ts";
 import { readRecord, recordOf, updateRecords, writerTo } from "../../../records/update.ts";
 import type { Init, KeyValue, KvClient, RequestOp } from "../../../store/kv.ts";
 import { put } from "../../../units/core/registry-writes.ts";
+import type { SecretWrite } from "../../services/core/secret-writes.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { hasProject, isWithinShare, projectOfSecret } from "../../spec/grant.ts";
 import { checkedSecretName, checkSecretSize, type SecretView, secretLimits } from "../core/model.ts";
@@ -40,9 +41,13 @@ type InternalName = `.${string}`;
 /** What a change of one secret is based on. */
 interface Before {
   readonly current: SecretView | null;
-  readonly count: number;
   readonly nextVersion: number;
   readonly clusterKey: string;
+}
+
+interface Change<Result> {
+  readonly result: Result;
+  readonly operations: Init<RequestOp>[];
 }
 
 export function secretsUnsupported(): ServiceError {
@@ -100,11 +105,38 @@ export class Secrets {
     checkSecretSize(value.length);
   }
 
-  /** `grant` is that of a deployer that writes the value. */
-  async set(name: string, value: Uint8Array, grant?: Grant): Promise<SecretView> {
-    return (await this.currentVersions([name])).has(name)
-      ? this.update(name, value, grant)
-      : this.create(name, value, grant);
+  /** Stores a value that nothing refers to yet. Rejects with `services.conflict` if another change has taken its number. */
+  stage({ name, version, value }: SecretWrite): Promise<void> {
+    return updateRecords(writerTo(this.#kv, this.#clock), async (write) => {
+      const counter = await readRecord(this.#kv, counterRecord);
+      if (await this.has(name, version)) throw changedMeanwhile(name);
+      // After the counter, as in `#change`.
+      const [clusterKey] = await this.#requireKey()();
+      const stored = {
+        key: valueKey(name, version),
+        value: encrypt(clusterKey, labelOf(name, version), value),
+      };
+      const highest = Math.max(counter.value ?? 0, version);
+      write.guard(counter, [{ request_put: stored }, put(counterRecord, `${highest}`)]);
+    });
+  }
+
+  async unstage({ name, version }: SecretWrite): Promise<void> {
+    await this.#kv.deleteRange({ key: valueKey(name, version) });
+  }
+
+  /** Adds to `write` what makes these staged values the current ones. `grant` is that of a deployer that writes them. */
+  async publish(staged: readonly SecretWrite[], write: RecordWrite, grant?: Grant): Promise<void> {
+    const counter = await readRecord(this.#kv, counterRecord);
+    const views = new Map((await this.list()).map((view) => [view.name, view]));
+    const puts = staged.map(({ name, version, replaces }) => {
+      const current = views.get(name);
+      if ((current?.version ?? null) !== replaces) throw changedMeanwhile(name);
+      if (!current) assertRoomForOneMore([...views.keys()], grant);
+      views.set(name, this.#nextView(name, version, current, grant));
+      return put(namesPrefix + name, JSON.stringify(views.get(name)));
+    });
+    write.guard(counter, [...puts, put(counterRecord, `${counter.value}`)]);
   }
 
   async read(name: string, version: number): Promise<Uint8Array> {
@@ -156,23 +188,17 @@ export class Secrets {
   }
 
   async create(name: string, value: Uint8Array, grant?: Grant): Promise<SecretView> {
-    const own =
-      grant && (await this.list()).filter((each) => hasProject(grant, projectOfSecret(each.name))).length;
-    return this.#write(name, value, grant, ({ current, count }) => {
+    return this.#write(name, value, grant, async (current) => {
       if (current)
         throw conflict(`the secret ${name} already exists; change it with agent secret update ${name}`);
-      if (own !== undefined && !isWithinShare({ own, all: count, limit: secretLimits.secrets }))
-        throw conflict(
-          `these credentials have ${own} secrets, which is their share of the cluster's limit; remove some with agent secret remove NAME`,
-        );
-      if (count >= secretLimits.secrets)
-        throw conflict(`there are already ${count} secrets; remove some with agent secret remove NAME`);
+      const names = (await this.list()).map((each) => each.name);
+      assertRoomForOneMore(names, grant);
     });
   }
 
   /** Earlier versions stay until `prune` deletes them. */
   update(name: string, value: Uint8Array, grant?: Grant): Promise<SecretView> {
-    return this.#write(name, value, grant, ({ current }) => {
+    return this.#write(name, value, grant, async (current) => {
       if (!current) throw notFound(name);
     });
   }
@@ -228,15 +254,13 @@ export class Secrets {
     name: string,
     value: Uint8Array,
     grant: Grant | undefined,
-    check: (before: Before) => void,
+    check: (current: SecretView | null) => Promise<void>,
   ): Promise<SecretView> {
-    return this.#change(checkedSecretName(name), (before) => {
-      checkSecretSize(value.length);
-      check(before);
+    return this.#change(checkedSecretName(name), async (before) => {
       const { current, nextVersion: version } = before;
-      const updatedAt = Math.round(this.#clock.wallMs());
-      const createdAt = current?.createdAt ?? updatedAt;
-      const view: SecretView = { name, version, createdAt, updatedAt, ...(grant && { byDeployer: true }) };
+      checkSecretSize(value.length);
+      await check(current);
+      const view = this.#nextView(name, version, current, grant);
       const puts = [
         { key: nameKey(name), value: utf8.encode(JSON.stringify(view)) },
         { key: valueKey(name, version), value: encrypt(before.clusterKey, labelOf(name, version), value) },
@@ -245,24 +269,33 @@ export class Secrets {
     });
   }
 
+  #nextView(
+    name: string,
+    version: number,
+    current: SecretView | null | undefined,
+    grant?: Grant,
+  ): SecretView {
+    const updatedAt = Math.round(this.#clock.wallMs());
+    const createdAt = current?.createdAt ?? updatedAt;
+    return { name, version, createdAt, updatedAt, ...(grant && { byDeployer: true }) };
+  }
+
   /** `plan` runs again if another change came first. */
   async #change<Result>(
     name: string,
-    plan: (before: Before) => { result: Result; operations: Init<RequestOp>[] },
+    plan: (before: Before) => Change<Result> | Promise<Change<Result>>,
   ): Promise<Result> {
     this.#requireKey();
-    const reads = [{ key: counterKey }, { key: nameKey(name) }, { ...under(namesPrefix), count_only: true }];
+    const reads = [{ key: counterKey }, { key: nameKey(name) }];
     return updateRecords(writerTo(this.#kv, this.#clock), async (write) => {
       const { responses } = await this.#kv.txn({ success: reads.map((read) => ({ request_range: read })) });
       const [stored, current] = responses.map(({ response_range }) => response_range?.kvs[0]);
       const counter = recordOf(counterRecord, stored);
       const nextVersion = (counter.value ?? 0) + 1;
-      const count = responses[2]?.response_range?.count ?? 0;
       // After the counter, so that a write with the previous key cannot succeed once `reencrypt` has started.
       const [clusterKey] = await this.#requireKey()();
-      const { result, operations } = plan({
+      const { result, operations } = await plan({
         current: current ? viewOf(current) : null,
-        count,
         nextVersion,
         clusterKey,
       });
@@ -275,6 +308,21 @@ export class Secrets {
     if (this.#clusterKeys === null) throw secretsUnsupported();
     return this.#clusterKeys;
   }
+}
+
+function assertRoomForOneMore(names: readonly string[], grant: Grant | undefined): void {
+  const all = names.length;
+  const own = grant && names.filter((name) => hasProject(grant, projectOfSecret(name))).length;
+  if (own !== undefined && !isWithinShare({ own, all, limit: secretLimits.secrets }))
+    throw conflict(
+      `these credentials have ${own} secrets, which is their share of the cluster's limit; remove some with agent secret remove NAME`,
+    );
+  if (all >= secretLimits.secrets)
+    throw conflict(`there are already ${all} secrets; remove some with agent secret remove NAME`);
+}
+
+function changedMeanwhile(name: string): ServiceError {
+  return conflict(`another command changed the secret ${name} during the deploy; deploy again`);
 }
 
 function notFound(name: string): ServiceError {

@@ -3,7 +3,6 @@
  * and could do its work twice. The state records the fact, because the report ends with the replica.
  */
 import type { ServiceSpec } from "../../spec/spec.ts";
-import type { Catalog } from "./catalog.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 
@@ -20,10 +19,6 @@ export function recordListening(plan: Plan): void {
     if (before) plan.set({ listensNowhere: undefined });
   } else if (!before && stable.some(({ report }) => report?.listens === false))
     plan.set({ listensNowhere: true });
-}
-
-export function runsAlone({ name, replicas, rollout }: ServiceSpec, catalog: Catalog): boolean {
-  return replicas === 1 && rollout.order === null && catalog.state(name)?.listensNowhere === true;
 }
 
 function declaresPort({ publish, routes, health }: ServiceSpec): boolean {

@@ -106,13 +106,7 @@ function assertUnchanged(spec: ServiceSpec, catalog: Catalog): void {
   const deployed = state.removing ? undefined : catalog.version(spec.name, state.stable?.version);
   // The number may be that of the operator's file, or that of a later scale.
   const replicas = spec.replicas === deployed?.spec.replicas ? spec.replicas : state.stable?.replicas;
-  // The defaults of these differ between clients.
-  const { intervalMs, timeoutMs } = deployed?.spec.health ?? {};
-  const health =
-    spec.health && intervalMs && timeoutMs ? { ...spec.health, intervalMs, timeoutMs } : spec.health;
-  const diff =
-    deployed &&
-    diffOf({ ...deployed.spec, replicas: replicas! }, withoutStartPeriodFlag({ ...spec, health }));
+  const diff = deployed && diffOf({ ...deployed.spec, replicas: replicas! }, withoutStartPeriodFlag(spec));
   if (diff?.length === 0) return;
   // The values may be passwords, and this text ends up in the logs of CI.
   const settings = [...new Set(diff?.map((line) => /^. ([^:=]*)/.exec(line)![1]))].slice(0, 5).join(", ");

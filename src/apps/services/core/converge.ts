@@ -8,7 +8,6 @@
 import { answersProbes } from "../../../units/core/host-state.ts";
 import { dataMountsOf, keepsData, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
-import { runsAlone } from "./background.ts";
 import { creationLimit } from "./batching.ts";
 import { isHeldFor } from "./hold.ts";
 import { isSilentMember, mayStopNow, primaryLast, removeInTurn } from "./member-stops.ts";
@@ -23,7 +22,7 @@ import { hostOfSlot, isTiedInVain, replacesImageData } from "./slots/image-data.
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { misplacedVolumes } from "./standby.ts";
-import { forbidsOverlap, stopsFirst } from "./template.ts";
+import { forbidsOverlap, runsAlone, stopsFirst } from "./template.ts";
 import { mayStillRun } from "./traffic.ts";
 import { lowestFree } from "./volume-records.ts";
 

@@ -34,6 +34,8 @@ export interface DeployFacts extends PlanFacts {
   readonly user?: string | undefined;
   /** The current version of each secret that exists. */
   readonly secretVersions: ReadonlyMap<string, number>;
+  /** The values that the specs and `secretVersions` refer to, and that are not stored yet. */
+  readonly secretWrites?: Outcome["secretWrites"];
   readonly hasOverlay: boolean;
   /** The cluster was not created by agent init, and cannot encrypt the keys of certificates. */
   readonly lacksClusterKey?: boolean | undefined;
@@ -50,7 +52,8 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
   const drafts = draftsOf(boundSpecs(given, facts, cluster), facts, cluster);
   const versions = drafts.map(({ version }) => version);
   if (facts.application) assertPromotionComplete(versions, facts.application, cluster.catalog);
-  return planRollout(drafts, facts, cluster);
+  const outcome = planRollout(drafts, facts, cluster);
+  return facts.dryRun ? outcome : { ...outcome, secretWrites: facts.secretWrites };
 }
 
 /** A restart or an update of an image or a secret deploys a stored spec, whose mounts are bound already. */

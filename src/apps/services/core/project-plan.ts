@@ -40,6 +40,7 @@ import {
 } from "./records.ts";
 import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
 import { assertLoginsRouted } from "./routes.ts";
+import type { SecretWrite } from "./secret-writes.ts";
 import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
 import { recordFirstHosts } from "./slots/first-hosts.ts";
@@ -71,6 +72,7 @@ export interface Outcome {
   readonly edits: readonly Edit[];
   readonly volumes?: VolumeRecords;
   readonly plan?: readonly PlanItem[];
+  readonly secretWrites?: readonly SecretWrite[] | undefined;
 }
 
 export interface Draft {

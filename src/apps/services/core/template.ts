@@ -11,7 +11,6 @@ import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } 
 import { withoutPrivateValues } from "../../spec/private-values.ts";
 import { replicaName, settingsOptions } from "../../spec/replica-unit.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
-import { runsAlone } from "./background.ts";
 import type { Catalog } from "./catalog.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 
@@ -202,6 +201,11 @@ export function forbidsOverlap(spec: ServiceSpec, defaultLost: LostMode): boolea
   if (spec.primary || keepsData(spec) || writtenPathsOf(spec).length > 0 || order === "stop-first")
     return true;
   return order === null && (constraintsOf(spec).lost ?? defaultLost) === "stop";
+}
+
+/** True for a lone replica that nothing can connect to (background.ts). */
+export function runsAlone({ name, replicas, rollout }: ServiceSpec, catalog: Catalog): boolean {
+  return replicas === 1 && rollout.order === null && catalog.state(name)?.listensNowhere === true;
 }
 
 /** True if a rollout to this version stops each old replica before it starts the new one. */

@@ -5,7 +5,7 @@ import { storedState } from "../../../previous-release/records.ts";
 import { type RecordKey, RecordWrite, recordIn } from "../../../records/core/record.ts";
 import type { Compare, Init, RequestOp, TxnRequest } from "../../../store/kv.ts";
 import { heldPrefix } from "../../../units/core/held-reservations.ts";
-import { registryKeys } from "../../../units/core/registry.ts";
+import { recordsPrefix, registryKeys } from "../../../units/core/registry.ts";
 import {
   claimed,
   holds,
@@ -55,6 +55,11 @@ export class Write extends RecordWrite {
     this.#putState(state.name, state, event ? [event] : []);
     for (const each of [version ?? [], unitVersion ?? []].flat()) this.#putVersion(state.name, each);
     return this;
+  }
+
+  /** Makes the write fail if any record has been written since it was decided. */
+  requireUnchangedRecords(): void {
+    this.compare.push(unchangedBelow(recordsPrefix, this.#catalog.registry.revision));
   }
 
   #putVersion(service: string, version: Version): void {

@@ -211,7 +211,7 @@ export class Controller implements EngineCompanion {
 
   /** Writes what `decide` adds to the write. It decides again whenever something else wrote first. Errors: ServiceError, KvError. */
   change<Result>(
-    decide: (cluster: Cluster, write: Write) => Result,
+    decide: (cluster: Cluster, write: Write) => Result | Promise<Result>,
     options: WriteOptions = {},
   ): Promise<Result> {
     const { clock } = this.#modules;

@@ -1,8 +1,9 @@
-/** Stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
+/** Plans and stores the files and secrets that come with a deploy. Files are versions of an internal secret, so they are encrypted too. */
 
 import type { Grant } from "../../../api/core/access.ts";
+import type { RecordWrite } from "../../../records/core/record.ts";
 import { type Application, fileLimits } from "../../spec/application.ts";
-import { conflict } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../spec/errors.ts";
 import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
@@ -11,6 +12,8 @@ import { assertSecretUnprotected } from "../core/confinement.ts";
 import { invalid } from "../core/guards.ts";
 import { prunedKey, prunedService, prunedVersions } from "../core/project-record.ts";
 import { keptSpecs, type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
+import type { SecretWrite } from "../core/secret-writes.ts";
+import type { Write } from "../core/writes.ts";
 
 /** Methods reject with ServiceError or KvError. */
 export interface SecretStore {
@@ -19,9 +22,11 @@ export interface SecretStore {
   remove(name: string): Promise<void>;
   /** False also if that version no longer exists. */
   holds(name: string, version: number, value: Uint8Array): Promise<boolean>;
-  /** Throws if `set` would reject the name or the value. */
+  /** Throws if the store would reject the name or the value. */
   check(name: string, value: Uint8Array): void;
-  set(name: string, value: Uint8Array, grant?: Grant): Promise<{ readonly version: number }>;
+  stage(write: SecretWrite): Promise<void>;
+  unstage(write: SecretWrite): Promise<void>;
+  publish(staged: readonly SecretWrite[], write: RecordWrite, grant?: Grant): Promise<void>;
   readInternal(name: `.${string}`, version: number): Promise<Uint8Array>;
   writeInternal(name: `.${string}`, value: Uint8Array): Promise<number>;
   /** Every stored version is below it. */
@@ -36,12 +41,13 @@ export interface Contents {
   readonly specs: readonly ServiceSpec[];
   /** The versions of the deploy's own secrets. */
   readonly secretVersions: ReadonlyMap<string, number>;
-  /** False if a dry run has left something to write. */
-  readonly isStored: boolean;
+  readonly writes: readonly SecretWrite[];
 }
 
-/** Stands for a version that a dry run has not written. */
-const unwritten = Number.MAX_SAFE_INTEGER;
+/** Gives a new value the next free number, and returns that. */
+type AddWrite = (write: Omit<SecretWrite, "version">) => Promise<number>;
+
+export type StoreWrites = (writes: readonly SecretWrite[], write: Write) => Promise<void>;
 
 export class DeployContents {
   readonly #store: SecretStore;
@@ -54,26 +60,30 @@ export class DeployContents {
     this.#catalog = catalog;
   }
 
-  /** Returns the specs with the stored names and versions. What has not changed keeps its version. */
-  async store(deploy: ProjectDeploy, dryRun: boolean): Promise<Contents> {
+  /** Returns the specs with the names and versions that they will be stored with. What has not changed keeps its version. */
+  async plan(deploy: ProjectDeploy): Promise<Contents> {
     const { application } = deploy;
+    const writes: SecretWrite[] = [];
+    const add: AddWrite = async (write) => {
+      const version = writes.length > 0 ? writes.at(-1)!.version + 1 : await this.#store.nextVersion();
+      writes.push({ ...write, version });
+      return version;
+    };
     const selected = selectedSpecs(deploy);
     const own = (name: string): string => fullName(name, deploy.project);
     const used = selected.flatMap(secretNamesOf).map(own);
     const needsNames = deploy.project !== defaultProject || application.secrets.length > 0;
     const secretVersions = new Map(needsNames ? await this.#store.currentVersions(used) : []);
-    for (const secret of application.secrets.filter(({ name }) => used.includes(own(name)))) {
-      const [name, value] = [own(secret.name), Buffer.from(secret.value, "base64")];
+    const given = new Map(application.secrets.map(({ name, value }) => [own(name), value]));
+    for (const [name, encoded] of given) {
+      if (!used.includes(name)) continue;
+      const value = Buffer.from(encoded, "base64");
       const current = secretVersions.get(name);
       if (current && (await this.#store.holds(name, current, value))) continue;
       this.#store.check(name, value);
       if (this.#grant) assertSecretUnprotected(name, deploy.project, this.#catalog);
       if (current && !application.replace) this.#assertOwnSecret(name, deploy);
-      secretVersions.set(
-        name,
-        dryRun ? unwritten : (await this.#store.set(name, value, this.#grant)).version,
-      );
-      if (current && !dryRun) await this.#store.prune({ name, version: current }, this.#pinnedVersions(name));
+      secretVersions.set(name, await add({ name, value, replaces: current ?? null }));
     }
     const specs: ServiceSpec[] = [];
     const contested = await this.#contestedNames([...secretVersions.keys()], deploy.project, application);
@@ -90,15 +100,42 @@ export class DeployContents {
         ...spec,
         secrets,
         ...(routes && { routes }),
-        ...(spec.files && { files: await this.#storeFiles(spec, application, dryRun) }),
+        ...(spec.files && { files: await this.#planFiles(spec, application, add) }),
       });
     }
-    const files = specs.flatMap(({ files = [] }) => files.map(({ content }) => content));
     return {
       specs: checkedSpecs(deploy.specs.map((spec) => specs[selected.indexOf(spec)] ?? spec)),
       secretVersions,
-      isStored: ![...secretVersions.values(), ...files].includes(unwritten),
+      writes,
     };
+  }
+
+  /**
+   * Runs `commit`, which passes the writes of its accepted plan to `store` before it sends its transaction. The values may be too large for
+   * that transaction, so they are stored ahead of it, where nothing finds them until it succeeds.
+   */
+  async committing<Result>(commit: (store: StoreWrites) => Promise<Result>): Promise<Result> {
+    const staged: SecretWrite[] = [];
+    const store: StoreWrites = async (writes, write) => {
+      const missing = writes.filter((each) => !staged.includes(each));
+      // That takes long enough for the plan to become outdated.
+      if (missing.length > 0) write.requireUnchangedRecords();
+      for (const each of missing) {
+        await this.#store.stage(each);
+        staged.push(each);
+      }
+      const named = writes.filter(({ replaces }) => replaces !== undefined);
+      if (named.length > 0) await this.#store.publish(named, write, this.#grant);
+    };
+    const result = await commit(store).catch(async (error: unknown) => {
+      // After any other error, the transaction may have succeeded.
+      if (error instanceof ServiceError)
+        await Promise.allSettled(staged.map((each) => this.#store.unstage(each)));
+      throw error;
+    });
+    for (const { name, replaces } of staged)
+      if (replaces) await this.#store.prune({ name, version: replaces }, this.#pinnedVersions(name));
+    return result;
   }
 
   /** The names of an operator's secrets that one of `own`, which a deployer has written, would hide. */
@@ -150,10 +187,10 @@ export class DeployContents {
     return result;
   }
 
-  async #storeFiles(
+  async #planFiles(
     spec: ServiceSpec,
     { contents }: Application,
-    dryRun: boolean,
+    add: AddWrite,
   ): Promise<NonNullable<ServiceSpec["files"]>> {
     const name = filesSecret(spec.name);
     const kept = keptSpecs(spec.name, this.#catalog).flatMap(({ files = [] }) => files);
@@ -175,7 +212,7 @@ export class DeployContents {
         content ??= (await this.#store.holds(name, version, value)) ? version : undefined;
       files.push({
         target,
-        content: content ?? (dryRun ? unwritten : await this.#store.writeInternal(name, value)),
+        content: content ?? (await add({ name, value })),
       });
     }
     return files;

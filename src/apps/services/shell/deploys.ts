@@ -35,7 +35,7 @@ import { bindMounts } from "../core/slots/binding.ts";
 import { settingOf, withPresentStandby } from "../core/standby.ts";
 import type { DeployResponse } from "../core/views.ts";
 import type { Controller } from "./controller.ts";
-import { DeployContents, type SecretStore } from "./deploy-contents.ts";
+import { DeployContents, type SecretStore, type StoreWrites } from "./deploy-contents.ts";
 import { type PathSearchPorts, searchPaths, searchVolumes } from "./path-search.ts";
 import {
   awaitRecords,
@@ -200,7 +200,7 @@ export class Deploys {
       new Map([...map].map(([name, value]) => [fullName(name, project), value]));
     const pull = inProject(intent.pull);
     const etcdNotes = this.#ports.hasExternalEtcd ? checkForExternalEtcd(selectedSpecs(complete), pull) : [];
-    const contents = await this.contents.store(complete, true);
+    const contents = await this.contents.plan(complete);
     const named = { ...complete, specs: contents.specs, notes: [...complete.notes, ...etcdNotes] };
     const { specs, selection, notes } = this.#grant
       ? confineDeploy(named, boundIfPossible(named, cluster), cluster.catalog)
@@ -211,14 +211,10 @@ export class Deploys {
       ...(selection?.size === 0 && { project }),
     };
     const facts = { ...wanted, ...(await this.#gather(() => specs, wanted, contents.secretVersions)) };
-    const commit = async (): Promise<DeployResponse> => {
-      if (contents.isStored || facts.dryRun) return this.#commit(() => specs, facts);
-      // A deploy that is refused must not change a secret.
-      await this.#commit(() => specs, { ...facts, dryRun: true });
-      const stored = await this.contents.store(complete, false);
-      const secretVersions = new Map([...facts.secretVersions, ...stored.secretVersions]);
-      return this.#commit(() => stored.specs, { ...facts, secretVersions });
-    };
+    const commit = (): Promise<DeployResponse> =>
+      this.contents.committing((store) =>
+        this.#commit(() => specs, { ...facts, secretWrites: contents.writes }, store),
+      );
     const response = await this.contents.pruning(facts.dryRun ? [] : specs.map(({ name }) => name), commit);
     return { ...response, ...(orphans.length > 0 && { orphans }), ...(notes.length > 0 && { notes }) };
   }
@@ -301,7 +297,11 @@ export class Deploys {
   }
 
   /** Plans against the present state, and writes the result in one transaction. */
-  async #commit(specsOf: SpecsOf, facts: Intent & GatheredFacts): Promise<DeployResponse> {
+  async #commit(
+    specsOf: SpecsOf,
+    facts: Intent & GatheredFacts,
+    storeSecrets?: StoreWrites,
+  ): Promise<DeployResponse> {
     const intent = {
       ...facts,
       grant: this.#grant,
@@ -321,6 +321,7 @@ export class Deploys {
           isDeploy(facts) && !facts.dryRun ? beginRollout(outcome, intent, write, this.#controller) : {};
         return { ...outcome, ...begun };
       },
+      storeSecrets && { storeSecrets },
     );
     return {
       changes,

@@ -1,6 +1,5 @@
 /** A Compose file gets Compose's defaults, or a note. */
 import { test } from "tap";
-import { withStoredTiming } from "../../../../src/cli/deploy/stored-timing.ts";
 import { compose, quadlet, read } from "./files.ts";
 
 test("the timing of a health check", async (t) => {
@@ -13,31 +12,6 @@ test("the timing of a health check", async (t) => {
   ] as const;
   for (const [files, intervalMs, timeoutMs] of cases)
     t.has((await read(t, files)).specs[0].health, { intervalMs, timeoutMs, retries: 3 });
-});
-
-test("only a service that changes gets the new defaults", async (t) => {
-  const check = "healthcheck: {test: a}";
-  const { specs, application, defaultTiming } = await read(
-    t,
-    compose([check, check, "healthcheck: {test: a, timeout: 30s}"]),
-  );
-  const requests = [];
-  const send = async (body) => {
-    requests.push(body);
-    const actions = { "b.shop": "update", "c.shop": "scale" };
-    return { changes: Object.entries(actions).map(([name, action]) => ({ name, action })) };
-  };
-  requests.push(await withStoredTiming({ services: specs, application }, defaultTiming, send));
-  t.same(
-    requests.map(({ dryRun = false, services }) => [
-      dryRun,
-      ...services.map(({ health }) => health.timeoutMs),
-    ]),
-    [
-      [true, 3000, 3000, 30_000],
-      [false, 3000, 30_000, 30_000],
-    ],
-  );
 });
 
 test("notes", async (t) => {

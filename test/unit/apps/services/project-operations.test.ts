@@ -200,7 +200,7 @@ test("a stop names a process that does not exit, and a start the dependency that
 test("a removal deletes data only if it is confirmed, and admits no deploy meanwhile", async (t) => {
   const world = await shopWorld(t);
   await world.deploy(shop());
-  await world.store.set("key.shop", Buffer.from("x"));
+  await world.store.create("key.shop", Buffer.from("x"));
   await t.rejects(world.run("removeProject", { volumes: true }), /confirmation must be shop/);
   await world.run("removeProject", {});
   t.match(await world.call("project", "shop"), { status: "no services", volumes: ["db.shop/data"] });

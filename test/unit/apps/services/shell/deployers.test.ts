@@ -33,7 +33,7 @@ test("the advice for a missing secret leaves the project open to its deployers",
   const { world, ci, deploy } = await setUp(t);
   const specs = [service("web", { secrets: [{ name: "key" }] })];
   await t.rejects(deploy(world.call, "shop", specs), /run agent secret create key\.shop$/);
-  await world.store.set("key.shop", Buffer.from("a"));
+  await world.store.create("key.shop", Buffer.from("a"));
   await deploy(world.call, "shop", specs);
   await t.resolves(deploy(ci, "shop", specs));
 });
@@ -207,7 +207,7 @@ for (const [setting, more] of [
 ])
   test(`a deployer neither reads nor replaces the ingress's ${setting}`, async (t) => {
     const { world, ci, deploy } = await setUp(t);
-    const { version } = await world.store.set("token.shop", Buffer.from("a"));
+    const { version } = await world.store.create("token.shop", Buffer.from("a"));
     const settings = { [setting]: "token.shop", ...more };
     const record =
       setting === "dnsSecret" ? [ingressSettingsKey, settings] : [ingressAddressKey, { settings }];
@@ -237,7 +237,7 @@ test("a deployer cannot push over an image that the agents run", async (t) => {
 
 test("a one-off replica of an earlier version keeps its secrets protected", async (t) => {
   const { world, ci, deploy } = await setUp(t);
-  await world.store.set("key.shop", Buffer.from("a"));
+  await world.store.create("key.shop", Buffer.from("a"));
   const secrets = [{ name: "key" }];
   await deploy(world.call, "shop", [service("vpn", { container: { privileged: true }, secrets })]);
   const { unit } = await world.call("startOneOff", "vpn.shop", {});

@@ -142,7 +142,7 @@ test("a deployer's secret never hides an operator's", async (t) => {
     const { catalog } = world.cluster();
     return catalog.goalVersion(catalog.state(name)).spec.secrets[0].name;
   };
-  world.secrets.set("key", (await world.store.set("key", Buffer.from("operator"))).version);
+  world.secrets.set("key", (await world.store.create("key", Buffer.from("operator"))).version);
   await deploy(world.call, "pr-1", [vpn("a")]);
   await deploy(ci, "pr-1", [service("web", uses)], secret("deployer"));
   await deploy(world.call, "pr-1", [vpn("b"), service("web", uses)]);

@@ -237,6 +237,32 @@ test("files and secrets are stored once, and only by a deploy that is accepted",
   t.equal(`${await store.readInternal(".files-web", specOf("web").files[0].content)}`, "1");
 });
 
+test("a secret changes in the transaction of its deploy, or not at all", async (t) => {
+  const { apply, store, cluster } = await open(t);
+  const uses = { secrets: [{ name: "key" }] };
+  const withValue = (text) => ({ secrets: [{ name: "key", value: btoa(text) }] });
+  const current = async () => {
+    const version = (await store.currentVersions(["key"])).get("key");
+    return `${await store.read("key", version)}`;
+  };
+  await apply([web(uses)], withValue("one"));
+  await apply([web(uses)], withValue("two"));
+  t.equal(await current(), "two");
+
+  const stage = store.stage.bind(store);
+  const staged = [];
+  store.stage = async (write) => {
+    await stage(write);
+    staged.push(write.version);
+    t.equal(await current(), "two", "a staged value is not the current one");
+    await store.update("key", Buffer.from("by hand"));
+  };
+  await t.rejects(apply([web(uses)], withValue("three")), /another command changed the secret key/);
+  t.equal(await current(), "by hand");
+  t.same(await Promise.all(staged.map((version) => store.has("key", version))), [false]);
+  t.equal(cluster().catalog.state("web").versions.length, 2);
+});
+
 test("members include starting and stopping replicas, and outlast the leader", async (t) => {
   const { apply, cluster, replaceLeader, powerOff, pass, endpoints } = await open(t);
   const units = (name) =>
