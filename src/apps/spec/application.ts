@@ -2,6 +2,7 @@
 import { absolutePath } from "./container.ts";
 import { choice, flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { isProjectName, secretName } from "./names.ts";
+import { noteIdsMax } from "./notes.ts";
 import { route, routeLimits } from "./route.ts";
 import { networkName, type ServiceSpec, serviceName, standbySetting } from "./spec.ts";
 
@@ -105,6 +106,9 @@ const application = object({
     .optional()
     .describe("The `pull` policy `always` does not follow the tags that builds have moved"),
   imagesFrom: line.optional().describe("A project whose deployed images the services get"),
+  noteIds: list(integer(0, 2 ** 32 - 1, "a checksum"), noteIdsMax)
+    .optional()
+    .describe("Of the notes about the files. The response says which ones an earlier deploy had."),
   builtServices: list(serviceName, listMax)
     .optional()
     .describe("With `imagesFrom`, the services whose images the files build"),

@@ -8,6 +8,7 @@ import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts"
 import type { ClientFailure } from "../../apps/releases/core/views.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
+import { noteId, noteIdsMax } from "../../apps/spec/notes.ts";
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -19,6 +20,7 @@ import { guessProject, originOf, reportFailure } from "../release/origin.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
+import { showNotes } from "./notes.ts";
 import { previewText } from "./preview.ts";
 import { builtServices, withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
@@ -86,11 +88,45 @@ export async function deployFiles(
   given: Arguments,
   terminal: Terminal,
 ): Promise<{ code: number; changes: DeployResponse["changes"] }> {
+  const { client, specs, accepted } = await submit(files, given, terminal).catch((error: unknown) => {
+    // A note may explain the error.
+    for (const note of files.notes) terminal.complain(`agent: ${note}`);
+    throw error;
+  });
+  const response = showNotes(files.notes, accepted, { client, given, terminal });
+  const { changes, orphans = [] } = response;
+  if (given.flag("dry-run"))
+    return {
+      code: show(given, terminal, response, () => previewText(response, given.flag("show-values"))),
+      changes,
+    };
+  const { application } = files;
+  const hasRoutes = specs.some(({ routes }) => routes) || application.labelRoutes?.length;
+  const code = await followRelease(
+    response,
+    { client, given, terminal },
+    {
+      prunes: given.flag("prune"),
+      async beforeEnd() {
+        const names = changes.map(({ name }) => name).filter((name) => !orphans.includes(name));
+        if (hasRoutes && !application.keepsCount && !given.flag("detach"))
+          await showRoutes(names, client, forSteps(given, terminal));
+      },
+    },
+  );
+  return { code, changes };
+}
+
+/** Builds the images, and sends the deploy. `specs` are the selected services. */
+async function submit(
+  files: ServiceFiles,
+  given: Arguments,
+  terminal: Terminal,
+): Promise<{ client: ApiClient; specs: ServiceFiles["specs"]; accepted: DeployResponse }> {
   const { only, services } = files.application;
   const unknown = only?.find((name) => !services.includes(name));
   if (unknown !== undefined)
     throw usageError(`the files have no service "${unknown}"; choose among ${services.join(", ")}`);
-  for (const note of files.notes) terminal.complain(`agent: ${note}`);
   const client = await connect(given, terminal);
   if (files.needsEncryption) await assertEncrypted(files.needsEncryption, client);
   const application = {
@@ -100,6 +136,7 @@ export async function deployFiles(
     startEmpty: given.flag("start-empty"),
     ...(given.flag("share-hosts") && { sharesHosts: true }),
     ...lifetimeOf(given),
+    ...(files.notes.length > 0 && { noteIds: files.notes.slice(0, noteIdsMax).map(noteId) }),
     ...(files.application.imagesFrom && { builtServices: builtServices(files) }),
     ...(!given.flag("pull") &&
       [...files.sources.values()].some(({ pull }) => pull === "always") && { keepsBuilds: true }),
@@ -124,36 +161,14 @@ export async function deployFiles(
     application,
     ...(given.flag("force") && { force: true }),
   };
-  const response = await client
+  const accepted = await client
     .call("POST /argosy/v1/deploys", { body, timeoutMs: deployTimeoutMs })
     .catch(failing("refused"))
     .catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
       throw new CliError(files.locate(error.message, error.detail.at), error.detail);
     });
-  const { changes, orphans = [], notes = [] } = response;
-  for (const note of notes) terminal.complain(`agent: note: ${note}`);
-  if (orphans.length > 0 && (body.dryRun || !application.prune))
-    terminal.complain(`agent: note: the files no longer define ${orphans.join(", ")}, which --prune removes`);
-  if (body.dryRun)
-    return {
-      code: show(given, terminal, response, () => previewText(response, given.flag("show-values"))),
-      changes,
-    };
-  const hasRoutes = specs.some(({ routes }) => routes) || application.labelRoutes?.length;
-  const code = await followRelease(
-    response,
-    { client, given, terminal },
-    {
-      prunes: application.prune,
-      async beforeEnd() {
-        const names = changes.map(({ name }) => name).filter((name) => !orphans.includes(name));
-        if (hasRoutes && !application.keepsCount && !given.flag("detach"))
-          await showRoutes(names, client, forSteps(given, terminal));
-      },
-    },
-  );
-  return { code, changes };
+  return { client, specs, accepted };
 }
 
 function lifetimeOf(given: Arguments): Pick<Application, "lifetimeMs" | "confirm"> {

@@ -7,7 +7,6 @@ import {
   forceOption,
   rolloutOptions,
   startEmptyOption,
-  verboseOption,
 } from "../common-options.ts";
 import { engineOption } from "../image/index.ts";
 import { projectOption } from "../project/index.ts";
@@ -64,7 +63,9 @@ export const deploy: Action = {
       defaultDescription: ".env beside the Compose file",
     },
     ...forceOption,
-    ...verboseOption,
+    verbose: explicitSwitch(
+      "Show each service's version and replicas, and the notes that earlier deploys have shown",
+    ),
     ...rolloutOptions,
   },
   examples: [

@@ -189,7 +189,7 @@ export class Releases {
     if (!result) return;
     if (!wanted || result.hasFailed) throw new Violation("result", "the rollback failed, or had no target");
     // A service that was pruned and added again returns to its older version, although the two are alike.
-    this.#checkPlan(project, wanted, result.plan?.filter(({ text }) => text !== "restarts") ?? []);
+    this.#checkPlan(project, wanted, result.plan?.filter(({ text }) => !text.startsWith("restarts, ")) ?? []);
     if (!to && project.lastFailed) return;
     project.lastFailed = false;
     // A rollback that undoes no deploy is recorded as one.

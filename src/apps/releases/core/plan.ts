@@ -1,7 +1,9 @@
 /** Says what a release changes. Viewers can read the plan, so it names settings but has none of their values. */
 import { diffOf } from "../../spec/diff.ts";
 import { isExternal } from "../../spec/endpoints.ts";
+import type { Restrictions } from "../../spec/grant.ts";
 import { type Build, buildsKey, familiarName, type ImagePin } from "../../spec/image.ts";
+import { keepsData } from "../../spec/mounts.ts";
 import { isBlock } from "../../spec/proxy-labels.ts";
 import { type Route, routeId } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -34,6 +36,7 @@ export interface Deployed {
   readonly secretVersions: Readonly<Record<string, number>>;
   readonly image?: ImagePin | undefined;
   readonly builds?: readonly Build[] | undefined;
+  readonly restrictions?: Restrictions | undefined;
 }
 
 /** One service that the release changes. It is new without `before`, and is removed without `after`. */
@@ -43,6 +46,10 @@ export interface Transition {
   readonly after: Deployed | undefined;
   /** How its replicas are replaced; null if they stay. */
   readonly order: "start-first" | "stop-first" | null;
+  /** Why its replicas are replaced, if no setting explains it. */
+  readonly restartReason?: string;
+  /** What its clients notice while its only replica is stopped. The default is `outage`. */
+  readonly whileStopped?: "requests wait" | "outage" | "nothing";
   /** Its published ports have bypassed the hosts' firewalls, and no longer will. */
   readonly closesPorts?: boolean;
   readonly data: readonly {
@@ -54,6 +61,8 @@ export interface Transition {
 type Change = Omit<PlanItem, "service">;
 
 const namedSettingsMax = 8;
+/** Changes of the other kinds need not replace a replica. */
+const restartingKinds: readonly PlanItem["kind"][] = ["service", "image", "setting", "port", "protection"];
 /** These have items of their own. */
 const otherFields = /^(replicas|route|publish|standby\..*|container\.image)$/;
 const protections = { basicAuth: "password", allow: "address list", forwardAuth: "login" } as const;
@@ -75,9 +84,16 @@ export function planOf(
       ...isolationChanges(transition),
       ...dataChanges(transition),
     ];
-    // A version can differ in what no spec shows, such as the limits of its deployer.
+    const isExplained = own.some(({ kind }) => restartingKinds.includes(kind));
     const restart: Change[] =
-      own.length === 0 && transition.order ? [{ kind: "service", text: "restarts" }] : [];
+      transition.order && !isExplained
+        ? [
+            {
+              kind: "service",
+              text: `restarts, because ${transition.restartReason ?? "its version changes"}`,
+            },
+          ]
+        : [];
     return [...own, ...restart, ...outages(transition)].map((change) => ({
       ...change,
       service: transition.name,
@@ -128,13 +144,17 @@ function changedSettings(before: Deployed, after: Deployed): string[] {
       ([name, value]) => Object.hasOwn(before.secretVersions, name) && before.secretVersions[name] !== value,
     )
     .map(([name]) => `the secret ${name}`);
-  return [...new Set([...fields.flatMap((field) => field ?? []), ...secrets])];
+  const isPriorityChanged = before.restrictions?.lowPriority !== after.restrictions?.lowPriority;
+  const priority = isPriorityChanged ? ["the priority"] : [];
+  return [...new Set([...fields.flatMap((field) => field ?? []), ...secrets, ...priority])];
 }
 
 /** `line` is from spec/diff.ts. */
 function fieldOfLine(line: string): string | undefined {
   const variable = /^. container\.environment: ([^=]*)=/.exec(line)?.[1];
   const directive = /^. \[.*?\] ([^=]*)=/.exec(line)?.[1];
+  const file = /^. file: (.*?)(?: has changed)?$/.exec(line)?.[1];
+  if (file) return `the file ${file}`;
   const field = /^. ([^:]*)/.exec(line)![1]!;
   return variable ?? directive ?? (otherFields.test(field) ? undefined : field.replace(/^container\./, ""));
 }
@@ -242,14 +262,16 @@ function dataChanges({ before, data }: Transition): Change[] {
 }
 
 /** With several replicas, a rollout leaves one running. */
-function outages({ before, after, order }: Transition): Change[] {
-  const isDown =
+function outages({ before, after, order, whileStopped = "outage" }: Transition): Change[] {
+  const isStopped =
     order === "stop-first" &&
     before?.spec.replicas === 1 &&
     after?.spec.mode === "service" &&
     after.spec.replicas !== 0;
-  const text = after?.spec.routes ? "requests wait while it restarts" : "is down while it restarts";
-  return isDown ? [{ kind: "outage", text }] : [];
+  if (!isStopped || whileStopped === "nothing") return [];
+  const cause = keepsData(after.spec) || keepsData(before.spec) ? "has a volume" : "stops first";
+  const effect = whileStopped === "outage" ? "it is down" : "requests wait";
+  return [{ kind: "outage", text: `${cause}, so ${effect} while it restarts` }];
 }
 
 /** The services with a volume all have the project's setting. */

@@ -166,6 +166,9 @@ export const changed = view<views.DeployResponse>("DeployResponse", {
   changes,
   orphans: optional(list(name, "The services of the application that its files no longer define")),
   notes: optional(list(text("port 80/tcp of web is published as 30412"))),
+  repeatedNotes: optional(
+    list(integer(2_118_347_605), "The checksums of the notes that an earlier deploy had"),
+  ),
   operation: optional(operationId),
   plan: optional(plan),
   release: optional(releaseTarget),

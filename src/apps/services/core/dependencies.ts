@@ -1,7 +1,7 @@
 /** What a rollout in the phase `waiting` waits for. */
 import { dataMountsOf } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
-import { loginServiceOf } from "../../spec/route.ts";
+import { loginServiceOf, type Route } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isSameName, type VolumeName } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
@@ -39,6 +39,14 @@ export function dependentsOf(service: string, catalog: Catalog): ServiceState[] 
     );
     return state && reachedFrom([name, ...logins], catalog).has(service) ? state : [];
   });
+}
+
+/** The routes whose requests wait while the service is stopped on purpose (hold.ts). */
+export function heldRoutesOf(service: string, catalog: Catalog): Route[] {
+  return dependentsOf(service, catalog)
+    .filter((state) => goalOf(state)?.replicas)
+    .flatMap((state) => catalog.specsInUse(state).flatMap((spec) => spec.routes ?? []))
+    .filter((route) => route.port && route.holdMs !== 0);
 }
 
 /** The dependencies that share a volume with the service, while both replace their only replica. They stop together, so requests wait only once. */

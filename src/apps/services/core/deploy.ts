@@ -189,8 +189,10 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     identityOf({ ...running, spec: stored! }) !== identityOf(unpinned);
   const compared =
     stored && changesPool(stored, spec, catalog) ? withStandby([stored], spec.standby)[0] : stored;
+  // The hosts' packet filters apply the other restrictions to replicas that run.
+  const keepsPriority = running?.restrictions?.lowPriority === restrictions?.lowPriority;
   const keepsReplicas =
-    !isForced && restricting.length === 0 && haveSameReplicas({ ...running, spec: compared! }, unpinned);
+    !isForced && keepsPriority && haveSameReplicas({ ...running, spec: compared! }, unpinned);
   const request = {
     lookup: facts.images?.get(name),
     pull: facts.pull?.get(name),

@@ -6,7 +6,7 @@
 import { type Endpoints, type Hold, listedIn } from "../../spec/endpoints.ts";
 import { projectOf } from "../../spec/names.ts";
 import { holdMs, routeId } from "../../spec/route.ts";
-import { dependentsOf } from "./dependencies.ts";
+import { dependentsOf, heldRoutesOf } from "./dependencies.ts";
 import { isCrashing } from "./moves.ts";
 import { isHealthy, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -91,10 +91,7 @@ function isConfirmed(plan: Plan, step: string): boolean {
 function holdOf(plan: Plan): Hold | undefined {
   const { catalog, table } = plan.cluster;
   if (!goalOf(plan.state)?.replicas) return undefined;
-  const routes = dependentsOf(plan.state.name, catalog)
-    .filter((state) => goalOf(state)?.replicas)
-    .flatMap((state) => catalog.specsInUse(state).flatMap((spec) => spec.routes ?? []))
-    .filter((route) => route.port && route.holdMs !== 0);
+  const routes = heldRoutesOf(plan.state.name, catalog);
   if (routes.length === 0) return undefined;
   const starting = plan.replicas.filter(({ health }) => health === "starting");
   // The proxy of another host sees the address of the replica's host.

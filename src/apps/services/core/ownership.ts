@@ -28,9 +28,14 @@ export function replacementNotes(
   project: string,
   catalog: Catalog,
 ): string[] {
+  // A project that has a deployer is deployed from several places on purpose.
+  const hasDeployer = (name: string): boolean =>
+    catalog.keptVersions(name).some(({ confined, restrictions }) => confined || restrictions);
+  if (application.explicit || catalog.inProject(project).some(hasDeployer)) return [];
   // Unlike the services' provenance, the record follows rollbacks.
   const { source } = storedProject(project, catalog);
   const placeOf = ({ provenance, spec }: Overlap): string | null => {
+    if (provenance?.earlierSources?.includes(application.source)) return null;
     if (provenance?.path && application.path && source?.services.includes(spec.name))
       return source.path === application.path ? null : source.path;
     if (!provenance || provenance.source === application.source) return null;

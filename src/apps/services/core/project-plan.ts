@@ -22,7 +22,6 @@ import {
   assertSomeHost,
   assertVolumeHostsFit,
 } from "./guards.ts";
-import { bypassingPorts } from "./host-firewalls.ts";
 import { withOwnNames } from "./isolation.ts";
 import { noMoves } from "./moves.ts";
 import type { Cluster } from "./observe.ts";
@@ -45,7 +44,6 @@ import { compareData } from "./slots/compare.ts";
 import type { Command } from "./slots/comparison.ts";
 import { recordFirstHosts } from "./slots/first-hosts.ts";
 import { conflictsOf, contested } from "./slots/handover.ts";
-import { replacesImageData } from "./slots/image-data.ts";
 import { withoutLeftImageData } from "./slots/image-data-refusals.ts";
 import { recordImports } from "./slots/imported-paths.ts";
 import { assertNoLoss, type Change } from "./slots/losses.ts";
@@ -53,7 +51,7 @@ import { areKeptApart, Placement } from "./slots/placement.ts";
 import { assertStandbyPossible } from "./standby.ts";
 import { decideStandbyRemoval } from "./standby-removal.ts";
 import { assertIdleOrFailing, joinDeploy, startingPoint, unfinishedPeers } from "./takeover.ts";
-import { stopsFirst } from "./template.ts";
+import { deployedAs, transitionOf } from "./transitions.ts";
 import type { ServiceChange } from "./views.ts";
 import { VolumeRecords } from "./volume-records.ts";
 import type { Edit } from "./writes.ts";
@@ -195,11 +193,11 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     ...drafts.flatMap((draft, index) =>
       draft.action === "none" || pruned.includes(changes[index]!.name)
         ? []
-        : transitionOf(draft, changes[index]!, cluster),
+        : transitionOf(goalOfDraft(draft), changes[index]!, replacesUnits(draft, cluster), cluster.catalog),
     ),
     ...pruned.map((name) => ({
       name,
-      before: deployedAs(name, cluster),
+      before: deployedAs(name, cluster.catalog),
       after: undefined,
       order: null,
       data: [],
@@ -210,7 +208,7 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
     .filter((name) => !transitions.some((each) => each.name === name));
   const plan = planOf(
     transitions,
-    unchanged.flatMap((name) => deployedAs(name, cluster)?.spec ?? []),
+    unchanged.flatMap((name) => deployedAs(name, cluster.catalog)?.spec ?? []),
   );
   const edits = [
     ...wanted.flatMap((draft) => editsOf(draft, names, facts, placement)),
@@ -246,26 +244,6 @@ function changeOf(
     stoppedFrom,
     orphans: application?.prune ? orphans : orphans.filter(isOwn),
     returnsToPaths: application?.replace,
-  };
-}
-
-function deployedAs(name: string, { catalog }: Cluster): Version | undefined {
-  const stable = catalog.state(name)?.stable;
-  const version = catalog.version(name, stable?.version);
-  return version && withReplicas(version, stable!.replicas);
-}
-
-function transitionOf(draft: Draft, { name, data = [] }: ServiceChange, cluster: Cluster): Transition {
-  const after = goalOfDraft(draft);
-  const stops = stopsFirst(after, cluster.catalog) || replacesImageData(after.spec, cluster.catalog);
-  const order = stops ? "stop-first" : "start-first";
-  return {
-    name,
-    before: deployedAs(name, cluster),
-    after,
-    order: replacesUnits(draft, cluster) ? order : null,
-    closesPorts: after.closesPorts === true && bypassingPorts(name, cluster.catalog).length > 0,
-    data,
   };
 }
 

@@ -6,6 +6,7 @@ import { remove } from "../../../units/core/registry-writes.ts";
 import { type ReleaseHistory, withValidReleases } from "../../releases/core/release.ts";
 import type { Undo, UndoableDeploy } from "../../releases/core/rollback.ts";
 import type { Catalog } from "./catalog.ts";
+import { forgetNotes } from "./known-notes.ts";
 import {
   isVersion,
   type Provenance,
@@ -139,6 +140,7 @@ export function putProject(
   next: ProjectRecord | null,
   catalog: Catalog,
 ): void {
+  if (next === null) forgetNotes(write, project, catalog);
   const stored = storedProject(project, catalog);
   if (JSON.stringify(stored) === JSON.stringify(next ?? emptyProject)) return;
   const needed = prunedIn(next ?? emptyProject, catalog);

@@ -198,6 +198,8 @@ export interface DeployResponse {
   /** The services of the `application` that its files no longer define. */
   readonly orphans?: readonly string[];
   readonly notes?: readonly string[];
+  /** The IDs of the notes that an earlier deploy of the project has shown (spec/notes.ts). */
+  readonly repeatedNotes?: readonly number[];
   /** The operation that finishes a deploy or a project command. Absent if nothing is left to do. */
   readonly operation?: number | undefined;
   /** Of a deploy or a project's rollback. */

@@ -26,6 +26,7 @@ import {
 } from "../core/deploy-steps.ts";
 import { checkForExternalEtcd } from "../core/external-etcd.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
+import { type DeployNotes, repeatedNotes } from "../core/known-notes.ts";
 import type { Cluster } from "../core/observe.ts";
 import { assertNoneOf } from "../core/project-operations.ts";
 import { type ProjectDeploy, selectedSpecs } from "../core/projects.ts";
@@ -117,7 +118,8 @@ function isDeploy({ cause }: Intent): boolean {
 }
 
 /** What a command says about its specs. */
-type Intent = Omit<DeployFacts, keyof GatheredFacts> & Pick<RolloutIntent, "lifetime" | "project" | "built">;
+type Intent = Omit<DeployFacts, keyof GatheredFacts> &
+  Pick<RolloutIntent, "lifetime" | "project" | "built"> & { readonly notes?: DeployNotes };
 type GatheredFacts = Pick<
   DeployFacts,
   "grant" | "secretVersions" | "hasOverlay" | "lacksClusterKey" | "paths" | "agentPorts"
@@ -209,6 +211,7 @@ export class Deploys {
       ...intent,
       ...{ application, selection, orphans, provenance, lifetime, pull, images: inProject(intent.images) },
       ...(selection?.size === 0 && { project }),
+      notes: { project, application, notes, orphans, user: intent.user },
     };
     const facts = { ...wanted, ...(await this.#gather(() => specs, wanted, contents.secretVersions)) };
     const commit = (): Promise<DeployResponse> =>
@@ -308,7 +311,7 @@ export class Deploys {
       pruned: (facts.application?.prune && facts.orphans) || [],
     };
     if (!facts.dryRun) await this.#controller.prepareForSpecs();
-    const { changes, plan, operation, release } = await writeOutcome(
+    const { changes, plan, operation, release, repeated } = await writeOutcome(
       this.#controller,
       this.#grant,
       (now, write) => {
@@ -319,7 +322,10 @@ export class Deploys {
         if (edit && this.#grant) assertDiskWithinBudget(projectOf(edit.state.name), this.#grant, now.catalog);
         const begun: Begun =
           isDeploy(facts) && !facts.dryRun ? beginRollout(outcome, intent, write, this.#controller) : {};
-        return { ...outcome, ...begun };
+        const repeated =
+          facts.notes &&
+          repeatedNotes(facts.notes, outcome.changes, facts.dryRun ? undefined : write, now.catalog);
+        return { ...outcome, ...begun, repeated };
       },
       storeSecrets && { storeSecrets },
     );
@@ -328,6 +334,7 @@ export class Deploys {
       ...(operation && { operation }),
       ...(isDeploy(facts) && { plan }),
       ...(release && { release }),
+      ...(repeated?.length && { repeatedNotes: repeated }),
     };
   }
 

@@ -50,7 +50,7 @@ test("the plan", async (t) => {
       ["REMOVES the block of shop.test/admin"],
     ],
     [deployed(), undefined, [/^REMOVES the service/]],
-    [deployed(), deployed({}, "b"), ["new image bbbbbbbb", "is down while it restarts"], "stop-first"],
+    [deployed(), deployed({}, "b"), ["new image bbbbbbbb", "so it is down while it restarts"], "stop-first"],
   ];
   for (const [before, after, texts, order = null] of cases) {
     const plan = planOf([{ name: "web", before, after, order, data: [] }]);
