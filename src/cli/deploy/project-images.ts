@@ -1,6 +1,7 @@
 /**
  * A deployer pushes only below its project's name, so an image of `build:` has one name for deployers and another for operators. A service
- * changes between the two only with a new build, because the other name may hold an older one.
+ * changes between the two only with a new build, because the other name may hold an older one. Without a build, an operator keeps the
+ * deployer's name. A deployer cannot use the operator's.
  */
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
@@ -41,6 +42,7 @@ export async function withProjectImages(
     )
     .map(({ container }) => container?.image);
 
+  const ofDeployer = new Set(grant ? images : []);
   for (const { name, container } of application.imagesFrom ? [] : withDependencies(named, specs, isRunning)) {
     const image = container?.image;
     if (!image || !images.has(image) || builtNow.includes(image) || imageInProject(image, project) === image)
@@ -48,13 +50,15 @@ export async function withProjectImages(
     const ofOtherRole = grant ? image : imageInProject(image, project);
     // A new service must get the same build as those with its image.
     const users = deployedAs(name) ? [{ name }] : specs.filter((each) => each.container?.image === image);
-    if (users.some((each) => deployedAs(each.name)?.image === ofOtherRole))
+    if (!users.some((each) => deployedAs(each.name)?.image === ofOtherRole)) continue;
+    if (grant)
       throw failure(
-        `${grant ? "an operator" : "a deployer"} built the current image of ${fullName(name, project)}, and yours may be older; add --build, or name other services with --service`,
+        `an operator built the current image of ${fullName(name, project)}, and yours may be older; add --build, or name other services with --service`,
       );
+    ofDeployer.add(image);
   }
   return specs.map((spec) =>
-    grant && spec.container && images.has(spec.container.image)
+    spec.container && ofDeployer.has(spec.container.image)
       ? { ...spec, container: { ...spec.container, image: imageInProject(spec.container.image, project) } }
       : spec,
   );

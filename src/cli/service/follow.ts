@@ -143,13 +143,20 @@ async function followAll(
     for (const change of changes.filter((each) => !followed.includes(each)))
       results.push(await follow(change, client, { ...reporter, status: () => {} }, feed));
   show(given, terminal, { changes, results, release, plan }, () => board?.close() ?? "");
-  for (const { name, failure } of results) {
+  // A service that has only followed another one back, and is healthy, has nothing to add.
+  const hasFollowed = ({ status }: Result): boolean =>
+    Boolean(status?.rollout.failure?.peer) &&
+    status!.rollout.phase === "rolled-back" &&
+    status!.healthy >= status!.wanted;
+  const failures = results.filter(({ failure }) => failure);
+  const causes = failures.filter((result) => !isBrief || !hasFollowed(result));
+  for (const { name, failure } of causes.length > 0 ? causes : failures) {
     if (!failure) continue;
     terminal.complain(`agent: ${name}: ${failure.reason}`);
     if (failure.log.length > 0)
       terminal.complain(`Last log lines of ${failure.unit}:`, ...failure.log.map((line) => `  ${line}`));
   }
-  return results.some(({ failure }) => failure) ? 1 : 0;
+  return failures.length > 0 ? 1 : 0;
 }
 
 async function follow(

@@ -28,8 +28,8 @@ async function imageOf(role, running, { builds = false, only = undefined } = {})
 
 test("only a build changes a service to the other role's image", async (t) => {
   t.equal(await imageOf("operator", null), ofOperator);
-  await t.rejects(imageOf("operator", ofDeployer), /a deployer built .* web.shop/);
-  await t.rejects(imageOf("operator", ofDeployer, { only: ["worker"] }), /a deployer built .* worker.shop/);
+  t.equal(await imageOf("operator", ofDeployer), ofDeployer);
+  t.equal(await imageOf("operator", ofDeployer, { only: ["worker"] }), ofDeployer);
   t.equal(await imageOf("operator", ofDeployer, { builds: true }), ofOperator);
   t.equal(await imageOf("deployer", null), ofDeployer);
   t.equal(await imageOf("deployer", ofOperator, { builds: true }), ofDeployer);

@@ -11,14 +11,12 @@ const symptoms: readonly Finding["kind"][] = [
 
 export function withReleaseCauses(findings: readonly Finding[], { catalog }: Cluster): Finding[] {
   const failed = findings.filter(({ kind }) => kind === "rollout-failed");
-  // The rollouts of a release start at the same time. Those that name no replica have failed because of another.
+  // A failure that names a replica says the most.
   const rank = ({ subject }: Finding): number => Number(!catalog.state(subject)?.rollout.failure?.unit);
-  const causes = new Map(
-    [...Map.groupBy(failed, ({ project, since }) => `${project} ${since}`).values()].flatMap((release) => {
-      const [first] = release.toSorted((a, b) => rank(a) - rank(b));
-      return release.map(({ subject }) => [subject, first!.id]);
-    }),
-  );
+  const causes = new Map<string, string>();
+  for (const { subject, id } of failed.toSorted((a, b) => rank(a) - rank(b)))
+    for (const { name } of catalog.deployOf(catalog.state(subject)!))
+      if (!causes.has(name)) causes.set(name, id);
   return findings.map((finding) => {
     const { id, kind, subject, causedBy } = finding;
     const cause = causes.get(subject);

@@ -49,6 +49,8 @@ function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | str
   if (goalOf(state)?.replicas === 0) return null;
   if (rollout.failure === null) return rollout.phase === "deployed" ? null : id;
   if (rollout.failure.reason.startsWith("cancelled by ")) return null;
+  // One failure is one problem, however many services it has rolled back.
+  if (rollout.failure.peer && rollout.phase !== "paused") return null;
   const isRolledBack = rollout.phase === "rolled-back" && stable !== null;
   if (isRolledBack && wallMs - rollout.startedAt > rolledBackMs) return null;
   const outcome =
@@ -93,6 +95,8 @@ function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | 
   const id = `job:${name}`;
   const run = relevantRuns(state).find((each) => each.state !== "cancelled");
   if (!run || run.state === "succeeded") return null;
+  // The failed rollout is the problem.
+  if (run.tick === null && run.version === state.target.version && state.rollout.failure) return null;
   if (run.state === "running" && run.tick !== null && run.tick < state.lastTick)
     return {
       ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: holdMs.overrun },

@@ -128,6 +128,8 @@ function imageText(before: Deployed, after: Deployed): string | undefined {
   const [oldName, name] = [before.spec.container?.image, after.spec.container?.image];
   if (name === undefined) return oldName && "no longer runs in a container";
   const digest = (after.image?.digest ?? after.builds?.[0]?.digest)?.replace("sha256:", "").slice(0, 8);
+  if (after.image && after.image.digest === before.image?.digest && after.image.source === "pushed")
+    return undefined;
   if (name !== oldName) return `new image ${familiarName(name)}${digest ? ` (${digest})` : ""}`;
   const contentOf = ({ image, builds }: Deployed): string | undefined => image?.digest ?? buildsKey(builds);
   return contentOf(before) === contentOf(after) ? undefined : `new image ${digest ?? "from each host"}`;

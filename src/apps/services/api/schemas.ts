@@ -67,7 +67,9 @@ const summary: PropertiesOf<views.ServiceSummary> = {
     version,
     phase: choice("deployed", "waiting", "rolling", "ready", "rolling-back", "rolled-back", "paused"),
     startedAt: time,
-    failure: nullable(object({ reason: text("the health check failed"), unit: nullable(unit) })),
+    failure: nullable(
+      object({ reason: text("the health check failed"), unit: nullable(unit), peer: optional(name) }),
+    ),
     replaced: optional(object({ version, reason: text("the health check failed") })),
   }),
 };

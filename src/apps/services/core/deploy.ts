@@ -191,8 +191,9 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     stored && changesPool(stored, spec, catalog) ? withStandby([stored], spec.standby)[0] : stored;
   // The hosts' packet filters apply the other restrictions to replicas that run.
   const keepsPriority = running?.restrictions?.lowPriority === restrictions?.lowPriority;
-  const keepsReplicas =
-    !isForced && keepsPriority && haveSameReplicas({ ...running, spec: compared! }, unpinned);
+  const mayKeep = (spec: ServiceSpec): boolean =>
+    !isForced && keepsPriority && haveSameReplicas({ ...running, spec }, unpinned);
+  const keepsReplicas = compared !== undefined && mayKeep(compared);
   const request = {
     lookup: facts.images?.get(name),
     pull: facts.pull?.get(name),
@@ -227,7 +228,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   );
   if (
     isChanged &&
-    keepsReplicas &&
+    (keepsReplicas || (pin?.source === "pushed" && mayKeep(withImageOf(spec, compared!)))) &&
     !hasMoved &&
     runAlike(running, version) &&
     !needsNewUnits(before!, running, version, cluster)
@@ -235,6 +236,12 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
     return { ...change, version: withUnitsOf(running, version), action: "update" };
   if (isChanged || hasMoved) return { ...change, version, action: "update" };
   return { ...change, version: running, action: goal!.replicas === replicas && !staysOff ? "none" : "scale" };
+}
+
+/** An operator and a deployer push the same build under different names. `runAlike` compares the digests. */
+function withImageOf(wanted: ServiceSpec, stored: ServiceSpec): ServiceSpec {
+  if (!wanted.container || !stored.container || wanted.mode === "job") return stored;
+  return { ...stored, container: { ...stored.container, image: wanted.container.image } };
 }
 
 /** Versions that share units must agree on `confined`, or a replica could fail its check long after the rollout. */

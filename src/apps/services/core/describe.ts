@@ -227,7 +227,8 @@ function stoppingWarnings(
     ];
   const problem = stoppingProblem(name, cluster);
   if (problem === null) return [];
-  if (runs[0]?.state === "failed") return [`${problem}; until it does, later runs are delayed or skipped`];
+  if (runs[0]?.state === "failed" && !isInProgress(rollout.phase) && !rollout.failure)
+    return [`${problem}; until it does, later runs are delayed or skipped`];
   return lacksReplicas && !isInProgress(rollout.phase) ? [problem] : [];
 }
 

@@ -210,7 +210,7 @@ function followPeers(plan: Plan): void {
   const failed = peers.find(({ rollout: { phase } }) => hasFailed(phase) || phase === "paused");
   const unfinished = peers.filter(({ rollout: { phase } }) => phase !== "ready" && phase !== "deployed");
   if (failed) {
-    const failure = { reason: `${failed.name} failed in the same deploy`, unit: null };
+    const failure = { reason: `${failed.name} failed in the same deploy`, unit: null, peer: failed.name };
     // Nothing of a waiting service has changed, so there is nothing to hold.
     fail(plan, failure, failed.rollout.phase === "paused" && rollout.phase !== "waiting");
   } else if (rollout.phase === "waiting") {

@@ -26,8 +26,8 @@ export interface RolloutView {
   readonly version: number;
   readonly phase: RolloutPhase;
   readonly startedAt: number;
-  /** `unit` is the replica that failed, if one did. */
-  readonly failure: { readonly reason: string; readonly unit: string | null } | null;
+  /** `unit` is the replica that failed, if one did. With `peer`, it only follows that service of its deploy. */
+  readonly failure: { readonly reason: string; readonly unit: string | null; readonly peer?: string } | null;
   /** The failing rollout that this one has replaced. */
   readonly replaced?: { readonly version: number; readonly reason: string };
 }

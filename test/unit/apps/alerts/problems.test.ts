@@ -410,3 +410,22 @@ test("a failed release is one cause", async (t) => {
   t.ok(others.length > 0);
   t.same([...new Set(others.map(({ causedBy }) => causedBy))], [cause.id]);
 });
+
+test("one failed migration is one problem", async (t) => {
+  const world = await watched(t);
+  const release = (migration: string, version: string) => [
+    spec("migrate", migration, { mode: "job" }),
+    ...["web", "worker"].map((name) => spec(name, `good ${version}`, { dependsOn: ["migrate"] })),
+  ];
+  const endJob = async (state: object) => {
+    for (const [unit, replica] of world.running) if (unit.startsWith("migrate")) replica.set(state);
+    await world.pass(5000);
+  };
+  await world.deploy(...release("hang", "1"));
+  await endJob({ health: "succeeded", exitStatus: 0 });
+  t.same(world.look(), []);
+  await world.deploy(...release("hang again", "2"));
+  await endJob({ health: "failed", exitStatus: 1, problem: "exited with status 1" });
+  t.match(world.look(), [{ id: "rollout:migrate", message: /exited with status 1/ }]);
+  t.equal(world.look().length, 1);
+});

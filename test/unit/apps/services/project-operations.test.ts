@@ -293,12 +293,14 @@ test("a client waits for a change, and a deployer sees only its projects", async
 
 test("a deploy from another path names what it replaces", async (t) => {
   const world = await shopWorld(t);
-  const from = (path) => ({ source: path, path, directory: "app", profiles: ["debug"] });
+  const from = (path) => ({ source: path, path, directory: "app", profiles: ["debug"], explicit: false });
   await world.deploy(shop(), from("/production/app/compose.yaml"));
   t.match((await world.begin(shop(), from("/staging/app/compose.yaml"))).notes, [
     /replaces db.shop, web.shop, deployed from \/production/,
   ]);
   t.match(await world.call("project", "shop"), { source: { path: /staging/, profiles: ["debug"] } });
+  t.notOk((await world.begin(shop(), from("/production/app/compose.yaml"))).notes, "a known path");
+  t.notOk((await world.begin(shop(), { ...from("/ci/compose.yaml"), explicit: true })).notes, "with -p");
 });
 
 test("a removal that waits for a process can be cancelled, and keeps the data", async (t) => {
