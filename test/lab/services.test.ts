@@ -205,7 +205,7 @@ test("services", { skip }, async (t) => {
     const missing = "[Container]\nImage=localhost/absent\n";
     const hanging = unitFile(
       "ExecStart=/bin/sleep 1000",
-      'Health=exec sh -c "sleep 777; true"\nHealthTimeout=200ms\nHealthInterval=200ms\nHealthRetries=1\nHealthStartPeriod=0',
+      'Health=exec sh -c "sleep 777; true"\nHealthTimeout=200ms\nHealthInterval=200ms\nHealthRetries=1\nHealthStartPeriod=0\nDeadline=10s',
     );
     const [crash, image, hang] = await Promise.all([
       tryDeploy({ "site.service": siteFile('/bin/sh -c "echo no database; exit 3"') }),

@@ -16,6 +16,8 @@ export interface MonitorOptions extends Workload {
   readonly isJob: boolean;
   readonly health: ImageCheck | null;
   readonly healthyForMs: number;
+  /** How long each start may take. Until a check has passed, failed checks do not restart the replica before this time. */
+  readonly deadlineMs: number;
   /** False if the unit has its own Restart=, which then decides whether an ended process is started again. */
   readonly restartsEnded: boolean;
   /** Whether an exit with status 0 would now complete a replica that is not a job. */
@@ -372,7 +374,9 @@ export class ReplicaMonitor {
     }
     this.#fail({ problem }, now);
     this.#hasWaited = true;
-    this.#stopAt = now + backoffMs(backoff, this.#setbacks);
+    // A program that has not passed yet may be migrating or recovering its data, and would begin again after a restart.
+    const startLeftMs = this.#hasPassed ? 0 : this.#options.deadlineMs - this.#ageMs(now);
+    this.#stopAt = now + Math.max(startLeftMs, backoffMs(backoff, this.#setbacks));
   }
 
   #retryMs(now: number): number {

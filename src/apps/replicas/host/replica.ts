@@ -4,6 +4,7 @@ import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
 import { type SystemdState, sameState, unknownState } from "../../../units/core/state.ts";
+import { defaultRollout } from "../../spec/spec.ts";
 import { isSameName, nameOfMount, type Volume } from "../../spec/volumes.ts";
 import type { RunState } from "../core/causes.ts";
 import type { ImageData } from "../core/image-data.ts";
@@ -68,6 +69,7 @@ export class Replica implements LocalReplica {
       isJob: mode === "job",
       health,
       healthyForMs,
+      deadlineMs: unit.settings.deadlineMs ?? defaultRollout.deadlineMs,
       restartsEnded,
       mayComplete: () =>
         unit.settings.mayComplete === true && !(restartsEnded && this.#resources.record.wasStable),

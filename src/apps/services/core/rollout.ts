@@ -285,7 +285,7 @@ function isPastDeadline(plan: Plan, version: Version): boolean {
 }
 
 function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, version: Version): void {
-  const blame = (replica: Replica, what: string): void => {
+  const blame = (replica: Replica, what: string, remedy = ""): void => {
     const advice =
       replica.machine === null && hasOutdated && version.spec.rollout.order !== "stop-first"
         ? `; ${stopFirstAdvice}`
@@ -295,7 +295,7 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
     failVersion(
       plan,
       version,
-      `${replica.name}${place} ${what}${problem ? `: ${problem}` : ""}`,
+      `${replica.name}${place} ${what}${problem ? `: ${problem}` : ""}${remedy}`,
       replica.name,
     );
   };
@@ -312,13 +312,20 @@ function checkRollout(plan: Plan, { current, wanted, hasOutdated }: Progress, ve
   else if (!hasNoHost && !hasOutdated && current.length === wanted && unproven.length === 0)
     awaitPrimary(plan, version);
   else if (!isPastDeadline(plan, version)) return;
-  else if (unproven[0]) blame(unproven[0], `did not become healthy within ${limit}`);
+  else if (unproven[0])
+    blame(unproven[0], `did not become healthy within ${limit}`, slowStartAdvice(unproven[0]));
   else {
     const problem =
       stoppingProblem(plan.state.name, plan.cluster) ??
       awaitedMember(plan.state, 0, plan.cluster, plan.state.rollout.skipped)?.text;
     failVersion(plan, version, `${stuck} within ${limit}${problem ? `: ${problem}` : ""}`);
   }
+}
+
+function slowStartAdvice({ report }: Replica): string {
+  return report?.active === "active"
+    ? "; if it needs longer to start, raise Deadline= (in a Compose file, Deadline under x-argosy)"
+    : "";
 }
 
 function awaitPrimary(plan: Plan, version: Version): void {

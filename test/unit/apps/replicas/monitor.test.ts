@@ -28,6 +28,7 @@ class Replica {
       isJob: false,
       health: null,
       healthyForMs: 10_000,
+      deadlineMs: 11_000,
       restartsEnded: true,
       ...options,
     });
@@ -237,4 +238,22 @@ test("a replica without a check waits for all ports of its routes, and later for
   replica.checkProblem = null;
   t.same(at(101_000), ["healthy", "none"]);
   t.same(replica.launches, [0]);
+});
+
+test("a slow start is unhealthy, but is not restarted before the deadline", async (t) => {
+  const replica = new Replica({ health: http, deadlineMs: 300_000 });
+  replica.checkProblem = "connection refused";
+  t.match(replica.runUntil(290_000), { health: "unhealthy" });
+  t.equal(replica.launches.length, 1);
+  replica.checkProblem = null;
+  t.match(replica.runUntil(320_000), { health: "stable" });
+  t.equal(replica.launches.length, 1, "the deadline no longer applies");
+
+  replica.checkProblem = "connection refused";
+  replica.runUntil(345_000);
+  t.equal(replica.launches.length, 2, "a replica that has passed is restarted at once");
+  replica.runUntil(630_000);
+  t.equal(replica.launches.length, 2, "its recovery has the whole time again");
+  replica.runUntil(650_000);
+  t.equal(replica.launches.length, 3);
 });
