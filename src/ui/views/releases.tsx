@@ -14,6 +14,7 @@ const tones: Readonly<Record<ReleaseView["state"], State["tone"]>> = {
   live: "good",
   running: "busy",
   succeeded: "idle",
+  "rolled-back": "warn",
   failed: "bad",
   unknown: "warn",
 };
@@ -67,7 +68,9 @@ export function ReleasesCard({
             title: "Actions",
             kind: "end",
             cell: ({ number, state }) =>
-              state === "succeeded" && <RollBack project={status.name} to={number} />,
+              (state === "succeeded" || state === "rolled-back") && (
+                <RollBack project={status.name} to={number} />
+              ),
           },
         ]}
       />

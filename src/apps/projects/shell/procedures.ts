@@ -4,7 +4,13 @@ import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { findRelease, withBuildOrigins, withFailure, withSuccess } from "../../releases/core/release.ts";
+import {
+  findRelease,
+  undoneBy,
+  withBuildOrigins,
+  withFailure,
+  withSuccess,
+} from "../../releases/core/release.ts";
 import { releaseTitle } from "../../releases/core/views.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { decideRemove } from "../../services/core/commands.ts";
@@ -132,7 +138,10 @@ export class ProjectProcedures {
   /** It reads the operation's present record, because a later deploy may have changed the request. */
   #recordSuccess(project: string, { record: operation }: Rollouts, write: Write): void {
     const { kind, request, result } = operation;
-    let record = afterSuccess(storedProject(project, this.#catalog), operation);
+    const before = storedProject(project, this.#catalog);
+    for (const undone of kind === "rollback" ? undoneBy(before, request.release) : [])
+      write.projectEvent(project, `${releaseTitle(undone)} was rolled back`);
+    let record = afterSuccess(before, operation);
     const release = findRelease(record, request.release);
     if (release && kind === "deploy")
       record = withSuccess(record, release.number, {

@@ -42,6 +42,8 @@ export interface Release extends Origin {
   readonly operation?: number | undefined;
   readonly result: "running" | "succeeded" | "failed";
   readonly reason?: string | undefined;
+  /** It succeeded, and a rollback has undone it since. `result` stays, because a later rollback may return to it. */
+  readonly isRolledBack?: true | undefined;
   /** All of the project. For a release that has not succeeded, what it would have been. */
   readonly services: readonly ReleasedService[];
   readonly plan: readonly PlanItem[];
@@ -164,6 +166,28 @@ export function withLive<History extends ReleaseHistory>(
     failed: undefined,
     live: number === undefined ? undefined : { number, latest: history.latest },
   };
+}
+
+/** The releases that a rollback to `number` undoes. If that release is not known, it is the live one. */
+export function undoneBy(history: ReleaseHistory, number: number | undefined): Release[] {
+  const isUndone = (each: Release): boolean =>
+    number === undefined ? each.number === liveNumber(history) : each.number > number;
+  return (history.releases ?? []).filter(
+    (each) => each.result === "succeeded" && !each.isRolledBack && isUndone(each),
+  );
+}
+
+/** Marks the releases that a rollback to `number` has undone. Call it before `withLive`. */
+export function withRollback<History extends ReleaseHistory>(
+  history: History,
+  number: number | undefined,
+): History {
+  const undone = undoneBy(history, number);
+  const releases = history.releases?.map((each): Release => {
+    if (each.number === number) return { ...each, isRolledBack: undefined };
+    return undone.includes(each) ? { ...each, isRolledBack: true } : each;
+  });
+  return { ...history, releases };
 }
 
 export function withSuccess<History extends ReleaseHistory>(

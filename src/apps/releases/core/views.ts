@@ -9,9 +9,9 @@ import {
   type ReleaseHistory,
 } from "./release.ts";
 
-export const releaseStates = ["live", "running", "succeeded", "failed", "unknown"] as const;
+export const releaseStates = ["live", "running", "succeeded", "rolled-back", "failed", "unknown"] as const;
 
-export interface ReleaseView extends Omit<Release, "result" | "deploy"> {
+export interface ReleaseView extends Omit<Release, "result" | "deploy" | "isRolledBack"> {
   /** `unknown`: its operation ended under a leader that could not record the result. */
   readonly state: (typeof releaseStates)[number];
 }
@@ -45,12 +45,13 @@ export type ClientFailure = keyof typeof clientFailures;
 
 /** `operations` are the IDs of those that are still active. */
 export function releaseListOf(history: ReleaseHistory, operations: readonly number[]): ReleaseList {
-  const stateOf = ({ number, result, operation }: Release): ReleaseView["state"] => {
+  const stateOf = ({ number, result, operation, isRolledBack }: Release): ReleaseView["state"] => {
     if (number === liveNumber(history)) return "live";
+    if (isRolledBack) return "rolled-back";
     return result === "running" && !operations.includes(operation ?? 0) ? "unknown" : result;
   };
   const releases = (history.releases ?? []).map((release) => {
-    const { result: _result, deploy: _deploy, ...rest } = release;
+    const { result: _result, deploy: _deploy, isRolledBack: _isRolledBack, ...rest } = release;
     return { ...rest, state: stateOf(release) };
   });
   return { releases, lastFailed: lastFailure(history) !== undefined };

@@ -1,6 +1,6 @@
 /** The records of the operations on a project, and how a new command treats those that still run. */
 import { type Operation, operationTitle } from "../../operations/core/records.ts";
-import { liveNumber, withLive } from "../../releases/core/release.ts";
+import { liveNumber, withLive, withRollback } from "../../releases/core/release.ts";
 import type { Undo } from "../../releases/core/rollback.ts";
 import { conflict } from "../../spec/errors.ts";
 import type { Catalog } from "./catalog.ts";
@@ -118,7 +118,7 @@ export function afterSuccess(record: ProjectRecord, { kind, request }: RolloutOp
   const deploys = [...(adds ? [{ ...adds, previous }] : []), ...earlier].slice(0, deploysMax);
   const source = undoes === undefined ? request.source : deploys.find((each) => each.source)?.source;
   const next = {
-    ...record,
+    ...(kind === "rollback" ? withRollback(record, release) : record),
     source: source ?? record.source,
     stopped: record.stopped && !starts,
     deploys,

@@ -8,6 +8,7 @@ import {
   withFailure,
   withLive,
   withRelease,
+  withRollback,
   withValidReleases,
 } from "../../../../src/apps/releases/core/release.ts";
 import { toRelease } from "../../../../src/apps/releases/core/rollback.ts";
@@ -174,4 +175,17 @@ test("--images-from takes builds under any name, and a registry's image only und
   t.doesNotThrow(check([specs[0], app], ownBuild), "a service that only this project has keeps its build");
   t.throws(check([specs[0], app], []), /staging runs no build for app; deploy app to staging first/);
   t.throws(check([specs[3], app], ownBuild), /no service would get the build of web.staging/);
+});
+
+test("a release that a rollback has undone is listed as rolled back, and can be live again", async (t) => {
+  const states = (history) => releaseListOf(history, []).releases.map(({ state }) => state);
+  const rollBack = (history, number) => withLive(withRollback(history, number), number);
+  const releases = [release(4), release(3, { result: "failed" }), release(2), release(1)];
+  const start = withLive({ latest: 1, releases, deploys: [] }, 4);
+  const back = rollBack(start, 1);
+  t.same(states(back), ["rolled-back", "failed", "rolled-back", "live"]);
+  t.same(states(rollBack(start, undefined)), ["rolled-back", "failed", "succeeded", "succeeded"]);
+  t.match(toRelease("shop", 4, back, []), { release: 4 });
+  const later = withLive(withRelease(rollBack(back, 4), release(5)), 5);
+  t.same(states(later), ["live", "succeeded", "failed", "rolled-back", "succeeded"]);
 });
