@@ -83,6 +83,10 @@ export const forceOption: Readonly<Record<string, Option>> = {
   force: explicitSwitch("Stop healthy members of a clustered database although another member is down"),
 };
 
+export const forceRolloutOption: Readonly<Record<string, Option>> = {
+  force: explicitSwitch("Go on although a route begins to fail, or a member of a clustered database is down"),
+};
+
 export const startEmptyOption: Readonly<Record<string, Option>> = {
   "start-empty": explicitSwitch("Go on without data that is no longer mounted, or has not been imported"),
 };

@@ -143,9 +143,9 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "release-ends-before-counts",
     what: "a short rollout succeeds before its failed requests are reported",
-    file: `${core}/bad-release.ts`,
-    find: "if (expectsCounts && all.requests === 0 && !isLate) {",
-    replace: "if (expectsCounts && all.requests === 0 && isLate) {",
+    file: `${core}/regression.ts`,
+    find: "if (!isLate && awaitsFirstCounts(",
+    replace: "if (isLate && awaitsFirstCounts(",
     ...detectedBy(badRelease, "a short rollout with late failures is rolled-back"),
   },
   {

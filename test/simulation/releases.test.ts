@@ -1,6 +1,6 @@
 /**
  * Seeded sequences of good and bad releases, cancellations, outages and leader changes, on the real controller. They cover the stored
- * `baseline`, `replaced` and `autoMove`. Even seeds have enough hosts for batched writes.
+ * `watch`, `replaced` and `autoMove`. Even seeds have enough hosts for batched writes.
  */
 import assert from "node:assert/strict";
 import tap, { type Test, test } from "tap";
@@ -54,10 +54,10 @@ async function run(t: Test, seed: number, seen: Set<string>): Promise<void> {
     await world.pass(1000, 250);
     const {
       stable,
-      rollout: { baseline, replaced },
+      rollout: { watch, replaced },
       autoMove,
     } = stateOf("web");
-    for (const [field, value] of Object.entries({ baseline, replaced, autoMove })) if (value) seen.add(field);
+    for (const [field, value] of Object.entries({ watch, replaced, autoMove })) if (value) seen.add(field);
     assert.match(world.hostsOf("db"), /^(h1)?$/, "the volume has at most one writer");
     if (stable) assert.match(commandOf("web", stable.version), /^\/unproven \d+$/);
   }
@@ -98,5 +98,5 @@ test("no bad release stays, and the services of a deploy end together", async (t
   const seen = new Set<string>();
   for (let seed = first; seed < first + repetitions(8); seed++)
     await t.test(`seed ${seed}`, (t) => run(t, seed, seen));
-  t.same([...seen].sort(), ["autoMove", "baseline", "replaced"]);
+  t.same([...seen].sort(), ["autoMove", "replaced", "watch"]);
 });

@@ -135,6 +135,7 @@ async function openHost(
   const { view } = units;
   const { Proxy: HostProxy } = await import("./host/proxy.ts");
   const { HostIngress } = await import("./shell/host-ingress.ts");
+  const { sendProbe } = await import("./host/send-probe.ts");
   const { connectedAmong } = await import("./shell/connections.ts");
   const { fetchFromLeader, readProxySecrets } = await import("./shell/delivery.ts");
   const fetchSecrets = async (refs: readonly SecretRef[]): Promise<(Uint8Array | null)[]> => {
@@ -168,6 +169,7 @@ async function openHost(
     connected: (addresses) => connectedAmong(addresses, subnet(), clock),
     connects: async ({ address, port }) =>
       (await tcpConnect(address, port, connectTimeoutMs, subnet()?.gateway ?? null)) === "open",
+    sendProbe: (request) => sendProbe(runDirectory, request),
     report: (report, isUrgent) => units.describe({ ingress: report }, isUrgent),
   });
   const unwatch = attacher?.onChange(() => ingress.refresh());

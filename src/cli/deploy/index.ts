@@ -4,7 +4,7 @@ import {
   explicitList,
   explicitSwitch,
   explicitValue,
-  forceOption,
+  forceRolloutOption,
   rolloutOptions,
   startEmptyOption,
 } from "../common-options.ts";
@@ -62,7 +62,7 @@ export const deploy: Action = {
       describe: "File of variables for Compose files",
       defaultDescription: ".env beside the Compose file",
     },
-    ...forceOption,
+    ...forceRolloutOption,
     verbose: explicitSwitch(
       "Show each service's version and replicas, and the notes that earlier deploys have shown",
     ),

@@ -2,7 +2,7 @@
 import type { Action, Group } from "../command.ts";
 import {
   connectionOptions,
-  forceOption,
+  forceRolloutOption,
   leaveDataOption,
   outputOption,
   rollbackSecretOptions,
@@ -66,7 +66,7 @@ export const service: Group = {
       name: "restart",
       positionals: "<service>",
       summary: "Replace every replica in a rollout, or run an unscheduled job again",
-      options: { ...forceOption, ...changeOptions },
+      options: { ...forceRolloutOption, ...changeOptions },
       examples: [
         ["service restart web", "Replace the replicas and wait"],
         ["service restart web --detach", "Start the rollout and return"],
@@ -88,7 +88,7 @@ export const service: Group = {
       name: "rollback",
       positionals: "<service> [version]",
       summary: "Abort a rollout, or return to an earlier version",
-      options: { ...rollbackSecretOptions, ...startEmptyOption, ...forceOption, ...changeOptions },
+      options: { ...rollbackSecretOptions, ...startEmptyOption, ...forceRolloutOption, ...changeOptions },
       examples: [
         ["service rollback web", "Return to the previous version"],
         ["service rollback web 3", "Deploy version 3 again"],

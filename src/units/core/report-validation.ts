@@ -21,10 +21,12 @@ import {
   type IngressReport,
   type MachineDescription,
   type MachineReport,
+  type ProbeResult,
   type RequestCounts,
   replicaReportPeriodMs,
   type TrafficReport,
   type UnitReport,
+  watchSteps,
 } from "./report.ts";
 import { machineFits } from "./requirements.ts";
 import { replicaHealths } from "./state.ts";
@@ -238,7 +240,7 @@ function validBalancer(
 }
 
 function validIngress(
-  { revision, requests, connections, problem, rejectedRoutes, traffic, routeChecks }: IngressReport,
+  { revision, requests, connections, problem, rejectedRoutes, traffic, routeChecks, probes }: IngressReport,
   registry: Registry,
 ): IngressReport {
   const addresses = (list: readonly string[]): string[] =>
@@ -253,6 +255,7 @@ function validIngress(
         .map((id) => line(id, reportLimits.url)),
     }),
     ...(traffic && { traffic: validTraffic(traffic) }),
+    ...(probes && { probes: validProbes(probes) }),
     ...(routeChecks && {
       routeChecks: routeChecks.slice(0, reportLimits.trafficEntries).map((each) => ({
         service: line(each.service, reportLimits.url),
@@ -263,6 +266,19 @@ function validIngress(
     }),
     ...(problem && { problem: line(problem, reportLimits.problem) }),
   };
+}
+
+function validProbes(probes: readonly ProbeResult[]): ProbeResult[] {
+  return probes
+    .filter(({ step }) => watchSteps.includes(step))
+    .slice(0, reportLimits.trafficEntries)
+    .map(({ rollout, step, route, unit, status }) => ({
+      rollout: word(rollout),
+      step,
+      route: line(route, reportLimits.url),
+      unit: line(unit, reportLimits.name),
+      status: Math.min(status, 999),
+    }));
 }
 
 function validIngressAddress({ address, state, isHeld, problem, conflict }: AddressReport): AddressReport {

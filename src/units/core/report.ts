@@ -67,6 +67,21 @@ export interface IngressReport {
   readonly traffic?: TrafficReport;
   /** From a host that should run a proxy, for each rollout with new or changed routes. */
   readonly routeChecks?: readonly RouteCheck[];
+  /** Absent unless the host runs a proxy through which it can request routes. */
+  readonly probes?: readonly ProbeResult[];
+}
+
+export const watchSteps = ["before", "during", "after"] as const;
+export type WatchStep = (typeof watchSteps)[number];
+
+/** The latest response of one replica to a request of a route that a deploy watches. */
+export interface ProbeResult {
+  readonly rollout: string;
+  readonly step: WatchStep;
+  readonly route: string;
+  /** Empty if the route has no replica. */
+  readonly unit: string;
+  readonly status: number;
 }
 
 export interface RouteCheck {
@@ -299,6 +314,10 @@ function isIngressReport(report: unknown): boolean {
     isListOf(
       report.routeChecks ?? [],
       (each) => isCount(each.version) && isTexts([each.service, each.problem ?? ""]),
+    ) &&
+    isListOf(
+      report.probes ?? [],
+      (each) => isCount(each.status) && hasTexts(each, ["rollout", "step", "route", "unit"]),
     ) &&
     (report.traffic === undefined || isTrafficReport(report.traffic))
   );

@@ -23,6 +23,7 @@ import { latencyRules, timesMapName } from "./latency.ts";
 import { scriptLines } from "./lua.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
 import { normalizedKey } from "./paths.ts";
+import { probeSections } from "./probes.ts";
 import { rateTable, rateTrackingRules } from "./rate-limit.ts";
 import { brokenUploadRules, directRules, needsSecondPass, noResponseScript } from "./repeats.ts";
 import type { ProxyState } from "./state.ts";
@@ -145,6 +146,7 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
     frontend("Http", input, paths),
     frontend("Https", input, paths),
     routeDefaults(input.source),
+    ...Object.entries(probeSections(input.directory)).map(([title, lines]) => section(title, lines)),
     ...input.routes.map((planned) =>
       renderBackend(planned, { client, normalizedMap: needsGuard(planned.route) ? paths.normalized : null }),
     ),

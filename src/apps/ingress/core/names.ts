@@ -15,6 +15,7 @@ export const proxyFiles = {
   check: "check",
   sockets: "sockets",
   masterSocket: "sockets/master",
+  probeSocket: "sockets/Probe",
   workerSocket: "sockets/worker",
 } as const;
 

@@ -13,11 +13,13 @@ import type { Directory, DirectoryChange } from "../../services/shell/directory.
 import { defaultProxyImage, ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
 import { type Route, routeId } from "../../spec/route.ts";
 import { ofRollout, routesToReach } from "../../spec/route-check.ts";
+import { type ActiveWatch, activeWatchIn } from "../../spec/route-watch.ts";
 import { checkRoutes } from "../core/route-check.ts";
 import type { ProxyPort, ProxyState, ResponseTimes, Target } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import { hasNewFailure, TrafficLog } from "../core/traffic.ts";
 import type { HostStatus } from "../core/views.ts";
+import { RouteProber, type RouteProberModules } from "./route-prober.ts";
 
 export interface HostIngressModules {
   readonly proxy: ProxyPort;
@@ -32,6 +34,7 @@ export interface HostIngressModules {
   readonly connected: (addresses: ReadonlySet<string>) => Promise<readonly string[]>;
   /** Opens a TCP connection as the proxy would. */
   readonly connects: (target: Target) => Promise<boolean>;
+  readonly sendProbe: RouteProberModules["send"];
   readonly report: (report: IngressReport, isUrgent: boolean) => void;
   readonly clock: Clock;
 }
@@ -53,6 +56,9 @@ export class HostIngress {
   readonly #rolloutChecks = new SharedRun(() => this.#checkRollouts());
   /** By service, the rollouts that have routes to reach. */
   readonly #rollouts = new Map<string, { version: number; routes: readonly Route[] }>();
+  /** By the service that has it. */
+  readonly #watches = new Map<string, ActiveWatch>();
+  readonly #prober: RouteProber;
   readonly #timers = new Map<TimerName, Timer>();
   #routeChecks: readonly RouteCheck[] = [];
   #certificates: ProxyState["certificates"] | null = null;
@@ -70,12 +76,19 @@ export class HostIngress {
     this.#machine = machine;
     this.#modules = modules;
     this.table = new RouteTable(machine);
+    this.#prober = new RouteProber({
+      send: modules.sendProbe,
+      onChange: () => this.#report && this.#send(this.#report),
+      clock: modules.clock,
+    });
     for (const [name, endpoints] of directory.services) this.table.set(name, endpoints);
     directory.onChange((changes) => this.#take(changes));
     modules.proxy.onProblemChange(() => this.#report && this.#send(this.#report));
     modules.proxy.onRequests((added) => {
       this.#traffic = this.#trafficLog.update(added, this.table.routes, modules.clock.now());
-      if (this.#report) this.#send(this.#report, hasNewFailure(this.#report.traffic, this.#traffic));
+      const isAwaited = [...this.#watches.values()].some(({ step }) => step === "after");
+      if (this.#report)
+        this.#send(this.#report, isAwaited || hasNewFailure(this.#report.traffic, this.#traffic));
     });
     view.onChange(({ records, metadata, everywhere }) => {
       const isOwn = (key: string): boolean =>
@@ -131,6 +144,7 @@ export class HostIngress {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#prober.update([], []);
     for (const timer of this.#timers.values()) timer.cancel();
     await this.#modules.proxy.close();
   }
@@ -138,8 +152,11 @@ export class HostIngress {
   #take(changes: readonly DirectoryChange[]): void {
     for (const { before, after } of changes) {
       const name = (after ?? before)?.name;
-      if (name === undefined || !this.table.set(name, after)) continue;
-      this.#routesChanged = true;
+      if (name === undefined) continue;
+      const isRouted = this.table.set(name, after);
+      // A watched deploy waits until no service in front is connected to an old replica.
+      if (!isRouted && this.#watches.size === 0) continue;
+      this.#routesChanged ||= isRouted;
       if (!isDeepStrictEqual(before?.routes, after?.routes)) this.#certificates = null;
       for (const { unit, addresses } of before?.replicas ?? []) {
         if (after?.replicas.some((each) => each.unit === unit) || !addresses[0]) continue;
@@ -163,6 +180,7 @@ export class HostIngress {
       if (this.table.routes.length > 0) this.#after("apply", refreshMs, () => this.refresh());
     }
     this.#revision = revision;
+    this.#probeRoutes();
     void this.#checks.run();
   }
 
@@ -217,8 +235,19 @@ export class HostIngress {
       }));
       if (rollout?.routes.length) this.#rollouts.set(service, rollout);
       else this.#rollouts.delete(service);
+      const watch = activeWatchIn(this.#modules.view.registry.records.get(key)?.value);
+      if (watch) this.#watches.set(service, watch);
+      else this.#watches.delete(service);
     }
+    this.#probeRoutes();
     if (this.#rollouts.size + this.#routeChecks.length > 0) void this.#rolloutChecks.run();
+  }
+
+  #probeRoutes(): void {
+    if (this.#isClosed) return;
+    const own = [...this.#watches.values()].filter(({ machines }) => machines.includes(this.#machine));
+    this.#prober.update(own, own.length > 0 ? this.table.routes : []);
+    if (this.#report) this.#send(this.#report);
   }
 
   /** A rollout that has been reached is not checked again. */
@@ -247,7 +276,7 @@ export class HostIngress {
   }
 
   #send({ revision, requests, connections }: IngressReport, isUrgent = true): void {
-    const { problem, routeProblems } = this.#modules.proxy.status;
+    const { program, problem, routeProblems } = this.#modules.proxy.status;
     const rejectedRoutes = [...routeProblems.keys()].slice(0, reportLimits.trafficEntries);
     const next = {
       revision,
@@ -257,6 +286,7 @@ export class HostIngress {
       ...(rejectedRoutes.length > 0 && { rejectedRoutes }),
       ...(this.#traffic && { traffic: this.#traffic }),
       ...(this.#routeChecks.length > 0 && { routeChecks: this.#routeChecks }),
+      ...(program && { probes: this.#prober.results }),
     };
     if (!isDeepStrictEqual(next, this.#report) && !this.#isClosed) this.#modules.report(next, isUrgent);
     this.#report = next;

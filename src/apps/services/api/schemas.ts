@@ -33,7 +33,7 @@ const imageDigest = optional(
 );
 export const version = integer(2);
 export const force = optional(
-  flag(false, "Stop healthy members of a clustered database although another is down"),
+  flag(false, "Go on although a route begins to fail, or a member of a clustered database is down"),
 );
 const mode = choice("service", "job");
 const exitStatus = nullable(integer(0));

@@ -11,7 +11,8 @@ import type { Endpoints, SlotEndpoint } from "../../spec/endpoints.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { listedPrimary } from "./primary.ts";
-import type { ServiceState } from "./records.ts";
+import { isInProgress, type ServiceState } from "./records.ts";
+import { watchOf } from "./route-watch.ts";
 
 /** How many times longer an unimportant change of a service with many replicas may wait. */
 const unimportantFactor = 20;
@@ -65,7 +66,7 @@ export function batchWrites(plan: Plan, state: ServiceState): void {
 /** False if no request fails without the change: it adds replicas, or removes some whose agent is only slow. */
 function isImportant({ state, cluster }: Plan, before: Endpoints | undefined, after: Endpoints): boolean {
   // A rollout that checks requests must see them before the replica is stable.
-  if (state.rollout.baseline) return true;
+  if (isInProgress(state.rollout.phase) && watchOf(state, cluster.catalog)) return true;
   const isOutdated = (slot: SlotEndpoint | null, index: number): boolean =>
     slot?.addresses.some((address) => !after.slots?.[index]?.addresses.includes(address)) ?? false;
   if (before?.slots?.some(isOutdated)) return true;

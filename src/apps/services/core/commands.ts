@@ -33,6 +33,7 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { skippedMembers } from "./replica-set.ts";
+import { withRouteWatch } from "./route-watch.ts";
 import { oldSecretWarnings } from "./secret-values.ts";
 import { compareData } from "./slots/compare.ts";
 import { withoutLeftImageData } from "./slots/image-data-refusals.ts";
@@ -213,15 +214,16 @@ export function decideRollback(
   if (running) diff.push(...secretChanges(running, version), ...imageChanges(running, version));
   // Without this service, the rest of its deploy would succeed.
   const cancelled = isInProgress(before.rollout.phase) ? decideCancel(name, cluster.catalog) : null;
+  const own = {
+    ...(before.versions.includes(version.version)
+      ? { state }
+      : withNewVersion(before, state, version, cluster)),
+    event: withWarnings(`rollback to version ${version.version} requested`, report.warnings),
+  };
   return {
     edits: [
       ...(cancelled?.edits.filter((edit) => edit.state.name !== name) ?? []),
-      {
-        ...(before.versions.includes(version.version)
-          ? { state }
-          : withNewVersion(before, state, version, cluster)),
-        event: withWarnings(`rollback to version ${version.version} requested`, report.warnings),
-      },
+      ...withRouteWatch([own], [name], { pruned: [], isForced: force }, cluster),
     ],
     changes: [{ name, action: "update", version: version.version, diff, placement: [], ...report }],
   };

@@ -27,11 +27,13 @@ import {
 import { primariesOf, primaryFault } from "./primary.ts";
 import { goalOf, isInProgress, relevantRuns, type ServiceState, type Version } from "./records.ts";
 import { replicaSetOf, siblingsOf } from "./replica-set.ts";
+import { watchOf } from "./route-watch.ts";
 import { originalOf } from "./spares.ts";
 import { trialUnit } from "./template.ts";
 import type {
   MachineReplica,
   ReplicaView,
+  RolloutPhase,
   ServiceExplanation,
   ServiceStatus,
   ServiceSummary,
@@ -46,6 +48,7 @@ export function summaryOf(
   replicas: readonly Replica[] = replicasOf(state.name, cluster),
 ): ServiceSummary {
   const { name, rollout, target, runs } = state;
+  const phase = shownPhase(state, cluster);
   const goal = goalOf(state);
   const version = cluster.catalog.version(name, goal?.version);
   const spec = (version ?? cluster.catalog.version(name, target.version))?.spec;
@@ -69,7 +72,7 @@ export function summaryOf(
     image: spec?.container?.image ?? null,
     ...(version?.image && { imageDigest: version.image.digest }),
     status:
-      phaseStatus(state) ??
+      phaseStatus(state, phase) ??
       (version?.spec.mode === "job"
         ? jobStatus(state, version)
         : hasCompleted
@@ -85,7 +88,7 @@ export function summaryOf(
       exited?.report?.exitStatus ?? runs.find(({ state }) => state !== "running")?.exitStatus ?? null,
     rollout: {
       version: target.version,
-      phase: rollout.phase,
+      phase,
       startedAt: rollout.startedAt,
       failure: rollout.failure,
       ...(rollout.replaced && { replaced: rollout.replaced }),
@@ -93,7 +96,14 @@ export function summaryOf(
   };
 }
 
-function phaseStatus({ removing, rollout: { phase }, stable }: ServiceState): string | undefined {
+/** The short wait for the first probes of routes is shown as part of the rollout. */
+function shownPhase(state: ServiceState, cluster: Cluster): RolloutPhase {
+  const { phase } = state.rollout;
+  const isProbing = phase === "waiting" && watchOf(state, cluster.catalog)?.step === "before";
+  return isProbing && awaitedServices(state, cluster).length === 0 ? "rolling" : phase;
+}
+
+function phaseStatus({ removing, stable }: ServiceState, phase: RolloutPhase): string | undefined {
   if (removing) return "removing";
   if (phase === "rolling-back") return "rolling back";
   if (phase === "waiting" || phase === "paused") return phase;

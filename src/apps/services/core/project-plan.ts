@@ -38,6 +38,7 @@ import {
   withTargetFailed,
 } from "./records.ts";
 import { assertNoEmptyPrimary, assertNotRenamed, independentOf, skippedMembers } from "./replica-set.ts";
+import { withRouteWatch } from "./route-watch.ts";
 import { assertLoginsRouted } from "./routes.ts";
 import type { SecretWrite } from "./secret-writes.ts";
 import { compareData } from "./slots/compare.ts";
@@ -223,7 +224,9 @@ export function planRollout(wanted: readonly Draft[], facts: PlanFacts, cluster:
   }
   return {
     changes,
-    edits: edits.map((edit) => withSkipped(edit, skipped.get(edit.state.name))),
+    edits: withRouteWatch(edits, names, { pruned, isForced: force === true }, cluster).map((edit) =>
+      withSkipped(edit, skipped.get(edit.state.name)),
+    ),
     volumes: placement.records,
     plan,
   };

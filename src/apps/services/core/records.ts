@@ -2,12 +2,12 @@
 
 import type { RecordKey } from "../../../records/core/record.ts";
 import { recordsPrefix } from "../../../units/core/registry.ts";
-import type { RequestCounts } from "../../../units/core/report.ts";
 import type { Restrictions } from "../../spec/grant.ts";
 import type { Build, ImagePin } from "../../spec/image.ts";
 import { isSlotDataList, type SlotData } from "../../spec/image-data.ts";
 import { membershipPrefix } from "../../spec/membership.ts";
 import type { Writer } from "../../spec/mounts.ts";
+import { isRouteWatch, type RouteWatch } from "../../spec/route-watch.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
 import type { JobRun, RolloutPhase, RolloutView, ServiceEvent } from "./views.ts";
@@ -96,8 +96,10 @@ export interface Rollout extends Omit<RolloutView, "version"> {
   readonly id: string;
   /** The other services that this deploy changes. */
   readonly peers: readonly string[];
-  /** The recent requests of the deployed version when the rollout began. Without it, requests are not watched. */
-  readonly baseline?: RequestCounts | undefined;
+  /** One service of the deploy has it (route-watch.ts). Without it, routes are not watched. */
+  readonly watch?: RouteWatch | undefined;
+  /** The old replicas failed their visitors' requests too, so those say nothing about the new version. */
+  readonly failedAlike?: true;
   /** The members of the replica set that were down when the rollout was forced, such as `db/2`. */
   readonly skipped?: readonly string[] | undefined;
   /** The service was serving before, so the rollout succeeds only with a primary. A new database may need setting up first. */
@@ -255,6 +257,7 @@ export function isState(value: unknown, name: string): boolean {
   if (!state || !recordFormats.some((format) => format === state.format)) return false;
   if (state.name !== name || state.stable === undefined || !state.target) return false;
   if (!isSlotDataList(state.imageData ?? [])) return false;
+  if (state.rollout?.watch && !isRouteWatch(state.rollout.watch)) return false;
   const lists = [
     state.rollout?.peers,
     state.versions,

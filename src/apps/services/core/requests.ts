@@ -3,8 +3,11 @@
 import type { Instant } from "../../../base/ids.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import type { MachineTable } from "../../../units/core/machine-table.ts";
-import type { ReplicaCounts, TrafficReport } from "../../../units/core/report.ts";
+import type { ReplicaCounts, RequestCounts, TrafficReport } from "../../../units/core/report.ts";
 import { type Route, routeId } from "../../spec/route.ts";
+
+/** With little traffic, one replica among several gets only a few requests before they expire. */
+const failuresMin = { amongSuccesses: 5, alone: 3 } as const;
 
 interface Reports {
   readonly table: MachineTable;
@@ -39,4 +42,26 @@ export function replicaRequests(cluster: Reports, matches: (unit: string) => boo
       sum.repeats += repeats;
     }
   return sum;
+}
+
+/** A client that repeats a broken URL counts once. */
+export function withoutRepeats({ requests, failures, repeats }: ReplicaCounts): RequestCounts {
+  return { requests: requests - repeats, failures: failures - repeats };
+}
+
+export function requestsOf(replicas: readonly { readonly name: string }[], cluster: Reports): ReplicaCounts {
+  const units = new Set(replicas.map(({ name }) => name));
+  return replicaRequests(cluster, (unit) => units.has(unit));
+}
+
+export function shareOf({ requests, failures }: RequestCounts): number {
+  return failures / Math.max(1, requests);
+}
+
+export function hasEnoughFailures({ requests, failures }: RequestCounts): boolean {
+  return failures >= failuresMin[failures < requests ? "amongSuccesses" : "alone"];
+}
+
+export function failuresText({ requests, failures }: RequestCounts, subject: string): string {
+  return `${subject} failed ${failures} of ${requests} requests`;
 }

@@ -4,7 +4,8 @@
  *     waiting ─► rolling ─► ready ─► deployed
  *        └──────────┴─────────┴────► rolling-back ─► rolled-back, or paused with OnFailure=pause
  *
- * A service stays `ready` until all services of its deploy are, so that one failure can still roll them all back.
+ * A service stays `ready` until all services of its deploy are, and its routes have passed (route-watch.ts), so that one
+ * failure can still roll them all back.
  */
 
 import { shortDurationText } from "../../../base/duration.ts";
@@ -46,8 +47,10 @@ import {
   type Version,
   withTargetFailed,
 } from "./records.ts";
+import { finalVerdict } from "./regression.ts";
 import { awaitedMember, siblingsOf } from "./replica-set.ts";
 import { proxyVerdict, unreachedReplicas } from "./route-check.ts";
+import { awaitsFirstProbes } from "./route-watch.ts";
 import { isOnHeldHost, movesInTurn, recordChangedSharing, recordUse } from "./slots/controller.ts";
 import { handoverReason } from "./slots/handover.ts";
 import { planSpares } from "./spares.ts";
@@ -214,13 +217,14 @@ function followPeers(plan: Plan): void {
     // Nothing of a waiting service has changed, so there is nothing to hold.
     fail(plan, failure, failed.rollout.phase === "paused" && rollout.phase !== "waiting");
   } else if (rollout.phase === "waiting") {
+    if (awaitsFirstProbes(plan)) return;
     const dependencies = prerequisitesOf(plan.version(target.version)?.spec, plan.cluster.catalog);
     const partners = restartingWith(plan.state, plan.cluster.catalog);
     const isAwaited = (peer: ServiceState): boolean =>
       dependencies.includes(peer.name) && !partners.includes(peer);
     if (!unfinished.some(isAwaited) && !awaitsOutage(plan))
       plan.setRollout({ phase: "rolling" }, `dependencies are ready; rolling out version ${target.version}`);
-  } else if (rollout.phase === "ready" && unfinished.length === 0) {
+  } else if (rollout.phase === "ready" && unfinished.length === 0 && routesHavePassed(plan, peers)) {
     recordChangedSharing(plan);
     plan.set({
       stable: target,
@@ -232,8 +236,18 @@ function followPeers(plan: Plan): void {
       previous: stable && stable.version !== target.version ? stable.version : previous,
       failed: plan.state.failed.filter((version) => version !== target.version),
     });
-    plan.setRollout({ phase: "deployed" }, `version ${target.version} is deployed`);
+    plan.setRollout({ phase: "deployed", watch: undefined }, `version ${target.version} is deployed`);
   }
+}
+
+/** Fails the rollout if the deploy has broken a route. The other services follow the one that has the watch. */
+function routesHavePassed(plan: Plan, peers: readonly ServiceState[]): boolean {
+  const { rollout, target } = plan.state;
+  if (!rollout.watch) return peers.every((peer) => peer.rollout.phase === "deployed" || !peer.rollout.watch);
+  const verdict = finalVerdict(plan, rollout.watch);
+  if (typeof verdict === "object")
+    failVersion(plan, plan.version(target.version)!, verdict.reason, verdict.unit);
+  return verdict === "passed";
 }
 
 /** Fails the rollout if a dependency is still down at the deadline. */

@@ -3,12 +3,13 @@
  * services that a new deploy leaves unchanged join it, so that they still succeed or roll back together.
  */
 import { keepsData } from "../../spec/mounts.ts";
-import { baselineOf, failingReason, isStarting } from "./bad-release.ts";
+import { failingReason } from "./bad-release.ts";
 import { awaitedOutages } from "./dependencies.ts";
 import { assertIdle } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
 import { isInProgress, type Rollout, type ServiceState, type Version } from "./records.ts";
 import { conflictsOf } from "./slots/handover.ts";
+import { isStarting } from "./starting.ts";
 import type { Edit } from "./writes.ts";
 
 export function assertIdleOrFailing(state: ServiceState, cluster: Cluster): void {
@@ -39,14 +40,12 @@ export function startingPoint(
   before: ServiceState,
   version: Version,
   cluster: Cluster,
-): Pick<Rollout, "baseline" | "replaced" | "needsPrimary"> {
-  const baseline = baselineOf(before, version, cluster);
+): Pick<Rollout, "replaced" | "needsPrimary"> {
   const wasServing =
     before.rollout.needsPrimary || Boolean(cluster.catalog.endpoints(before.name)?.replicas.length);
   const isReplaced = isInProgress(before.rollout.phase) && before.target.version !== version.version;
   const reason = isReplaced && failingReason(before, cluster);
   return {
-    ...(baseline && { baseline }),
     ...(version.spec.primary && wasServing && { needsPrimary: true }),
     ...(reason && { replaced: { version: before.target.version, reason } }),
   };

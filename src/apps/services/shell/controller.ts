@@ -304,7 +304,7 @@ export class Controller implements EngineCompanion {
       this.#progress.delete(service);
       return;
     }
-    const progress = `${state.rollout.id} ${state.rollout.phase} ${state.removing}`;
+    const progress = `${state.rollout.id} ${state.rollout.phase} ${state.rollout.watch?.step} ${state.removing}`;
     if (this.#progress.get(service) === progress) return;
     this.#progress.set(service, progress);
     for (const peer of state.rollout.peers) this.#touch(peer);

@@ -1,10 +1,13 @@
 /** Started by proxy.test.ts: compress, rate-limit and forward-auth. */
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createH2Server } from "node:http2";
 import { Agent, get } from "node:https";
 import { createGunzip, gunzipSync } from "node:zlib";
 import tap, { test } from "tap";
+import { probeRequest } from "../../../../src/apps/ingress/core/probes.ts";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
+import { sendProbe } from "../../../../src/apps/ingress/host/send-probe.ts";
 import { launchBrowser, noBrowser, openPage } from "../../../support/browser.ts";
 import { until } from "../../../support/until.ts";
 import { noOauth2Proxy, startOauth2Proxy } from "./oauth2-proxy.ts";
@@ -328,6 +331,33 @@ test("a user logs in through oauth2-proxy", { skip: noBrowser || noOauth2Proxy }
     one.urls.filter((url) => url !== "/favicon.ico"),
     ["/drop"],
   );
+});
+
+test("a deploy's probe passes a route's protection and hold, and is not counted", async (t) => {
+  const seen = [];
+  const target = await serving(({ url, headers, socket }, response) => {
+    seen.push({ url, headers, from: socket.remoteAddress });
+    response.writeHead(500).end();
+  });
+  const options = { host: "*.probe.test", path: "/api", stripPrefix: true, allow: ["203.0.113.1"] };
+  const guarded = { ...to([target], options), hold: { ms: 300_000, callers: [] } };
+  await world.serve([guarded]);
+  const probe = (route, own) => sendProbe(runDirectory, probeRequest(route, own));
+  t.equal(await probe(guarded.route, target), 500);
+  const headers = {
+    host: "www.probe.test",
+    "user-agent": "argosy-release-check",
+    "x-forwarded-proto": "https",
+  };
+  t.match(seen, [{ url: /^\/$/, from: "127.0.0.9", headers }]);
+  t.notMatch(Object.keys(seen[0].headers).join(), "x-argosy");
+  t.match((await world.proxy.counts()).get("*.probe.test/api"), { requests: 0, serverErrors: 0 });
+  t.equal(await probe(guarded.route, { ...target, port: 9 }), 503);
+
+  const h2 = createH2Server((_request, response) => response.writeHead(415).end());
+  await once(h2.listen(0, "127.0.1.2").unref(), "listening");
+  t.equal(await probe({ ...guarded.route, h2c: true }, { ...target, port: h2.address().port }), 415);
+  t.equal(await sendProbe("/run/absent", probeRequest(guarded.route, target)), null);
 });
 
 test("the proxy stops", async (t) => {
