@@ -30,7 +30,7 @@ export const handleStatus: Handler = reading(
     const { name, mode, status, version, image, healthy, wanted, rollout, replicas, runs, nextRunAt } =
       service;
     const { address, ports, warnings, replicaSet } = service;
-    const setName = replicaSet?.name ?? "guessed from the image; see ReplicaSet=";
+    const setName = replicaSet?.name ?? "guessed from the settings; see ReplicaSet=";
     const facts: (readonly [label: string, value: Cell])[] = [
       [mode === "job" ? "Job" : "Service", name],
       ["Status", mode === "job" ? status : `${status}, ${healthy} of ${wanted} replicas healthy`],

@@ -3,7 +3,8 @@ import type { Unit } from "../../../units/core/registry.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText } from "./observe.ts";
 import { autoReplacements } from "./rebalance.ts";
 import { type Target, type Version, withReplicas } from "./records.ts";
-import { areSiblings, byFrequency } from "./replica-set.ts";
+import { byFrequency } from "./replica-set.ts";
+import { siblingNames } from "./siblings.ts";
 import { hostOfSlot, replacesImageData } from "./slots/image-data.ts";
 import type { Placement } from "./slots/placement.ts";
 import { stopFirstAdvice, stopsFirst, trialUnit } from "./template.ts";
@@ -23,10 +24,10 @@ export function placementsOf(
   const replaced = drafts.flatMap(({ version }) => cluster.catalog.replicasOf(version.spec.name));
   const without = [...new Set([...replaced.map(({ name }) => name), ...autoReplacements(cluster)])];
   const units: Unit[][] = [];
+  const specs = drafts.map(({ version }) => version.spec);
   const siblingHosts = ({ spec }: Version): string[] => {
-    const isSibling = units.flatMap((each, index) =>
-      each.map(() => areSiblings(spec, drafts[index]!.version.spec)),
-    );
+    const siblings = siblingNames(spec, specs);
+    const isSibling = units.flatMap((each, index) => each.map(() => siblings.includes(specs[index]!.name)));
     const places = isSibling.includes(true)
       ? cluster.engine.tryPlacing({ units: units.flat(), without })
       : [];

@@ -1,20 +1,19 @@
 /**
  * The members of a clustered database, and when one of them may stop. A replica set consists of the slots of one service, and those of
- * its siblings: the services of the project with the same ReplicaSet=. Without that setting, the siblings are a guess: the services of
- * the same file that have the same image and a volume of their own, unless they create different databases.
+ * its siblings (siblings.ts).
  *
  * 1. A member that may be serving stops only while all others are stable.
  * 2. A forced rollout records the members that are down, and does not wait for those. The others still stop in turn.
  */
 import { isGone } from "../../../units/core/host-state.ts";
 import { conflict } from "../../spec/errors.ts";
-import { dataMountsOf, isReplicated, keepsData, sharesVolume, writtenVolumesOf } from "../../spec/mounts.ts";
+import { keepsData } from "../../spec/mounts.ts";
 import { fullName, localName, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import { isSameName } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "./observe.ts";
 import { goalOf, type ServiceState } from "./records.ts";
+import { hasMembers, siblingNames } from "./siblings.ts";
 import { contested } from "./slots/handover.ts";
 import { type Placement, slotsUpTo } from "./slots/placement.ts";
 
@@ -34,53 +33,18 @@ export function memberId(service: string, slot: number): string {
   return `${service}/${slot}`;
 }
 
-/** Without Primary=, a higher Parallelism= says that the replicas do not depend on each other. */
-function hasMembers(spec: ServiceSpec): boolean {
-  if (spec.mode !== "service" || spec.replicas === "all") return false;
-  if (isReplicated(spec)) return true;
-  return keepsData(spec) && (spec.replicas <= 1 || (!sharesVolume(spec) && spec.rollout.parallelism === 1));
-}
-
-/** The variables with which the official images name the database that they create. */
-const databaseVariables = ["POSTGRES_DB", "MYSQL_DATABASE", "MARIADB_DATABASE", "MONGO_INITDB_DATABASE"];
-
-/** Taking members for unrelated services could cost a database its quorum, so any mention of the other's name rules it out. */
-function areUnrelated(one: ServiceSpec, other: ServiceSpec): boolean {
-  const databaseOf = ({ container }: ServiceSpec): string | undefined =>
-    container?.environment.find(({ name }) => databaseVariables.includes(name))?.value;
-  const mentions = ({ container, dependsOn }: ServiceSpec, { name }: ServiceSpec): boolean =>
-    JSON.stringify([container?.command, container?.entrypoint, container?.environment, dependsOn])
-      .split(/[^\w-]/)
-      .includes(localName(name));
-  const [first, second] = [databaseOf(one), databaseOf(other)];
-  return Boolean(first && second) && first !== second && !mentions(one, other) && !mentions(other, one);
-}
-
-export function areSiblings(one: ServiceSpec, other: ServiceSpec): boolean {
-  const hasOwnVolume = (spec: ServiceSpec, beside: ServiceSpec): boolean =>
-    dataMountsOf(spec).some(
-      (mount) =>
-        writtenVolumesOf(spec).some((each) => isSameName(each, mount)) &&
-        !dataMountsOf(beside).some((each) => isSameName(each, mount)),
-    );
-  if (one.name === other.name) return false;
-  if (one.replicaSet || other.replicaSet) return one.replicaSet === other.replicaSet;
-  if (!one.container || one.container.image !== other.container?.image || areUnrelated(one, other))
-    return false;
-  // A service with a primary is a whole database.
-  const arePlain = [one, other].every((spec) => hasMembers(spec) && !spec.primary);
-  return arePlain && hasOwnVolume(one, other) && hasOwnVolume(other, one);
-}
-
 /** Old and new versions both count, so that services stay siblings while they change their image one by one. */
 export function siblingsOf(state: ServiceState, catalog: Catalog): ServiceState[] {
   const own = catalog.specsInUse(state).filter(hasMembers);
   if (own.length === 0) return [];
   const isNamed = own.some(({ replicaSet }) => replicaSet);
   const names = isNamed ? catalog.inProject(projectOf(state.name)) : (state.provenance?.services ?? []);
-  return names
+  const others = names
     .flatMap((name) => catalog.state(fullName(localName(name), projectOf(state.name))) ?? [])
-    .filter((other) => catalog.specsInUse(other).some((spec) => own.some((each) => areSiblings(each, spec))));
+    .filter(({ name }) => name !== state.name);
+  const specs = others.flatMap((other) => catalog.specsInUse(other));
+  const siblings = new Set(own.flatMap((spec) => siblingNames(spec, specs)));
+  return others.filter(({ name }) => siblings.has(name));
 }
 
 /** The slots that have been deployed and are still wanted. Empty if the service is in no replica set. */

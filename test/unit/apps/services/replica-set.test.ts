@@ -4,6 +4,8 @@ import { OutageLog } from "../../../../src/apps/alerts/core/outages.ts";
 import { RestartLog } from "../../../../src/apps/alerts/core/restarts.ts";
 import { serviceFindings } from "../../../../src/apps/alerts/core/services.ts";
 import { primarySource } from "../../../../src/apps/backup/core/status.ts";
+import { siblingNames } from "../../../../src/apps/services/core/siblings.ts";
+import { readSpec } from "../../../../src/apps/spec/spec.ts";
 import { databaseWorld, db, host, siblings } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";
 
@@ -377,5 +379,28 @@ test("a guessed replica set is shown, and the file can correct it", async (t) =>
     false,
   ]);
   t.same(await after(withDatabase(["1"])), [undefined, false]);
-  t.same(await after(withDatabase(["--join=db2:5432"])), [{ name: null, services: ["db1", "db2"] }, true]);
+  t.same(await after(withDatabase(["--join=db2:5432"])), [
+    { name: null, services: ["db1", "db2", "db3"] },
+    true,
+  ]);
+});
+
+test("a replica set is guessed only from evidence", async (t) => {
+  for (const [commands, expected] of [
+    [{ redis: "redis-server", "redis-cache": "redis-server --save 60" }, []],
+    [{ redis1: "", redis2: "" }, []],
+    [{ worker: "work --url http://api:8000", api: "serve" }, []],
+    [{ cache: "--cluster-enabled no", queue: "--cluster-enabled no" }, []],
+    [{ cache: "--master redis://other", redis: "" }, []],
+    [{ a: "--replSet one", b: "--replSet two" }, []],
+    [{ a: "--replSet one", b: "--replSet one", c: "" }, ["b"]],
+    [{ a: "--other b:1", b: "--other a:1" }, ["b"]],
+    [{ a: "--replicaof main 6379", b: "--replicaof main 6379", main: "", cache: "" }, ["b", "main"]],
+    [{ es01: "", es02: "", es03: "", logs: "" }, ["es02", "es03"]],
+  ]) {
+    const specs = Object.entries(commands).map(([name, command]) =>
+      readSpec(siblings(command, [name])[0], name),
+    );
+    t.same(siblingNames(specs[0], specs), expected, JSON.stringify(commands));
+  }
 });

@@ -8,7 +8,7 @@ import { replicasOf } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import { listedPrimary } from "../primary.ts";
 import type { Version } from "../records.ts";
-import { areSiblings } from "../replica-set.ts";
+import { siblingNames } from "../siblings.ts";
 import { commonDirectoryError } from "./binding.ts";
 import type { Command, Comparison } from "./comparison.ts";
 import { slotsUpTo } from "./placement.ts";
@@ -125,9 +125,8 @@ function commonPlainPath(spec: ServiceSpec): VolumeSpec | undefined {
 export function* memberWarnings(comparison: Comparison, command: Command): Generator<string> {
   const { after } = comparison;
   const { specs, application, onlyScales } = command;
-  const others = specs.filter(({ name }) => name !== after.name);
   const isGuessed = application && !onlyScales && !after.replicaSet;
-  const siblings = isGuessed ? others.filter((spec) => areSiblings(after, spec)).map(({ name }) => name) : [];
+  const siblings = isGuessed ? siblingNames(after, specs) : [];
   if (siblings.length > 0)
-    yield `it counts as one replica set with ${siblings.slice(0, 5).join(", ")}, because they have the same image, so only one stops at a time; set ReplicaSet to the same name to confirm that, or to different names if they are unrelated`;
+    yield `it counts as one replica set with ${siblings.slice(0, 5).join(", ")}, because of their image, names and settings, so only one stops at a time; set ReplicaSet to the same name to confirm that, or to different names if they are unrelated`;
 }
