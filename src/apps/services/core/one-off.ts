@@ -4,9 +4,9 @@
  */
 import type { UnitOption } from "../../../units/core/unit-file.ts";
 import { conflict } from "../../spec/errors.ts";
-import { sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { sharesVolume, sharingOf, writtenPathsOf } from "../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
-import { isRunning, volumeId } from "../../spec/volumes.ts";
+import { isRunning, nameOfMount, volumeId } from "../../spec/volumes.ts";
 import { isBusy } from "./job.ts";
 import { obstaclesText, oneOffWriter, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -14,6 +14,7 @@ import { isInProgress, type Version, withReplicas } from "./records.ts";
 import { isOnHeldHost } from "./slots/controller.ts";
 import { conflictsOf } from "./slots/handover.ts";
 import { assertOneHost } from "./slots/refusals.ts";
+import { isStatedInVersion } from "./slots/sharing.ts";
 import { type Position, trialUnit } from "./template.ts";
 
 export interface OneOffRequest {
@@ -41,14 +42,14 @@ export function startOneOff(plan: Plan, request: OneOffRequest): string {
 
   const version = { ...found, spec: oneOffSpec(found.spec, request.withoutVolumes) };
   const data = dataOf(version.spec);
-  const isWriter = data.some(({ readOnly }) => !readOnly) || (data.length > 0 && !sharesVolume(version.spec));
-  if (isWriter) assertNoWriter(plan, found, data[0]!);
-  const [other] = isWriter ? conflictsOf(found, cluster) : [];
+  const exclusive = data.find((mount) => !allowsOneOff(mount, found, plan, request));
+  if (exclusive) assertNoWriter(plan, found, exclusive);
+  const [other] = exclusive || data.some(({ readOnly }) => !readOnly) ? conflictsOf(found, cluster) : [];
   if (other)
     throw conflict(`${other.state.name} has taken over ${volumeId(other.volume)}; pass --no-volumes`);
   const position: Position = {
     machine: hostWithData(plan, version.spec),
-    oneOff: isWriter ? "writer" : "plain",
+    oneOff: exclusive ? "writer" : "plain",
   };
   const [trial] = cluster.engine.tryPlacing({ units: [trialUnit(version, 0, position)], withVerdicts: true });
   if (trial!.machine === null)
@@ -79,6 +80,20 @@ function dataOf(spec: ServiceSpec): VolumeSpec[] {
   return spec.volumes.filter(
     (mount) => isNamedVolume(mount) || mount.sharing || writtenPathsOf(spec).includes(mount),
   );
+}
+
+/**
+ * Whether a one-off replica may use the mount while the service runs. If the volume is shared only because another service writes to it,
+ * such as a database's backup tool, that does not show that the service's own program can run twice. It then needs a command.
+ */
+function allowsOneOff(mount: VolumeSpec, version: Version, plan: Plan, request: OneOffRequest): boolean {
+  const { spec, sharesWith } = version;
+  if (mount.readOnly) return sharesVolume(spec);
+  if (sharingOf(mount) !== "shared") return false;
+  const { provenance, target } = plan.state;
+  if (Number(target.replicas) > 1 || (provenance && isStatedInVersion(mount, provenance))) return true;
+  const otherWriters = sharesWith?.[volumeId(nameOfMount(spec.name, mount))] ?? [];
+  return otherWriters.length > 0 && request.hasCommand;
 }
 
 function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): void {

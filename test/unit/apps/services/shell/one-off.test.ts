@@ -68,6 +68,34 @@ test("a volume has one writer", async (t) => {
   t.same([...world.running.keys()], ["db@4.service"]);
 });
 
+test("it runs beside a volume that is shared anyway", async (t) => {
+  const uploads = (more = {}) => ({ source: "uploads", target: "/uploads", ...more });
+  const shared = uploads({ sharing: "shared" });
+  const owned = uploads({ owner: "web" });
+  for (const [name, mounts, ofWorker, hasCommand, runs] of [
+    ["stated", [shared], [], true, true],
+    ["stated, without a command", [shared], [], false, true],
+    ["another service writes", [owned], [owned], true, true],
+    ["another service writes, without a command", [owned], [owned], false, false],
+    ["another service only reads", [owned], [{ ...owned, readOnly: true }], true, false],
+    ["beside an exclusive volume", [shared, { source: "own", target: "/own" }], [], true, false],
+  ]) {
+    const world = await servicesWorld(t, hosts);
+    const service = (name, volumes) => ({ name, container: { image: `localhost/${name}` }, volumes });
+    const application = { compose: true, source: "file", services: ["web", "worker"] };
+    await world.call("deploy", [service("web", mounts), service("worker", ofWorker)], false, {}, application);
+    await world.pass(15_000);
+    const starting = world.call("startOneOff", "web", { ...command, hasCommand });
+    if (!runs) await t.rejects(starting, /only one writer/, name);
+    else
+      t.equal(
+        world.view.registry.units.get((await starting).unit).requirements.replica.oneOff,
+        "plain",
+        name,
+      );
+  }
+});
+
 test("it ends with its host and with its service, and needs upgraded servers", async (t) => {
   const world = await servicesWorld(t, hosts);
   await world.deploy(spec("web", "good", { replicas: 0 }), spec("new", "good", { replicas: 0, volumes }));
