@@ -1,8 +1,10 @@
 /** Connects images to the rest of the agent. Their code is loaded when a request, a replica or a stored image needs it. */
+
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { FastifyRequest } from "fastify";
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { ConcurrencyLimit } from "../../base/concurrency-limit.ts";
 import { AgentError } from "../../base/errors.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
 import { jsonOrNull } from "../../base/json.ts";
@@ -22,6 +24,7 @@ import { distributionRoutes, imageRoutes } from "./api/routes.ts";
 import type { FetchTool, Tool } from "./core/tools.ts";
 import type { ImageServer, Images, ServerModules } from "./shell/images.ts";
 import type { Peer } from "./shell/peers.ts";
+import { imageQueriesMax } from "./shell/ports.ts";
 import type { FindBackup } from "./shell/restores.ts";
 
 type Context = AppsContext & DeployExtensions & Pick<ServerModules, "secrets">;
@@ -97,13 +100,16 @@ export function openImages(context: Context): { images: OpenImages } {
   );
   context.runtime.images.provide(async () => (await images()).puller);
   context.toolImages.provide(() => [...tools.values()].flatMap((chosenImages) => chosenImages()));
+  const hostQueries = new ConcurrencyLimit(imageQueriesMax);
   context.imageLookup.provide(async (image, pull, isDryRun, access) => {
     // A name that only a host's own podman has needs no registry client.
     const lookup: ImageLookup =
       !images.opened && image.startsWith("localhost/")
         ? { type: "hosts", problem: null }
         : await (await server()).resolver.lookUp(image, pull, isDryRun, access);
-    return lookup.type === "hosts" ? { ...lookup, builds: await buildsOf(image) } : lookup;
+    return lookup.type === "hosts"
+      ? { ...lookup, builds: await hostQueries.run(() => buildsOf(image)) }
+      : lookup;
   });
   return {
     images: {

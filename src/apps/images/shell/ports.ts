@@ -29,3 +29,6 @@ export interface ImageHost {
   readonly clock: Clock;
   readonly logger: Logger;
 }
+
+/** The images that the leader asks the hosts about at once. A host runs podman for each, and more would time out in its queue. */
+export const imageQueriesMax = 3;

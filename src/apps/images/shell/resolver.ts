@@ -1,4 +1,5 @@
 /** Finds the exact image that a name means, on the leader. */
+import { ConcurrencyLimit } from "../../../base/concurrency-limit.ts";
 import { AgentError } from "../../../base/errors.ts";
 import type { ImageLookup, RegistryAccess } from "../../services/core/image-choice.ts";
 import { pushedTag } from "../../services/core/pushed-tags.ts";
@@ -28,7 +29,7 @@ import { imagesFromElsewhere, knownImages, knownUnder, pinOfTag } from "../core/
 import { type ImageCache, type Origin, originOf } from "./cache.ts";
 import { mismatch } from "./content-store.ts";
 import type { Peer } from "./peers.ts";
-import type { ImageHost } from "./ports.ts";
+import { type ImageHost, imageQueriesMax } from "./ports.ts";
 import type { RegistryClient } from "./registry-client.ts";
 
 const outagesMax = 256;
@@ -48,6 +49,7 @@ export class Resolver {
   readonly #host: ImageHost;
   readonly #cache: ImageCache;
   readonly #registry: RegistryClient;
+  readonly #probes = new ConcurrencyLimit(imageQueriesMax);
   #anonymous: RegistryClient | undefined;
   /** The registries whose last lookup could not reach them. */
   readonly #outages = new Map<string, { readonly error: unknown; isRetrying: boolean }>();
@@ -247,6 +249,6 @@ export class Resolver {
       return hasImage === true || (isUntried && hasCode(error, "images.unauthorized"));
     };
     const asked = hosts.filter(({ isLive, features }) => isLive && features?.includes("podman"));
-    return (await Promise.all(asked.map(can))).includes(true);
+    return (await this.#probes.run(() => Promise.all(asked.map(can)))).includes(true);
   }
 }

@@ -3,12 +3,19 @@
 import { readFile, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { text } from "node:stream/consumers";
+import { ConcurrencyLimit } from "../../../base/concurrency-limit.ts";
 import { unlessMissing } from "../../../base/errors.ts";
 import type { CommandResult, Commands } from "../../../host/command/commands.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
 
 /** podman gets the agent's proxy and registry settings, but not the rest of its environment. */
 const podmanVariables = /^(?:(?:https?|no)_proxy|REGISTRY_AUTH_FILE|HOME)$/i;
+
+/**
+ * A deploy asks about each of its images, and that many podman processes would starve the agent until it misses its heartbeats. The limit
+ * is for the whole process, because its subsystems share the CPUs. Commands that stop containers never wait for it.
+ */
+const imageCommands = new ConcurrencyLimit(3);
 
 /** TMPFS_MAGIC and RAMFS_MAGIC. */
 export const memoryFileSystems: readonly number[] = [0x01021994, 0x858458f6];
@@ -27,7 +34,8 @@ export function podman(
   // Go's collector and scheduler take a sixth of a short command's CPU time. A pull unpacks on several CPUs.
   const short = args[0] !== "pull" && { GOGC: "400", GOMAXPROCS: "1" };
   const environment = { ...podmanEnvironment(), ...short, ...variables };
-  return commands.run("podman", args, { environment, timeoutMs });
+  const run = (): Promise<CommandResult> => commands.run("podman", args, { environment, timeoutMs });
+  return ["image", "images", "tag", "rmi"].includes(args[0]!) ? imageCommands.run(run) : run();
 }
 
 export async function podmanDisablesCgroups(): Promise<boolean> {
