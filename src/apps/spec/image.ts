@@ -136,3 +136,6 @@ export function pushedName(name: ImageName): string {
 export function familiarName(image: string): string {
   return image.replace(/^docker\.io\/(library\/)?/, "").replace(/^([^/]+)__(\d+)\//, "$1:$2/");
 }
+
+/** The repository in which `agent deploy --build` names its results in the local engine. */
+export const buildRepository = "localhost/argosy-build";

@@ -5,8 +5,9 @@ import type { ServiceFiles } from "../../apps/formats/read.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
-import { LocalBuilder } from "../image/build.ts";
+import { dockerfileTextOf, LocalBuilder } from "../image/build.ts";
 import { drawback, ignoredKeys, unsupported } from "../image/build-flags.ts";
+import { missingFeatures } from "../image/buildkit.ts";
 import { type Builder, findBuilder, ownArchitecture } from "../image/engine.ts";
 import { architecturesIn } from "../image/platform.ts";
 import { type BuiltImage, Push, pushedText } from "../image/push.ts";
@@ -29,8 +30,12 @@ export async function buildAndPush(
   terminal: Terminal,
 ): Promise<Map<string, string>> {
   const plan = planBuilds(files, builds, { cluster: await assertCanPush(client), own: ownArchitecture });
-  const builder = await findBuilder(engine, (each) =>
-    plan.steps.every(({ build }) => !unsupported(each, build) && !drawback(each, build)),
+  const dockerfiles = await Promise.all(plan.steps.map(({ build }) => dockerfileTextOf(build)));
+  const builder = await findBuilder(
+    engine,
+    (each) =>
+      plan.steps.every(({ build }) => !unsupported(each, build) && !drawback(each, build)) &&
+      dockerfiles.every((text) => missingFeatures(each, text).length === 0),
   );
   for (const step of plan.steps) checkStep(step, builder, terminal);
   using local = new LocalBuilder(builder, terminal);
@@ -52,6 +57,7 @@ export async function buildAndPush(
     results.set(step, result);
     if (target && (step === target.steps[0] || result.architecture === ownArchitecture))
       for (const tag of [target.image, ...(build.tags ?? [])]) await local.tag(result, tag);
+    if (!target || isOneOfSeveral) await local.keep(result, `${name} ${platform}`);
   }
   const uploads = [];
   for (const { image, steps, needed } of plan.images) {

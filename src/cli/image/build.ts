@@ -1,14 +1,16 @@
 /** Runs builds. Each result gets a random tag, so that neither an older image nor a concurrent build can be pushed in its place. */
 import { spawn, spawnSync } from "node:child_process";
-import { randomUUID } from "node:crypto";
+import { hash, randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile, writeFile } from "node:fs/promises";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { isAbsolute, join } from "node:path";
 import type { Build } from "../../apps/formats/draft.ts";
+import { buildRepository } from "../../apps/spec/image.ts";
 import { failure } from "../errors.ts";
 import { OutputQueue } from "../output-queue.ts";
 import type { Terminal } from "../terminal.ts";
 import { buildArgs, buildArguments, hasContexts, hasOwnBuildKit } from "./build-flags.ts";
+import { buildKitAdvice, withoutLinkFlags } from "./buildkit.ts";
 import { hasBindMount } from "./dockerfile.ts";
 import { type Builder, failureOf, imageArchitecture, ownArchitecture, query } from "./engine.ts";
 import { architecturesIn } from "./platform.ts";
@@ -20,7 +22,6 @@ interface Command {
   readonly env: NodeJS.ProcessEnv;
 }
 
-const temporaryRepository = "localhost/argosy-build";
 /** podman's cache lookup fails if any image is removed meanwhile, as the agent on a cluster host does (containers/buildah#5674). */
 const cacheRace = /^Error: .*(checking if cached image exists|layer not known)/m;
 const cacheExportError =
@@ -59,7 +60,7 @@ export class LocalBuilder implements Disposable {
   /** `name` is for messages. */
   async build(name: string, build: Build, platform: string | undefined): Promise<BuiltImage> {
     const { program, kind, isRemote } = this.#builder;
-    const localName = `${temporaryRepository}:${randomUUID()}`;
+    const localName = `${buildRepository}:${randomUUID()}`;
     const isForeign = platform !== undefined && platform !== `linux/${ownArchitecture}`;
     this.#temporaryTags.push(localName);
     let attempts = 0;
@@ -72,8 +73,13 @@ export class LocalBuilder implements Disposable {
         });
       });
       const advice = isForeign ? `; RUN steps for ${platform} need emulation, such as qemu-user-static` : "";
-      if (problem !== null)
-        throw failure(`${program} failed to build ${name} (${problem})${advice}; nothing was deployed`);
+      if (problem !== null) {
+        const text = await dockerfileTextOf(build);
+        const lacking = buildKitAdvice(this.#builder, withoutLinkFlags(this.#builder, text) ?? text);
+        throw failure(
+          `${program} failed to build ${name} (${problem})${lacking}${advice}; nothing was deployed`,
+        );
+      }
       const architecture = await imageArchitecture(program, localName);
       if (architecture !== null) return architecture;
       // A cached image can lose its new name if the agent on a cluster host removes another of its names at that moment.
@@ -105,12 +111,18 @@ export class LocalBuilder implements Disposable {
     else this.#terminal.complain(`agent: warning: cannot tag the local image as ${name} (${problem})`);
   }
 
+  /** Names a result that gets no other name, such as a base for other builds. A host's cleanup would remove it, and with it the cache. */
+  async keep({ localName }: BuiltImage, purpose: string): Promise<void> {
+    const name = `${buildRepository}:cache-${hash("sha256", purpose).slice(0, 16)}`;
+    if (this.#builder.kind === "podman") await query(this.#builder.program, ["tag", "--", localName, name]);
+  }
+
   async #command(given: Build, scratch: string): Promise<Command> {
     const builder = this.#builder;
-    const build = { ...given, dockerfile: await dockerfileOf(given, scratch) };
+    const build = { ...given, dockerfile: await dockerfileFor(builder, given, scratch) };
     const { words, env } = await secretArguments(builder, build, scratch);
     const usesLocalImage = Object.values(build.contexts ?? {}).some((source) =>
-      source.startsWith(imageScheme + temporaryRepository),
+      source.startsWith(imageScheme + buildRepository),
     );
     if (builder.kind === "podman") {
       // containers/buildah#5400, #6609 and #6957
@@ -142,17 +154,29 @@ export class LocalBuilder implements Disposable {
 }
 
 /** podman itself would prefer Containerfile. */
-async function dockerfileOf(
-  { context, dockerfile, dockerfileText }: Build,
-  scratch: string,
-): Promise<string | undefined> {
-  if (dockerfileText !== undefined) {
-    const path = join(scratch, "Dockerfile");
-    await writeFile(path, dockerfileText);
-    return path;
-  }
+function dockerfilePath({ context, dockerfile }: Build): string | undefined {
   if (dockerfile || !isAbsolute(context)) return dockerfile;
   return ["Dockerfile", "dockerfile", "Containerfile"].map((name) => join(context, name)).find(existsSync);
+}
+
+/** Empty if only the engine can read it, as in a Git repository. */
+export async function dockerfileTextOf(build: Build): Promise<string> {
+  if (build.dockerfileText !== undefined) return build.dockerfileText;
+  return (isAbsolute(build.context) ? await textOf(dockerfilePath(build) ?? "") : null) ?? "";
+}
+
+/** The path to give the engine. */
+async function dockerfileFor(builder: Builder, build: Build, scratch: string): Promise<string | undefined> {
+  const original = dockerfilePath(build);
+  const text = withoutLinkFlags(builder, await dockerfileTextOf(build)) ?? build.dockerfileText;
+  if (text === undefined) return original;
+  const path = join(scratch, "Dockerfile");
+  await writeFile(path, text);
+  // An ignore file beside the Dockerfile may keep secrets out of the image.
+  if (original && build.dockerfileText === undefined)
+    for (const suffix of [".dockerignore", ".containerignore"])
+      if (existsSync(original + suffix)) await copyFile(original + suffix, path + suffix);
+  return path;
 }
 
 /** No value appears in an argument, where other users could read it. */

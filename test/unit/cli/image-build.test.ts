@@ -4,6 +4,7 @@ import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { test } from "tap";
 import { planBuilds } from "../../../src/cli/deploy/build-plan.ts";
 import { buildArgs, buildArguments, ignoredKeys, unsupported } from "../../../src/cli/image/build-flags.ts";
+import { missingFeatures, withoutLinkFlags } from "../../../src/cli/image/buildkit.ts";
 import { imageReferences } from "../../../src/cli/image/dockerfile.ts";
 import { missingPlatformWarning, platformsFor } from "../../../src/cli/image/platform.ts";
 
@@ -98,6 +99,33 @@ for (const [mount, isCached] of [
     });
     t.same([status, !calls.includes("--no-cache")], [0, isCached]);
   });
+
+test("what a Dockerfile needs of BuildKit", async (t) => {
+  const podman = (version) => ({ kind: "podman", version });
+  for (const [text, builder, missing] of [
+    ["# syntax=docker/dockerfile:1\nRUN --mount=type=cache,target=/a cp --parents a b", podman(403), []],
+    ["# syntax=example.test/other\nFROM a", podman(506), ["# syntax="]],
+    ["COPY --from=a \\\r\n# note\r\n\r\n --parents a b", podman(504), ["COPY --parents"]],
+    ["# COPY --link a b\nRUN echo $((1<<2))", podman(403), []],
+    ["RUN <<EOF\ntrue\nEOF", podman(403), ["a here-document"]],
+    ["RUN <<EOF\ntrue\nEOF", podman(504), []],
+    ["RUN --mount=type=cache,target=/a true", { kind: "classic", version: 2601 }, ["RUN --mount"]],
+    ["COPY --link --parents a b", { kind: "buildx", version: 2601 }, []],
+  ])
+    t.same(missingFeatures(builder, text), missing, text);
+  t.equal(
+    withoutLinkFlags(podman(403), "copy --chown=1 \\\n --link=true a b\nRUN cp --link a b"),
+    "copy --chown=1 \\\n  a b\nRUN cp --link a b",
+  );
+  t.equal(withoutLinkFlags(podman(506), "COPY --link a b"), undefined);
+});
+
+test("a failed build names what podman lacks", async (t) => {
+  const failed = (dockerfileText) =>
+    build(t, { podman: "build*) exit 125;;", keys: { dockerfileText } }).stderr;
+  t.match(failed("FROM scratch\nCOPY --parents a b"), /uses COPY --parents.*--engine docker/);
+  t.notMatch(failed("FROM scratch\nCOPY --link a b"), /--engine docker/, "podman got it without the flag");
+});
 
 test("the images of a Dockerfile", async (t) => {
   for (const [text, images] of [

@@ -102,6 +102,16 @@ export function knowsAllImages(catalog: Catalog): boolean {
   return tags.length === pushedTags(registry).size && [...catalog.names].every(isReadable);
 }
 
+/** The IDs of the hosts' own images that kept versions run. */
+export function hostBuildIds(catalog: Catalog): Set<string> {
+  const versions = [...catalog.states()].flatMap((state) => keptVersions(state, catalog));
+  return new Set(
+    [...versions, ...prunedVersions(catalog)].flatMap(({ builds = [] }) =>
+      builds.flatMap(({ ids }) => Object.values(ids)),
+    ),
+  );
+}
+
 function keptVersions({ name, versions }: ServiceState, catalog: Catalog): Version[] {
   return versions.flatMap((version) => catalog.version(name, version) ?? []);
 }

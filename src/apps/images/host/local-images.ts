@@ -1,6 +1,7 @@
-/** The images that the agent has put into this host's podman. Each is named argosy.invalid/REPOSITORY:DIGEST, and no other is removed. */
+/** The images that the agent has put into this host's podman. Each is named argosy.invalid/REPOSITORY:DIGEST. Only these and old builds are removed. */
 
 import { messageOf } from "../../../base/errors.ts";
+import { jsonOrNull } from "../../../base/json.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { explained } from "../../replicas/core/causes.ts";
@@ -10,7 +11,16 @@ import type { Failure, ImageChecker } from "../../replicas/host/replica-host.ts"
 import { type ImageName, isDigest, localNamesOf, pushedRepository } from "../../spec/image.ts";
 import { qualifiedImage } from "../../spec/spec.ts";
 import { ImageError } from "../core/errors.ts";
+import type { ListedImage } from "../core/old-builds.ts";
 import { loopbackRegistry } from "./loopback.ts";
+
+/** Part of an entry of `podman images --format=json`. */
+interface Listing {
+  readonly Id: string;
+  readonly ParentId?: string;
+  readonly Names?: readonly string[] | null;
+  readonly History?: readonly string[] | null;
+}
 
 const commandMs = 120_000;
 const pullMs = 600_000;
@@ -35,6 +45,23 @@ export class LocalImages {
     return new Map(
       entries.filter(([name, digest]) => name.startsWith(`${loopbackRegistry}/`) && isDigest(digest)),
     );
+  }
+
+  /** With the intermediate images of builds. */
+  async listAll(): Promise<ListedImage[]> {
+    const listed: Listing[] | null = jsonOrNull(await this.#output(["images", "--all", "--format=json"]));
+    return (listed ?? []).map(({ Id, ParentId, Names, History }) => ({
+      id: Id,
+      parent: ParentId || undefined,
+      names: Names ?? [],
+      formerNames: History ?? [],
+    }));
+  }
+
+  /** False also if a build has named the image meanwhile. */
+  async removeUnnamed(id: string): Promise<boolean> {
+    const names = await this.#output(["image", "inspect", "--format={{len .RepoTags}}", "--", id]);
+    return names?.trim() === "0" && this.remove(id);
   }
 
   async has(image: string): Promise<boolean> {

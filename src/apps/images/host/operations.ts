@@ -3,7 +3,9 @@ import { SharedRun } from "../../../base/shared-run.ts";
 import { spaceOf } from "../../../host/disk-reserve.ts";
 import { containerNameOf } from "../../replicas/core/unit.ts";
 import { imageText, isDigest, parseImage } from "../../spec/image.ts";
+import { oldBuilds } from "../core/old-builds.ts";
 import {
+  hostBuildIds,
   isKeptStored,
   isKeptUnpacked,
   isShort,
@@ -84,10 +86,19 @@ export class HostOperations implements HostRequests {
         rule(image, isDiskShort) ? digest : [],
       );
     const isStorageShort = unpacked.size > 0 && (await isShortOf(await this.#images.storageDirectory()));
-    let images = 0;
+    // An image goes with its last name, and with it the record of which steps were its own.
+    const listed = await this.#images.listAll();
+    const removed = new Set<string>();
     for (const [name, digest] of unpacked)
       if (!kept(isKeptUnpacked, isStorageShort).includes(digest) && (await this.#images.remove(name)))
-        images++;
+        removed.add(name);
+    let images = removed.size;
+    const rest = listed.map((image) => ({
+      ...image,
+      names: image.names.filter((name) => !removed.has(name)),
+    }));
+    for (const id of oldBuilds(rest, hostBuildIds(records.catalog)))
+      if (await this.#images.removeUnnamed(id)) images++;
     const bytes = await store.sweep(async () => {
       await records.sync();
       return kept(isKeptStored, await isShortOf(store.directory));
