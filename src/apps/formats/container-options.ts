@@ -32,13 +32,14 @@ export const readAlias: KeyReader = (name, spec) => {
   if (name.toLowerCase() !== spec.draft.name) spec.addOnce("aliases", name.toLowerCase());
 };
 
-const readHostName: KeyReader = (text, spec) => {
+export const readHostName: KeyReader = (text, spec) => {
   const name = withServiceName(text, spec.draft);
   if (/\{\{(?!\.(Node\.Hostname|Node\.ID|Task\.Slot)\}\})/.test(name))
     reject("only the templates .Node.Hostname, .Node.ID, .Task.Slot and .Service.Name are supported");
   spec.set("container.hostName", name);
   if (namesSlot(name)) spec.set("container.expandsSlot", true);
-  if (!name.includes("{") && name !== "localhost") readAlias(name, spec);
+  // Docker takes any text, such as a name with a port, but DNS does not.
+  if (/^\w[\w.-]*$/.test(name) && name !== "localhost") readAlias(name, spec);
 };
 
 export const readSecurityOption: KeyReader = (text, spec) => {

@@ -1,7 +1,7 @@
 /** A spec under construction. It records where each field was written, so that validation errors can name the file and line. */
 import type { Application, ArchiveEntry } from "../spec/application.ts";
 import type { PullPolicy } from "../spec/image.ts";
-import type { ServiceSpec, VolumeSpec } from "../spec/spec.ts";
+import type { ServiceSpec, StoredFile, VolumeSpec } from "../spec/spec.ts";
 import { fileError, type Origin, type Position, type Problems, reject } from "./problems.ts";
 
 type Within<Key extends keyof ServiceSpec, Part = Required<NonNullable<ServiceSpec[Key]>>> = {
@@ -68,6 +68,12 @@ export interface LocalMount {
   readonly origin: Origin;
 }
 
+/** The content of a stored file or directory, before it is packed. */
+export interface StoredEntries extends Pick<StoredFile, "target" | "kind"> {
+  readonly entries: readonly ArchiveEntry[];
+  readonly origin: Origin;
+}
+
 /** Compose and Quadlet allow more characters than DNS and our units do. */
 export function serviceNameOf(name: string): string {
   return name
@@ -112,7 +118,9 @@ export class Draft {
   /** Swarm gives each service its own, because their names contain that of the service. */
   readonly perServiceVolumes: Set<string> = new Set();
   readonly volumesFrom: { name: string; readOnly: boolean; origin: Origin }[] = [];
-  readonly storedFiles: { target: string; entries: readonly ArchiveEntry[]; origin: Origin }[] = [];
+  readonly storedFiles: StoredEntries[] = [];
+  /** The relative paths that are mounted read-only although the file does not say so. */
+  readonly unwritablePaths: string[] = [];
   readonly fixedAddresses: { address: string; origin: Origin }[] = [];
   /** Set when only some services are deployed: a missing file is then a problem only if this service is one of them. */
   missingEnvFiles: { file: string; origin: Origin }[] | undefined;

@@ -1,5 +1,6 @@
 /** Reads the files and directories that a service mounts by a relative path, and decides whether each is configuration or data. */
 
+import { hash } from "node:crypto";
 import {
   lstatSync,
   readdirSync,
@@ -18,15 +19,18 @@ import type { VolumeSpec } from "../spec/spec.ts";
 import type { Draft, LocalMount } from "./draft.ts";
 import { volumeName } from "./mounts.ts";
 import { fileError, reject } from "./problems.ts";
+import { configTarget, isAdjustable, isSeed, placeholder } from "./shipped-files.ts";
 
 type Use = LocalMount & { readonly draft: Draft };
+
+/** A `seed` becomes a volume that starts with the entries. `data` must be imported. */
+type Content =
+  | { readonly type: "stored" | "seed"; readonly entries: ArchiveEntry[] }
+  | { readonly type: "empty" | "data" };
 
 /** Checked before any is read. Validation checks the lower limit of each kind. */
 const mountsMax = 256;
 const limitText = `${fileLimits.storedBytes / 2 ** 20} MiB compressed, ${fileLimits.bytes / 2 ** 20} MiB uncompressed or ${fileLimits.entries} files`;
-const placeholder = /^\.(gitkeep|keep|gitignore|DS_Store)$/;
-const configTarget =
-  /^\/(etc\/(?!letsencrypt|pihole|gitlab|wireguard)|docker-entrypoint)|\/(conf\.d|provisioning|dashboards)(\/|$)/;
 const dataTarget = /^\/(var\/(lib|log|opt|spool|mail)|config$|bitnami|etc\/)/;
 const dataName =
   /(^|[/_.-])((pg|app|user)?data|db|database|storage|uploads?|downloads?|media|logs?|backups?|cache|state|letsencrypt|wp-content|export|consume)($|[/_.-])/i;
@@ -47,7 +51,7 @@ export function resolveLocalMounts(drafts: readonly Draft[]): void {
     const shown = fromBase(path).replace(/^(?!\.\.\/)/, "./");
     draft.problems.attempt(origin, () => {
       const content = contentOf(path, shown, group);
-      if (typeof content !== "string") return storeFiles(content, shown, group);
+      if (content.type === "stored") return storeFiles(content.entries, shown, group);
       const source = volumeName(`dir-${fromBase(path).replaceAll("..", "_").replaceAll("/", ".")}`);
       for (const [other, name] of volumes)
         if (name === source || (path + sep).startsWith(other + sep) || other.startsWith(path + sep))
@@ -62,32 +66,33 @@ export function resolveLocalMounts(drafts: readonly Draft[]): void {
       draft.problems.note(`${shown} becomes the named volume ${source}`);
       for (const use of group) {
         use.draft.at(use.origin).add("volumes", { ...use.volume, source });
-        if (content === "data") use.draft.expectedData.push({ target: use.volume.target, path });
+        if (content.type !== "empty") use.draft.expectedData.push({ target: use.volume.target, path });
       }
+      if (content.type === "seed") storeSeed(content.entries, shown, group);
     });
   }
 }
 
-function contentOf(path: string, shown: string, uses: readonly Use[]): ArchiveEntry[] | "empty" | "data" {
+function contentOf(path: string, shown: string, uses: readonly Use[]): Content {
   const written = uses
     .filter(({ volume }) => !volume.readOnly)
     .map(({ volume }) => volume.target.replace(/\/+$/, ""));
   const found = reading(shown, () => statSync(path, { throwIfNoEntry: false }));
   if (!found && lstatSync(path, { throwIfNoEntry: false }))
     reject(`${shown} is a link to a missing path; restore its target, or remove the link`);
-  if (!found && !configFile.test(path) && !dataFile.test(path)) return "empty";
+  if (!found && !configFile.test(path) && !dataFile.test(path)) return { type: "empty" };
   if (!found?.isDirectory()) {
     if (written.length > 0 && dataFile.test(path))
       reject(
         `${shown} is a single file with data, which cannot be a volume; mount its directory, or use an absolute host path`,
       );
     if (!found) reject(`${shown} does not exist; create it, or remove the mount`);
-    return (
+    const entries =
       reading(shown, () => readEntries(path)) ??
       reject(
         `${shown} is not a regular file within the limit of ${limitText}; put it in the image, or use an absolute host path`,
-      )
-    );
+      );
+    return { type: "stored", entries };
   }
   const isData = written.some(
     (target) =>
@@ -97,14 +102,18 @@ function contentOf(path: string, shown: string, uses: readonly Use[]): ArchiveEn
   try {
     if (readdirSync(path).every((name) => placeholder.test(name)))
       return uses.every(({ volume }) => configTarget.test(volume.target)) && written.length === 0
-        ? readEntries(path)!
-        : "empty";
-    const entries = isData ? null : readEntries(path);
-    if (!entries || (written.length > 0 && entries.some((entry) => dataFile.test(entry.path)))) return "data";
-    return packed(entries).length <= fileLimits.storedBytes ? entries : "data";
+        ? { type: "stored", entries: readEntries(path)! }
+        : { type: "empty" };
+    const entries = readEntries(path);
+    if (!entries || (written.length > 0 && entries.some((entry) => dataFile.test(entry.path))))
+      return { type: "data" };
+    if ((isData && !isSeed(path, entries)) || packed(entries).length > fileLimits.storedBytes)
+      return { type: "data" };
+    return { type: isData ? "seed" : "stored", entries };
   } catch (error) {
     // A database's directory belongs to its own user.
-    if (errnoOf(error) === "EACCES" && written.length > 0) return "data";
+    // A running one also deletes files while they are read.
+    if (written.length > 0 && (isData || errnoOf(error) === "EACCES")) return { type: "data" };
     return reject(`cannot read ${shown} (${errnoOf(error)})`);
   }
 }
@@ -113,7 +122,7 @@ function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]
   const script = entries.find(
     ({ type, data }) => type === "file" && /^#!.*\r\n/.test(atob(data.slice(0, 344))),
   );
-  for (const { draft, origin, volume } of uses) {
+  for (const { draft, origin, volume, path } of uses) {
     if (script)
       draft
         .at(origin)
@@ -124,12 +133,36 @@ function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]
       reject(
         `${shown} is stored with the version, and cannot be mounted with noexec; remove the option, or use an absolute host path`,
       );
-    if (!volume.readOnly)
+    const isWritable = !volume.readOnly && isAdjustable(path, volume.target, entries);
+    if (isWritable)
+      draft.problems.note(
+        `${shown} is stored with the version, and what a replica changes in its copy is lost when it is replaced; to keep changes, use a named volume`,
+      );
+    else if (!volume.readOnly) {
+      draft.unwritablePaths.push(shown);
       draft.problems.note(
         `${shown} is stored with the version and mounted read-only; if the program writes there, use a named volume`,
       );
+    }
     countEntries(entries, draft);
-    draft.storedFiles.push({ target: volume.target, entries, origin });
+    draft.storedFiles.push({
+      target: volume.target,
+      entries,
+      origin,
+      ...(isWritable && { kind: "writable" }),
+    });
+  }
+}
+
+/** The checksum makes it a new note whenever the files change, which is when a user expects them to arrive. */
+function storeSeed(entries: ArchiveEntry[], shown: string, uses: readonly Use[]): void {
+  const checksum = hash("sha256", JSON.stringify(entries)).slice(0, 8);
+  for (const { draft, origin, volume } of uses) {
+    draft.problems.note(
+      `the files in ${shown} (checksum ${checksum}) are copied only into a new volume; to change them later, use agent cp`,
+    );
+    countEntries(entries, draft);
+    draft.storedFiles.push({ target: volume.target, entries, origin, kind: "seed" });
   }
 }
 
@@ -197,7 +230,7 @@ function packed(entries: readonly ArchiveEntry[]): Buffer {
 export function packStoredFiles(drafts: readonly Draft[]): string[] {
   const contents: string[] = [];
   for (const draft of drafts)
-    for (const { target, entries, origin } of draft.storedFiles)
+    for (const { target, entries, origin, kind } of draft.storedFiles)
       draft.problems.attempt(origin, () => {
         const archive = packed(withMountPoints(entries, target, draft));
         if (archive.length > fileLimits.storedBytes)
@@ -208,7 +241,7 @@ export function packStoredFiles(drafts: readonly Draft[]): string[] {
           reject(
             `the files of this deploy exceed ${fileLimits.deployBytes / 2 ** 20} MiB compressed; put some in the images`,
           );
-        draft.at(origin).add("files", { target, content: contents.indexOf(text) + 1 });
+        draft.at(origin).add("files", { target, content: contents.indexOf(text) + 1, ...(kind && { kind }) });
       });
   return contents;
 }

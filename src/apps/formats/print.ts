@@ -164,8 +164,8 @@ function resourceSettings(spec: ServiceSpec): Setting[] {
         };
       },
     ),
-    ...files.map(({ target, content }) => ({
-      remark: `${target} is stored with the service, as upload ${content}`,
+    ...files.map(({ target, content, kind }) => ({
+      remark: `${kind === "seed" ? "the seed of " : ""}${target} is stored with the service, as upload ${content}`,
     })),
     ...secrets.map(({ name, target, path, variable }): Setting => {
       const place = path ?? (variable && `$${variable}`);

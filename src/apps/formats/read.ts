@@ -25,6 +25,8 @@ export interface ServiceFiles {
   readonly sources: ReadonlyMap<string, ImageSource>;
   /** The services that have a profile. */
   readonly optional: readonly string[];
+  /** By service, the relative paths that are mounted read-only although the file does not say so. */
+  readonly unwritablePaths: ReadonlyMap<string, readonly string[]>;
   readonly notes: readonly string[];
   readonly needsEncryption: Origin | undefined;
   /** Adds the file and line to an error about a field of a spec. */
@@ -113,6 +115,7 @@ export async function readServiceFiles(
     application,
     optional: models.flatMap(({ optional }) => optional),
     sources,
+    unwritablePaths: new Map(drafts.map(({ name, unwritablePaths }) => [name, unwritablePaths])),
     notes,
     needsEncryption,
     locate,

@@ -154,12 +154,15 @@ function addVolumesFrom(draft: Draft, drafts: readonly Draft[]): void {
       )
         reject(`the volumes of ${name} cannot be inherited; mount the same named volume in both services`);
       spec.addOnce("dependsOn", other.name);
-      draft.storedFiles.push(...other.storedFiles.filter(isFree));
+      // A seed has the target of its volume, so it is added after that.
+      const files = other.storedFiles.filter(isFree);
       for (const [index, mount] of volumes.entries()) {
         if (!isFree(mount)) continue;
         volumes[index] = isNamedVolume(mount) ? { owner: other.name, ...mount } : mount;
         spec.add("volumes", { ...volumes[index], readOnly: readOnly || mount.readOnly });
       }
+      for (const { kind, ...file } of files)
+        draft.storedFiles.push(!kind || (readOnly && kind === "writable") ? file : { ...file, kind });
     });
 }
 

@@ -22,7 +22,8 @@ const withAnyValue: readonly string[] = [
     "",
     `name project mode=service mode=job replicas network=overlay cpuMillis memoryBytes spread schedule retries backup=off
     backupExclude backupCommand replicaSet aliases constraints replicasPerHost resolvesToReplicas limitsOnly reservedCpuMillis reservedMemoryBytes
-    mayComplete rebalance=off cachePaths files.target files.content networks.aliases networks.internal`,
+    mayComplete rebalance=off cachePaths files.target files.content files.kind=read-only files.kind=writable files.kind=seed
+    networks.aliases networks.internal`,
   ),
   // services/core/standby.ts gives a deployer's specs the setting that the project has.
   ...settings("standby.", "sizeBytes failover=automatic failover=manual"),

@@ -66,8 +66,8 @@ export const container = object(
       .optional()
       .describe(`Time between the checks of \`autoUpdate\`. Default: ${defaultAutoUpdateMs}`),
     hostName: text(
-      /^(?:[\w.-]|\{\{\.(?:Node\.Hostname|Node\.ID|Task\.Slot)\}\}){1,64}$/,
-      "a host name of at most 64 characters",
+      /^(?:[ -z|~]|\{\{\.(?:Node\.Hostname|Node\.ID|Task\.Slot)\}\}){1,64}$/,
+      "a host name of at most 64 printable ASCII characters, without braces",
       "db",
     ).optional(),
     capAdd: capabilities,

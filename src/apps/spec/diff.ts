@@ -3,6 +3,7 @@ import { shortDurationText } from "../../base/duration.ts";
 import { unlessInvalid } from "./errors.ts";
 import { isBlock, withoutLabelPasswords } from "./proxy-labels.ts";
 import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec, standbyBytes } from "./spec.ts";
+import { withoutSeeds } from "./stored-files.ts";
 
 interface SpecWithSecrets {
   readonly spec: ServiceSpec;
@@ -32,8 +33,8 @@ function normalized(stored: ServiceSpec): ServiceSpec {
   const current = unlessInvalid(() => readSpec(stored, stored.name));
   // A later release stored the spec, so it differs from every spec that this one accepts.
   if (!current) return stored;
-  const { limitsOnly: _limitsOnly, mayComplete: _mayComplete, ...read } = current;
-  // These two, and whether a missing directory is created, make no difference to a replica that runs.
+  const { limitsOnly: _limitsOnly, mayComplete: _mayComplete, ...read } = withoutSeeds(current);
+  // These two, seeds, and whether a missing directory is created, make no difference to a replica that runs.
   const spec = { ...read, volumes: read.volumes.map(({ create: _create, ...volume }) => volume) };
   // Stored specs have an explicit DrainFor=5s, which means the same as none.
   const { drainForMs, ...rollout } = spec.rollout;
@@ -132,7 +133,7 @@ function listsOf({
         isBlock(route) ? { exact: route.exact ?? false, blocked: true } : rest,
       );
     }),
-    files: files.map(({ target }) => `file: ${target}`),
+    files: files.map(({ target, kind }) => `file: ${target}${kind === "writable" ? ", writable" : ""}`),
     networks: networks.map(({ name, ...rest }) => line(`network: ${name}`, rest)),
     secrets: secrets.map(({ name, target, ...rest }) =>
       line(`secret: ${name}${target === name ? "" : ` as ${target}`}`, rest),

@@ -28,7 +28,7 @@ export function mountPoints({
   return [
     ...volumes,
     ...(container?.remoteVolumes ?? []),
-    ...files.map(({ target }) => ({ target, readOnly: true })),
+    ...files.filter(({ kind }) => kind !== "seed").map(({ target }) => ({ target, readOnly: true })),
     ...(container?.tmpfs ?? []).map((mount) => ({ target: mount.split(":")[0]!, readOnly: false })),
   ];
 }

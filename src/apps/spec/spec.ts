@@ -190,6 +190,11 @@ const network = object({
 const storedFile = object({
   target: absolutePath.example("/etc/nginx/nginx.conf"),
   content: integer(1, Number.MAX_SAFE_INTEGER).describe("The number of the stored archive"),
+  kind: choice("read-only", "writable", "seed")
+    .optional()
+    .describe(
+      "With `writable`, each replica can change its own copy. A `seed` is not mounted, and fills the empty volume at `target`. Default: read-only",
+    ),
 });
 
 const replicaCount = integer(
@@ -321,6 +326,7 @@ export type RolloutPolicy = ValueOf<typeof rollout>;
 export type VolumeSpec = ValueOf<typeof volume>;
 export type PublishedPort = ValueOf<typeof publishedPort>;
 export type NetworkSpec = ValueOf<typeof network>;
+export type StoredFile = ValueOf<typeof storedFile>;
 export type SecretUse = ValueOf<typeof secretUse>;
 
 /** A spec as the store holds it and the API returns it. */

@@ -176,9 +176,12 @@ function* projectProblems(spec: ServiceSpec): Generator<Problem> {
   if (!container && needsContainer) yield ["", "files, and options of volumes and secrets, need a container"];
   for (const [index, server] of container?.dnsServers?.entries() ?? [])
     if (!addressBytes(server)) yield [`container.dnsServers.${index}`, `${server} is not an IP address`];
-  for (const [index, { target }] of files.entries())
-    if (spec.volumes.some((mount) => mount.target === target))
-      yield [`files.${index}`, `mount point ${target} is listed twice`];
+  for (const [index, { target, kind }] of files.entries()) {
+    const volume = spec.volumes.find((mount) => mount.target === target);
+    if (kind !== "seed" && volume) yield [`files.${index}`, `mount point ${target} is listed twice`];
+    if (kind === "seed" && !(volume && isNamedVolume(volume)))
+      yield [`files.${index}`, `the seed for ${target} needs a named volume there`];
+  }
   yield* repeats("files", files.map(targetOf), "mount point");
   yield* repeats("networks", networks?.map((each) => each.name) ?? [], "network");
 }

@@ -8,6 +8,7 @@ import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts"
 import type { ClientFailure } from "../../apps/releases/core/views.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
+import { localName } from "../../apps/spec/names.ts";
 import { noteId, noteIdsMax } from "../../apps/spec/notes.ts";
 import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
@@ -21,6 +22,7 @@ import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
 import { withImages } from "./images.ts";
 import { showNotes } from "./notes.ts";
+import { forOlderServers } from "./older-servers.ts";
 import { previewText } from "./preview.ts";
 import { builtServices, withProjectImages } from "./project-images.ts";
 import { showRoutes } from "./routes.ts";
@@ -114,6 +116,7 @@ export async function deployFiles(
       },
     },
   );
+  if (code !== 0) explainUnwritablePaths(files, changes, terminal);
   return { code, changes };
 }
 
@@ -161,14 +164,30 @@ async function submit(
     application,
     ...(given.flag("force") && { force: true }),
   };
-  const accepted = await client
-    .call("POST /argosy/v1/deploys", { body, timeoutMs: deployTimeoutMs })
+  const send = forOlderServers((request) =>
+    client.call("POST /argosy/v1/deploys", { body: request, timeoutMs: deployTimeoutMs }),
+  );
+  const accepted = await send(body)
     .catch(failing("refused"))
     .catch((error: unknown) => {
       if (!(error instanceof CliError && error.detail.code === "cli.refused" && error.detail.at)) throw error;
       throw new CliError(files.locate(error.message, error.detail.at), error.detail);
     });
   return { client, specs, accepted };
+}
+
+/** The note about such a mount may have been printed many deploys ago. */
+function explainUnwritablePaths(
+  files: ServiceFiles,
+  changes: DeployResponse["changes"],
+  terminal: Terminal,
+): void {
+  const started = changes.filter(({ action }) => action === "create" || action === "update");
+  const paths = new Set(started.flatMap(({ name }) => files.unwritablePaths.get(localName(name)) ?? []));
+  if (paths.size > 0)
+    terminal.complain(
+      `agent: note: if a replica failed with "Read-only file system", see the mount of ${[...paths].join(", ")}; use a named volume, or put the files in the image`,
+    );
 }
 
 function lifetimeOf(given: Arguments): Pick<Application, "lifetimeMs" | "confirm"> {

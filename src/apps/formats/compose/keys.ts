@@ -19,7 +19,6 @@ const refusals: readonly (readonly [keys: readonly string[], advice: string])[] 
   [["models", ...service("models provider")], "it needs a plugin of Docker; run the program as a service"],
   [service("use_api_socket"), "there is no Docker API; use Argosy's HTTP API"],
   [service("credential_spec"), "it is for Windows containers; remove it"],
-  [service("domainname"), "podman cannot set it; write the full name in hostname"],
   [
     service("pre_start post_start pre_stop"),
     "hooks are not run; use the entrypoint, or a service that others depend on",

@@ -3,8 +3,10 @@
 import { qualifiedImage } from "../../spec/spec.ts";
 import {
   containerOptions,
+  readAlias,
   readDevice,
   readExtraHost,
+  readHostName,
   readLabel,
   readSwapLimit,
   readUlimit,
@@ -24,7 +26,6 @@ import {
   type KeyReader,
   memoryLimit,
   sets,
-  verbatim,
   wholeNumber,
 } from "../values.ts";
 import { readBuild, readPullPolicy, ulimitOf } from "./build.ts";
@@ -54,13 +55,14 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
       env_file: readElsewhere,
       environment: readElsewhere,
       cpu_period: readElsewhere,
+      domainname: readElsewhere,
     },
     image: scalar(sets("container.image", qualifiedImage)),
     build: (value) => readBuild(value, draft, project),
     pull_policy: scalar(readPullPolicy),
     entrypoint: (value) => readWords(value, "entrypoint", draft),
     command: (value) => readWords(value, "command", draft),
-    user: scalar(sets("container.user", verbatim)),
+    user: scalar(readUser),
     label_file: (files) => {
       for (const [name, value] of readEnvFiles(files, new Map()))
         readLabel(`${name}=${value}`, draft.at(files.origin));
@@ -70,6 +72,7 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
         compose ? [[compose, isList ? list(read) : scalar(read)]] : [],
       ),
     ),
+    hostname: scalar((name, spec) => readFullHostName(name, keys.get("domainname")?.text() ?? "", spec)),
     extra_hosts: (hosts) =>
       list(readExtraHost)(new ComposeValue(hostList(hosts.node), hosts.problems, hosts.origin.key)),
     devices: items((item, spec) => readDevice(deviceOf(item), spec)),
@@ -305,4 +308,17 @@ function readHealthcheck(healthcheck: ComposeValue, draft: Draft): void {
   timeout?.attempt(bounded("timeoutMs", duration, hourMs));
   retries?.attempt(bounded("retries", wholeNumber, 100));
   start_period?.attempt(scalarReader(draft, deployKeys.HealthStartPeriod!));
+}
+
+/** Unset variables leave parts of USER:GROUP empty. In Docker, an empty user is root, and an empty group is the user's own. */
+function readUser(text: string, spec: SpecWriter): void {
+  if (text.startsWith(":")) spec.warn(`"${text}" names no user, so the service runs as root, as in Docker`);
+  spec.set("container.user", text.replace(/^:/, "0:").replace(/:$/, ""));
+}
+
+/** podman cannot set a domain, so it becomes part of the host name. `hostname -f` then prints the same as under Docker. */
+function readFullHostName(name: string, domain: string, spec: SpecWriter): void {
+  const isShort = domain !== "" && /^\w[\w-]*$/.test(name);
+  readHostName(isShort ? `${name}.${domain}` : name, spec);
+  if (isShort) readAlias(name, spec);
 }

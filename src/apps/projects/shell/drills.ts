@@ -178,9 +178,9 @@ export class Drills {
   async #withFiles(copy: Version, original: string): Promise<Version> {
     const { secrets } = this.#ports;
     const files = [];
-    for (const { target, content } of copy.spec.files ?? []) {
-      const archive = await secrets.readInternal(filesSecret(original), content);
-      files.push({ target, content: await secrets.writeInternal(filesSecret(copy.spec.name), archive) });
+    for (const file of copy.spec.files ?? []) {
+      const archive = await secrets.readInternal(filesSecret(original), file.content);
+      files.push({ ...file, content: await secrets.writeInternal(filesSecret(copy.spec.name), archive) });
     }
     return files.length > 0 ? { ...copy, spec: { ...copy.spec, files } } : copy;
   }

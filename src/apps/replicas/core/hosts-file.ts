@@ -46,7 +46,9 @@ export function hostsFile({
 }: HostsFacts): string {
   const extra = extraHosts.map((entry) => entry.split("=") as [string, string]);
   const isFree = (name: string): boolean => !extra.some(([taken]) => taken === name);
-  const own = [...new Set([hostName, ...[hostName.split(".")[0]!, ...ownNames].filter(isFree)])];
+  const names = new Set([hostName, ...[hostName.split(".")[0]!, ...ownNames].filter(isFree)]);
+  // The words of a host name such as "my db" would each hide a service.
+  const own = [...names].filter((name) => !/[ #]/.test(name));
   const inherited = hostText.split("\n").flatMap((line) => {
     const [address = "", ...names] = line.replace(/#.*/s, "").trim().split(/\s+/);
     const kept = names.filter(

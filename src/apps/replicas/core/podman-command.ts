@@ -300,20 +300,24 @@ function mountArguments(
     ...hostTmpfsMounts({ settings, files }).map(({ source, target, options }) =>
       mount(source, target, (options.includes("ro") ? "ro" : "rw,z") + idmap),
     ),
-    ...(settings.files ?? []).map(({ target }, index) => mount(`${files.stored}/${index}`, target, "ro,z")),
-    ...mountedVolumes(settings).map((volume) => {
-      // Relabeling for SELinux can lock the host's programs out, so a host path has to ask for it.
-      const relabel = isNamedVolume(volume) ? "shared" : (volume.relabel ?? "none");
-      const options = (volume.readOnly ? "ro" : "rw") + { shared: ",z", private: ",Z", none: "" }[relabel];
-      const own = (volume.options ?? []).filter((option) => option !== "nocopy");
-      return mount(
-        volumePathOf(settings.service, volume),
-        volume.target,
-        [options, ...own].join() +
-          (isNamedVolume(volume) && !own.includes("nodev") ? nodev : "") +
-          (isNamedVolume(volume) && !volume.options?.includes("U") ? idmap : ""),
-      );
-    }),
+    ...(settings.files ?? []).flatMap(({ target, kind }, index) =>
+      kind === "seed" ? [] : mount(`${files.stored}/${index}`, target, kind === "writable" ? "rw,z" : "ro,z"),
+    ),
+    ...mountedVolumes(settings)
+      .filter(({ source }) => !host.absentPaths?.includes(source))
+      .map((volume) => {
+        // Relabeling for SELinux can lock the host's programs out, so a host path has to ask for it.
+        const relabel = isNamedVolume(volume) ? "shared" : (volume.relabel ?? "none");
+        const options = (volume.readOnly ? "ro" : "rw") + { shared: ",z", private: ",Z", none: "" }[relabel];
+        const own = (volume.options ?? []).filter((option) => option !== "nocopy");
+        return mount(
+          volumePathOf(settings.service, volume),
+          volume.target,
+          [options, ...own].join() +
+            (isNamedVolume(volume) && !own.includes("nodev") ? nodev : "") +
+            (isNamedVolume(volume) && !volume.options?.includes("U") ? idmap : ""),
+        );
+      }),
     ...(host.imageVolumes ?? []).map(({ source, target }) => mount(source, target, `rw,z${nodev}${idmap}`)),
   ];
 }

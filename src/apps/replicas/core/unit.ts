@@ -61,6 +61,8 @@ export interface LaunchFacts {
   /** podman's name for the version's exact image. Null if the version has only the name in its file. */
   readonly image?: string | null;
   readonly imageVolumes?: readonly ImageVolume[];
+  /** The host paths that this host lacks, and that the container runs without (host-paths.ts). */
+  readonly absentPaths?: readonly string[];
   /** Of the replica's named volumes. Default: 1. */
   readonly instance?: number;
   /** The image's HEALTHCHECK, if the replica uses it. */

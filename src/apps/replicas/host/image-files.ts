@@ -1,7 +1,7 @@
 /** Gives an empty volume the files, owner and mode that the image has at its mount point, as Docker does. */
 
 import { chmod, chown, lstat, opendir, readFile, readlink, rename, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { errnoOf, unlessMissing } from "../../../base/errors.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
@@ -117,7 +117,15 @@ export async function giveToUser(
     !(await isEmpty(directory))
   )
     return;
-  const [name = "", group = ""] = (await user()).split(":");
+  const owner = await ownerInRoot(root, await user());
+  if (!owner) return;
+  await chown(directory, owner.uid, owner.gid);
+  await syncDirectory(directory);
+}
+
+/** The IDs of USER or USER:GROUP. Null if the image does not know the user. */
+export async function ownerInRoot(root: string, user: string): Promise<{ uid: number; gid: number } | null> {
+  const [name = "", group = ""] = user.split(":");
   const passwd = join((await directoryInRoot(root, "/etc")) ?? root, "passwd");
   const found = await unlessMissing(lstat(passwd));
   const text = found?.isFile() && found.size <= passwdBytesMax ? await readFile(passwd, "utf8") : "";
@@ -125,9 +133,12 @@ export async function giveToUser(
   const [, , uid = name, gid = "0"] =
     entries.find((fields) => name !== "" && [fields[0], fields[2]].includes(name)) ?? [];
   const isId = (id: string): boolean => /^\d{1,9}$/.test(id);
-  if (!isId(uid)) return;
-  await chown(directory, Number(uid), Number([group, gid, "0"].find(isId)));
-  await syncDirectory(directory);
+  return isId(uid) ? { uid: Number(uid), gid: Number([group, gid, "0"].find(isId)) } : null;
+}
+
+export async function hasFileInRoot(root: string, path: string): Promise<boolean> {
+  const parent = await directoryInRoot(root, dirname(path));
+  return parent !== null && (await unlessMissing(lstat(join(parent, basename(path)))))?.isFile() === true;
 }
 
 /** The image's USER; empty if it has none. */

@@ -84,7 +84,8 @@ export class Launch {
     this.#enter("prepare");
     await resources.stopUnit();
     await resources.prepareNamespace();
-    const problem = (await prepareFiles(unit, secrets, host)) ?? (await resources.mount(mounts));
+    const problem =
+      (await prepareFiles(unit, secrets, host, mounts.image)) ?? (await resources.mount(mounts));
     if (problem !== null) return { problem };
     await resources.writePrivateFiles();
     monitor.useCheck(resources.healthCheck);

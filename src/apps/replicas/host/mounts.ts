@@ -1,12 +1,14 @@
 /** Prepares the directories that a replica mounts. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncPath } from "../../../host/sync-directory.ts";
 import { unavailable } from "../../spec/errors.ts";
+import { isNamedLikeFile } from "../../spec/imported-paths.ts";
 import { podMountPoint } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, type Volume, type VolumeName, volumeId, waysOut } from "../../spec/volumes.ts";
+import { isDispensable, isHostFile } from "../core/host-paths.ts";
 import { imageDataOf } from "../core/image-data.ts";
 import type { ImageVolume, ReplicaUnit } from "../core/unit.ts";
 import { type ClusterView, recordsOf } from "../core/volume-gate.ts";
@@ -16,6 +18,7 @@ import {
   type Filling,
   fillFromImage,
   giveToUser,
+  hasFileInRoot,
   imageUser,
   needsFilling,
   withImageRoot,
@@ -30,12 +33,21 @@ export interface Mounts {
   readonly volumes: readonly (Volume | null)[];
   readonly imageVolumes: readonly ImageVolume[];
   readonly image?: string | null;
+  readonly absentPaths?: readonly string[];
+}
+
+/** The host paths that a container will run without. */
+export function absentPathsOf({ settings }: ReplicaUnit): string[] {
+  const isAbsent = (source: string): boolean =>
+    !existsSync(source) || (isHostFile(source) && statSync(source).isDirectory());
+  const mounts = settings.container ? settings.volumes.filter(isDispensable) : [];
+  return mounts.map(({ source }) => source).filter(isAbsent);
 }
 
 /** Returns a problem that the operator has to fix, or null. Throws while a disk is not mounted, which may pass. */
 export async function prepareMounts(
   unit: ReplicaUnit,
-  { volumes, imageVolumes, image }: Mounts,
+  { volumes, imageVolumes, image, absentPaths = [] }: Mounts,
   host: ReplicaHost,
 ): Promise<string | null> {
   const { service, container, volumes: mounts } = unit.settings;
@@ -54,11 +66,17 @@ export async function prepareMounts(
         );
       });
     });
+  const isFile = async ({ source, target }: VolumeSpec): Promise<boolean> => {
+    if (isNamedLikeFile(source) && isNamedLikeFile(target)) return true;
+    if (!container) return false;
+    return withImageRoot(image ?? container.image, host.commands, (root) => hasFileInRoot(root, target));
+  };
   for (const [index, mount] of mounts.entries()) {
     const volume = volumes[index] ?? null;
+    if (absentPaths.includes(mount.source)) continue;
     if (!isNamedVolume(mount)) {
       if (volume) await checkDisks(mount.source, volume, directories.disks);
-      const problem = await prepareHostPath(mount, volume);
+      const problem = await prepareHostPath(mount, volume, () => isFile(mount));
       if (problem !== null) return problem;
       if (volume) await directories.disks.remember(mount.source);
       continue;
@@ -89,6 +107,11 @@ export async function prepareMounts(
     }
     const seeding = own && { unit, own, image: image ?? container.image, mount, volume, generation, filling };
     if (seeding) await directories.exclusively(name, () => seedVolume(seeding, host));
+    const seed = seedPathOf(unit, mount.target);
+    if (seed)
+      await directories.exclusively(name, () =>
+        fillFromImage("/", { ...filling, target: seed }, { commands: host.commands, directories }),
+      );
     if (!mount.options?.includes("nocopy")) await fill(name, filling);
   }
   if (!imageVolumes[0]) return null;
@@ -105,6 +128,11 @@ export async function prepareMounts(
   }
   if (own) await saveImageData(own, host);
   return null;
+}
+
+function seedPathOf({ settings, files }: ReplicaUnit, target: string): string | null {
+  const index = settings.files?.findIndex((file) => file.kind === "seed" && file.target === target) ?? -1;
+  return index < 0 ? null : `${files.stored}/${index}`;
 }
 
 /** For a replica that is already running, which an earlier release may have launched. */
@@ -133,10 +161,13 @@ async function checkDisks(path: string, volume: Volume | null, disks: Disks): Pr
 async function prepareHostPath(
   { source, create }: VolumeSpec,
   volume: Volume | null,
+  isFile: () => Promise<boolean>,
 ): Promise<string | null> {
   if (existsSync(source)) return null;
   if (volume?.hasData) return missing(volume);
   if (!create && volume?.task?.kind !== "reset") return `volume source ${source} does not exist on this host`;
+  // Without its configuration, a program could run with unsafe defaults.
+  if (await isFile()) return `the file ${source} does not exist on this host; create it, or remove the mount`;
   const first = (await mkdir(source, { recursive: true })) ?? source;
   // The agent's umask must not keep the container's user out.
   for (let path = source; path.length >= first.length && path !== "/"; path = dirname(path))

@@ -16,7 +16,7 @@ import { configuresNetwork, containerNameOf, type ReplicaUnit } from "../core/un
 import { cgroupControllers, findInit } from "./host-facts.ts";
 import type { ImageFacts } from "./image-facts.ts";
 import { saveImageData } from "./image-volumes.ts";
-import { type Mounts, prepareMounts } from "./mounts.ts";
+import { absentPathsOf, type Mounts, prepareMounts } from "./mounts.ts";
 import {
   attach,
   detach,
@@ -156,12 +156,27 @@ export class ReplicaResources {
   /** Returns a problem that the operator has to fix, or null. Loads the unit again if the image or the volumes change it. */
   async mount(mounts: Mounts & ImageFacts): Promise<string | null> {
     const { volumes, imageVolumes, imageCheck, image } = mounts;
+    const absentPaths = absentPathsOf(this.#unit);
+    if (absentPaths.length > 0)
+      this.#host.logger.info(
+        { unit: this.#unit.name, paths: absentPaths },
+        "not mounting missing host paths",
+      );
     const problem =
-      volumes.length + imageVolumes.length > 0 ? await prepareMounts(this.#unit, mounts, this.#host) : null;
+      volumes.length + imageVolumes.length > 0
+        ? await prepareMounts(this.#unit, { ...mounts, absentPaths }, this.#host)
+        : null;
     if (problem !== null || !this.#unit.settings.container) return problem;
     const instance = volumes.find((volume) => volume && !isHostPath(volume))?.instance ?? 1;
-    const saved = { instance: 1, imageVolumes: [], imageCheck: null, image: null, ...this.record };
-    const record = { ...saved, instance, imageVolumes, imageCheck, image };
+    const saved = {
+      instance: 1,
+      imageVolumes: [],
+      imageCheck: null,
+      image: null,
+      absentPaths: [],
+      ...this.record,
+    };
+    const record = { ...saved, instance, imageVolumes, imageCheck, image, absentPaths };
     if (!isDeepStrictEqual(record, saved)) await this.save(record);
     const rendered = await this.#render();
     if (rendered !== this.#rendered) await this.#loadUnit(rendered);
@@ -169,10 +184,11 @@ export class ReplicaResources {
   }
 
   async #render(): Promise<string> {
-    const { imageVolumes = [], instance = 1 } = this.record;
+    const { imageVolumes = [], instance = 1, absentPaths = [] } = this.record;
     const { container, oneOff } = this.#unit.settings;
     return renderUnit(this.#unit, {
       imageVolumes,
+      absentPaths,
       instance,
       node: { name: hostname(), id: this.#host.cluster.machine },
       driver: this.#host.driver,

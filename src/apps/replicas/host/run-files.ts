@@ -49,6 +49,7 @@ export async function prepareFiles(
   unit: ReplicaUnit,
   values: ReadonlyMap<string, Uint8Array>,
   host: ReplicaHost,
+  image: string | null = null,
 ): Promise<string | null> {
   const { runDirectory, driver } = host;
   const { settings, files } = unit;
@@ -92,7 +93,8 @@ export async function prepareFiles(
     await rename(partial, files.secrets);
   }
   if (settings.storeAccess) await host.storeAccess?.().prepare(unit.name, reader);
-  if (settings.files) await (await import("./stored-files.ts")).unpackFiles(unit, values, host);
+  if (settings.files)
+    await (await import("./stored-files.ts")).unpackFiles(unit, { archives: values, image }, host);
   return null;
 }
 

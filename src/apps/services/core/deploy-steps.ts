@@ -1,9 +1,11 @@
 /** Completes the specs of a deploy, one step after the other. deploy.ts then decides on their versions. */
 import type { Grant } from "../../../api/core/access.ts";
+import { formats } from "../../../base/format.ts";
 import { type Application, readApplication } from "../../spec/application.ts";
 import { deployProject } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
+import { withFiles, withoutFileKinds } from "../../spec/stored-files.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import { assertDeployAllowed } from "./confinement.ts";
 import { firewallNotes } from "./host-firewalls.ts";
@@ -48,6 +50,7 @@ type Step = (deploy: ProjectDeploy, context: DeployContext, cluster: Cluster) =>
 const steps: readonly Step[] = [
   checkGrant,
   checkUnsetValues,
+  settleFileKinds,
   addLabelRoutes,
   keepStandby,
   renewLifetime,
@@ -117,6 +120,30 @@ function checkUnsetValues(
 ): ReturnType<Step> {
   assertNothingBlanked(deploy, catalog);
   return {};
+}
+
+/** Without its seed, a new volume is refused as one that lacks the data of its directory (slots/refusals.ts). */
+function settleFileKinds(
+  deploy: ProjectDeploy,
+  context: DeployContext,
+  { catalog }: Cluster,
+): ReturnType<Step> {
+  const { format } = catalog.registry;
+  const canStore = !context.lacksClusterKey && !context.hasExternalEtcd;
+  if (!canStore || (format > 0 && format < formats.checkedReleases))
+    return { specs: deploy.specs.map(withoutFileKinds) };
+  const settled = (spec: ServiceSpec): ServiceSpec => {
+    const deployed = catalog.stableVersion(spec.name)?.spec.volumes ?? [];
+    const isFilled = (target: string): boolean => {
+      const { source } = spec.volumes.find((mount) => mount.target === target)!;
+      return spec.replicas === 1 && deployed.some((mount) => mount.source === source);
+    };
+    const files = (spec.files ?? [])
+      .filter(({ kind, target }) => kind !== "seed" || !(deploy.application.startEmpty || isFilled(target)))
+      .map((file) => ({ ...file, kind: file.kind ?? "read-only" }));
+    return withFiles(spec, files);
+  };
+  return { specs: deploy.specs.map(settled) };
 }
 
 function addLabelRoutes(deploy: ProjectDeploy, context: DeployContext, cluster: Cluster): ReturnType<Step> {

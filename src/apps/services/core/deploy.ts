@@ -10,6 +10,7 @@ import { checkedPortsOf } from "../../spec/route-check.ts";
 import { withoutStartPeriodFlag } from "../../spec/settings.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { withStandby } from "../../spec/standby.ts";
+import { withKindsOf } from "../../spec/stored-files.ts";
 import { failingReason } from "./bad-release.ts";
 import { chooseBuilds, machinesFor } from "./build-choice.ts";
 import { invalid } from "./guards.ts";
@@ -176,7 +177,7 @@ function changeOf(given: ServiceSpec, facts: DeployFacts, cluster: Cluster): Dra
   // A version without `runtime` never used the image's check, and does not say that the file disables it.
   const { imageHealth } = spec;
   const stored = running && {
-    ...running.spec,
+    ...withKindsOf(running.spec, spec),
     ...(!running.runtime && imageHealth?.disabled && { imageHealth }),
   };
   const diff = diffOf(stored && { ...stored, replicas: goal!.replicas }, spec);

@@ -197,7 +197,7 @@ export class DeployContents {
     // Rejects in a cluster that cannot encrypt.
     await this.#store.nextVersion();
     const files = [];
-    for (const { target, content: index } of spec.files ?? []) {
+    for (const { target, content: index, kind } of spec.files ?? []) {
       const value = Buffer.from(contents[index - 1] ?? "", "base64");
       if (value.length === 0 || value.length > fileLimits.storedBytes)
         throw invalid(
@@ -213,6 +213,7 @@ export class DeployContents {
       files.push({
         target,
         content: content ?? (await add({ name, value })),
+        ...(kind && { kind }),
       });
     }
     return files;

@@ -107,10 +107,29 @@ function dependsOnHosts(spec: ServiceSpec): boolean {
   return keepsData(spec) || spec.replicas === "all";
 }
 
-function settingOfKeptData({ backupExclude, cachePaths, container }: ServiceSpec): string | null {
-  if (backupExclude) return "BackupExclude=";
-  if (cachePaths) return "CachePaths=";
-  return container?.remoteVolumes?.some(({ type }) => type === "tmpfs") ? "a shared tmpfs volume" : null;
+function recentSettingsOf({
+  backupExclude,
+  cachePaths,
+  container,
+  files,
+}: ServiceSpec): { name: string; format: number }[] {
+  const { keptData, checkedReleases } = formats;
+  const hostName = container?.hostName?.replace(/\{\{.*?\}\}/g, "") ?? "";
+  return [
+    { name: "BackupExclude=", format: keptData, isUsed: backupExclude },
+    { name: "CachePaths=", format: keptData, isUsed: cachePaths },
+    {
+      name: "a shared tmpfs volume",
+      format: keptData,
+      isUsed: container?.remoteVolumes?.some(({ type }) => type === "tmpfs"),
+    },
+    { name: "a hostname that is not a DNS name", format: checkedReleases, isUsed: /[^\w.-]/.test(hostName) },
+    {
+      name: "filling a volume from a directory",
+      format: checkedReleases,
+      isUsed: files?.some(({ kind }) => kind === "seed"),
+    },
+  ].filter(({ isUsed }) => isUsed);
 }
 
 function isDeploy({ cause }: Intent): boolean {
@@ -289,13 +308,14 @@ export class Deploys {
 
   /** A store without services has no format yet, and a dry run gives it none. */
   async #assertSettingsKnown(specs: readonly ServiceSpec[], { dryRun }: Intent): Promise<void> {
-    const [setting] = specs.flatMap((spec) => settingOfKeptData(spec) ?? []);
-    if (!setting) return;
+    const settings = specs.flatMap(recentSettingsOf);
+    if (settings.length === 0) return;
     if (!dryRun) await this.#controller.migrate();
     const { format } = this.#controller.cluster.catalog.registry;
-    if (format > 0 && format < formats.keptData)
+    const unknown = settings.find((each) => format > 0 && format < each.format);
+    if (unknown)
       throw conflict(
-        `${setting} needs this release on every host; finish agent upgrade, or try again in a minute`,
+        `${unknown.name} needs this release on every host; finish agent upgrade, or try again in a minute`,
       );
   }
 

@@ -1,6 +1,7 @@
 /** What a mount of a relative path becomes. */
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { chmodSync, symlinkSync } from "node:fs";
+import { chmodSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { test } from "tap";
@@ -49,6 +50,48 @@ test("configuration is stored, and data becomes a volume", async (t) => {
     } = await read(t, { ...compose(`volumes: [${mounts}]`), ...files });
     const kind = spec?.files ? "stored" : application?.expectedData.length ? "import" : "empty";
     t.match(spec ? `${kind} ${spec.volumes[0]?.source}` : said, expected, mounts);
+  }
+});
+
+test("a replica may change configuration, and a volume starts with shipped files", async (t) => {
+  for (const [mount, files, kind] of [
+    ["./a.conf:/a", { "a.conf": "a" }, "writable"],
+    ["./a.conf:/a:ro", { "a.conf": "a" }, "read-only"],
+    ["./a.conf:/a", { "a.conf": "" }, "read-only"],
+    ["./data.json:/a", { "data.json": "{}" }, "read-only"],
+    ["./x:/etc/x", { "x/a": "a" }, "writable"],
+    ["./conf:/app/x", { "conf/a": "a" }, "writable"],
+    ["./site:/srv", { "site/a": "a" }, "read-only"],
+    ["./x:/config", { "x/a.yml": "a", "x/logs/.gitkeep": "" }, "seed"],
+    ["./x:/config", { "x/a.yml": "a", "x/a.db": "" }, "import"],
+    ["./x:/config", { "x/a.yml": "a", "x/users.json": "" }, "import"],
+  ]) {
+    const { specs } = await read(t, { ...compose(`volumes: [${mount}]`), ...files });
+    t.equal(specs[0].files ? (specs[0].files[0].kind ?? "read-only") : "import", kind, mount);
+  }
+});
+
+test("any file is a seed while it is as git has it", async (t) => {
+  for (const [written, kinds] of [
+    ["other", ["seed", "seed"]],
+    ["data/logo.png", [undefined, undefined]],
+    ["data/upload.png", [undefined, undefined]],
+  ]) {
+    const files = { ...compose(["volumes: [./data:/data]", "volumes_from: [a]"]), "data/logo.png": "a" };
+    const { specs } = await read(t, files, (cwd) => {
+      execFileSync("git", ["init", "--quiet"], { cwd });
+      execFileSync("git", ["add", "."], { cwd });
+      writeFileSync(join(cwd, written), "by the program");
+    });
+    t.same(
+      specs.map(({ files }) => files?.[0].kind),
+      kinds,
+      written,
+    );
+    t.same(
+      specs.map(({ volumes }) => volumes[0].source),
+      ["dir-data", "dir-data"],
+    );
   }
 });
 

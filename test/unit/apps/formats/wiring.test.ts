@@ -121,3 +121,19 @@ test("a partial deploy needs only the env files of the services that it may star
   for (const only of [["b"], ["c"], []])
     t.match(await said(...only), /c\.yaml, line 4: services\.c\.env_file: .*missing\.env does not exist/);
 });
+
+test("users and host names that Docker accepts", async (t) => {
+  for (const [keys, container, aliases] of [
+    ["user: ':'", { user: "0" }],
+    ["user: '1000:'", { user: "1000" }],
+    ["user: ':1000'", { user: "0:1000" }],
+    ["hostname: 'git.test:8080'", { hostName: "git.test:8080" }],
+    ["hostname: My Server", { hostName: "My Server" }],
+    ["hostname: mail, domainname: a.test", { hostName: "mail.a.test" }, ["mail.a.test", "mail"]],
+    ["hostname: mail.a.test, domainname: a.test", { hostName: "mail.a.test" }, ["mail.a.test"]],
+  ]) {
+    const { specs } = await read(t, compose(keys));
+    t.has(specs[0].container, container, keys);
+    t.same(specs[0].aliases, aliases, keys);
+  }
+});

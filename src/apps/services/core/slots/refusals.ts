@@ -169,7 +169,8 @@ function assertNotEmpty({ after, entries }: Comparison, command: Command): void 
       application?.expectedData.find(
         ({ service, target }) => service === localName(after.name) && target === entry.target,
       ) ?? {};
-    if (path === undefined) continue;
+    const hasSeed = after.files?.some(({ kind, target }) => kind === "seed" && target === entry.target);
+    if (path === undefined || hasSeed) continue;
     const cause =
       entry.owner === externalOwner
         ? `the external volume ${entry.name} does not exist`

@@ -80,8 +80,13 @@ test("it runs beside a volume that is shared anyway", async (t) => {
     ["another service only reads", [owned], [{ ...owned, readOnly: true }], true, false],
     ["beside an exclusive volume", [shared, { source: "own", target: "/own" }], [], true, false],
   ]) {
-    const world = await servicesWorld(t, hosts);
-    const service = (name, volumes) => ({ name, container: { image: `localhost/${name}` }, volumes });
+    const world = await servicesWorld(t, { h1: { offer: { features: [...offer.features, "podman"] } } });
+    const service = (name, volumes) => ({
+      ...spec(name),
+      unit: [],
+      container: { image: `localhost/${name}` },
+      volumes,
+    });
     const application = { compose: true, source: "file", services: ["web", "worker"] };
     await world.call("deploy", [service("web", mounts), service("worker", ofWorker)], false, {}, application);
     await world.pass(15_000);
