@@ -159,7 +159,7 @@ function storeSeed(entries: ArchiveEntry[], shown: string, uses: readonly Use[])
   const checksum = hash("sha256", JSON.stringify(entries)).slice(0, 8);
   for (const { draft, origin, volume } of uses) {
     draft.problems.note(
-      `the files in ${shown} (checksum ${checksum}) are copied only into a new volume; to change them later, use agent cp`,
+      `the files in ${shown} (checksum ${checksum}) are copied only into a new volume; to change them later, see agent cp --help`,
     );
     countEntries(entries, draft);
     draft.storedFiles.push({ target: volume.target, entries, origin, kind: "seed" });
