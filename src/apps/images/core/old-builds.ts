@@ -11,7 +11,12 @@ export interface ListedImage {
   readonly formerNames: readonly string[];
 }
 
-export function wasBuiltByDeploy({ formerNames }: ListedImage): boolean {
+/** podman commits each step under a random name, and then removes that. */
+function isStep({ formerNames }: ListedImage): boolean {
+  return formerNames.length > 0 && formerNames.every((name) => /\/[0-9a-f]{64}-tmp:latest$/.test(name));
+}
+
+function wasBuiltByDeploy({ formerNames }: ListedImage): boolean {
   return formerNames.some((name) => name.startsWith(`${buildRepository}:`));
 }
 
@@ -22,8 +27,8 @@ export function oldBuilds(images: readonly ListedImage[], kept: ReadonlySet<stri
     images.some((each) => each.parent === id && remaining.has(each.id));
   const isUnused = ({ id, names }: ListedImage): boolean =>
     names.length === 0 && !kept.has(id) && !hasChild(id);
-  // A step has never had a name, unlike a base image whose tag has moved on.
-  const isOwn = (image: ListedImage): boolean => image.formerNames.length === 0 || wasBuiltByDeploy(image);
+  // A base image whose tag has moved on is neither.
+  const isOwn = (image: ListedImage): boolean => isStep(image) || wasBuiltByDeploy(image);
   const removed: string[] = [];
   for (const build of images.filter(wasBuiltByDeploy)) {
     let image = remaining.get(build.id);

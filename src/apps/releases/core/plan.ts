@@ -54,6 +54,7 @@ export interface Transition {
   readonly closesPorts?: boolean;
   readonly data: readonly {
     readonly volume: string;
+    readonly target?: string;
     readonly outcome: "kept" | "new" | "seeded" | "imported" | "unused";
   }[];
 }
@@ -247,10 +248,17 @@ function isolationChanges({ before, after }: Transition): Change[] {
   return [{ kind: "protection", text: `becomes isolated: only services on ${names} can connect to it` }];
 }
 
-function dataChanges({ before, data }: Transition): Change[] {
+function dataChanges({ before, after, data: given }: Transition): Change[] {
+  const seeds = after?.spec.files?.filter(({ kind }) => kind === "seed") ?? [];
+  const data = given.map((each) =>
+    each.outcome === "new" && seeds.some(({ target }) => target === each.target)
+      ? { ...each, outcome: "filled" }
+      : each,
+  );
   const texts = {
     ...(!before && { kept: "takes over the data in" }),
     new: "starts with the new and empty volume",
+    filled: "starts with the files of its directory in the new volume",
     seeded: "moves the data of the image's VOLUME into",
     imported: "copies the files of a host path into",
     unused: "no longer uses, but does not delete,",

@@ -2,7 +2,8 @@ import { test } from "tap";
 import { oldBuilds } from "../../../../src/apps/images/core/old-builds.ts";
 
 const built = ["localhost/shop:latest", "localhost/argosy-build:1"];
-const image = (id, parent, formerNames = [], names = []) => ({ id, parent, formerNames, names });
+const step = [`docker.io/library/${"a".repeat(64)}-tmp:latest`];
+const image = (id, parent, formerNames = step, names = []) => ({ id, parent, formerNames, names });
 
 test("old builds go with their own steps, and the cache and foreign images stay", async (t) => {
   const images = [
