@@ -119,18 +119,28 @@ test("projects", { skip }, async (t) => {
     for (const line of lines) {
       if (line.startsWith("LOG_LEVEL=")) {
         await commit("untested");
-        await must("agent deploy -p staging --build");
+        await must("agent deploy --env-file staging.env --build");
       }
       const output = await must(line);
-      if (!line.includes("agent deploy -p shop") || line.includes("--dry-run")) continue;
+      if (!line.includes("agent deploy --env-file production.env") || line.includes("--dry-run")) continue;
       t.ok(output.trim().split("\n").length <= 12, output);
       t.match(output, /built by release 1 of staging at \w{7}\n[\s\S]*is live/);
     }
     t.match([await served("shop.internal"), await served("staging.internal")], [/^tested /, /^untested /]);
 
+    t.equal(
+      await must("agent service run web --env-file production.env -- sh -c 'echo $PAYMENT_KEY'"),
+      "live\n",
+    );
+    t.match(await inRepository("agent deploy -p shop --env-file staging.env --dry-run"), {
+      code: 1,
+      stdout: "this deploy lacks production.env",
+    });
+    t.match(await must("agent project releases shop 1"), "Input files: compose.yaml, production.env");
+
     await must("sed -i s/:8000/:800/ compose.yaml");
     let typo: { code: number } | undefined;
-    void inRepository("bash -o pipefail -c 'agent deploy -p staging | true'").then((result) => {
+    void inRepository("bash -o pipefail -c 'agent deploy --env-file staging.env | true'").then((result) => {
       typo = result;
     });
     while (!typo) await served("staging.internal");
@@ -140,7 +150,7 @@ test("projects", { skip }, async (t) => {
     await agent("machine metadata h1 role=edge");
     await agent("ingress set --hosts role=edge");
     await agent("machine metadata h1 role=other");
-    const { code, stdout } = await inRepository("DOMAIN=other.internal agent deploy -p staging");
+    const { code, stdout } = await inRepository("DOMAIN=other.internal agent deploy --env-file staging.env");
     t.match(
       { code, stdout },
       { code: 1, stdout: /no host runs a proxy for the route other.internal[\s\S]*release 2 is still live/ },

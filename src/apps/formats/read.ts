@@ -2,8 +2,8 @@
 
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
-import { basename, dirname, extname, resolve } from "node:path";
-import { type Application, withDependencies } from "../spec/application.ts";
+import { basename, dirname, extname, relative, resolve, sep } from "node:path";
+import { type Application, inputFilesMax, withDependencies } from "../spec/application.ts";
 import { ServiceError, type SpecLocation } from "../spec/errors.ts";
 import { defaultProject, isProjectName, localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
@@ -11,6 +11,7 @@ import { withStandby } from "../spec/standby.ts";
 import { checkedSpecs } from "../spec/validate.ts";
 import type { ComposeOptions, ComposeServices } from "./compose/compose.ts";
 import { completeAsCompose } from "./compose/defaults.ts";
+import { checkMounts } from "./compose/replaced-env.ts";
 import type { Draft, ImageSource } from "./draft.ts";
 import { packStoredFiles, resolveLocalMounts } from "./local-files.ts";
 import { fileError, located, type Origin, Problems, reject, ServiceFileError } from "./problems.ts";
@@ -21,6 +22,8 @@ export interface ServiceFiles {
   /** With their names from the files. The leader adds the project. */
   readonly specs: readonly ServiceSpec[];
   readonly application: Application;
+  /** The project directory, or that of the first file. */
+  readonly directory: string;
   /** By service. */
   readonly sources: ReadonlyMap<string, ImageSource>;
   /** The services that have a profile. */
@@ -33,7 +36,7 @@ export interface ServiceFiles {
   locate(message: string, at: SpecLocation | undefined): string;
 }
 
-/** Throws ServiceFileError, which lists the problems of all files. */
+/** Without `files`, it reads those that Compose would. Throws ServiceFileError, which lists the problems of all files. */
 export async function readServiceFiles(
   files: readonly string[],
   options: ComposeOptions,
@@ -41,24 +44,27 @@ export async function readServiceFiles(
   const problems = new Problems();
   const { unit = [], compose = [] } = Object.groupBy(files, (file) => kindOf(file, options));
   const models =
-    compose.length > 0
+    compose.length > 0 || files.length === 0
       ? (await import("./compose/compose.ts")).readComposeFiles(compose, options, problems)
       : [];
   // The output follows the order of the arguments. Files that only a pod has brought in come last.
   const rank = (file: string): number => (files.includes(file) ? files.indexOf(file) : files.length);
   const drafts = [
     ...readUnitFiles(unit, problems).map((draft) => ({ file: draft.position.file, drafts: [draft] })),
-    ...models.map((model, index) => ({ file: compose[index]!, drafts: model.drafts })),
+    ...models.map((model) => ({ file: model.inputs.files[0]!, drafts: model.drafts })),
   ]
     .sort((a, b) => rank(a.file) - rank(b.file))
     .flatMap((group) => group.drafts);
-  const first = resolve(compose[0] ?? files[0]!);
+  const first = resolve(models[0]?.inputs.files[0] ?? files[0]!);
+  const directory = resolve(models[0]?.inputs.directory ?? dirname(first));
   for (const group of Map.groupBy(drafts, ({ volumeScope }) => volumeScope).values())
     resolveLocalMounts(group);
+  for (const { drafts: own, replaced } of models)
+    for (const file of replaced) for (const draft of own) checkMounts(draft, file);
   problems.throwIfAny();
   if (drafts.length === 0)
     throw fileError(
-      { file: files[0]!, line: null },
+      { file: files[0] ?? first, line: null },
       "it defines no service; deploy the .container files that use it",
     );
   relate(drafts);
@@ -80,7 +86,7 @@ export async function readServiceFiles(
     ? [options.project]
     : [...new Set(models.map(({ name }) => name && projectNameOf(name, problems)))];
   if (names.length > 1) problems.note("the files have different names, so neither name is used");
-  const directories = new Set(models.map((_model, index) => dirname(resolve(compose[index]!))));
+  const directories = new Set(models.map(({ inputs }) => resolve(inputs.directory)));
   const unsetValues = drafts.flatMap(({ name, unsetValues }) =>
     unsetValues.map((each) => ({ service: name, ...each, isOptional: !problems.isUnset(each.variable) })),
   );
@@ -90,9 +96,10 @@ export async function readServiceFiles(
       : names[0] && { project: names[0] }),
     ...{ explicit: options.project !== undefined, compose: models.length > 0 },
     source: hash("sha256", `${hostname()} ${models.length > 0 ? first : dirname(first)}`).slice(0, 16),
-    directory: basename(dirname(first)).replace(/\p{Cc}/gu, ""),
+    directory: basename(directory).replace(/\p{Cc}/gu, ""),
     path: oneLine(models.length > 0 ? first : dirname(first)),
     profiles: [...new Set(models.flatMap(({ profiles }) => profiles))].slice(0, 32).map(oneLine),
+    ...(models.length > 0 && { inputs: inputsOf(models, directory) }),
     ...standbyStatement(models, specs),
     services: [...new Set([...drafts.map(({ name }) => name), ...models.flatMap(({ defined }) => defined)])],
     sharedNetworks: [...new Set(drafts.flatMap(({ sharedNetworks }) => sharedNetworks))],
@@ -113,12 +120,34 @@ export async function readServiceFiles(
   return {
     specs,
     application,
+    directory,
     optional: models.flatMap(({ optional }) => optional),
     sources,
     unwritablePaths: new Map(drafts.map(({ name, unwritablePaths }) => [name, unwritablePaths])),
     notes,
     needsEncryption,
     locate,
+  };
+}
+
+function inputsOf(models: readonly ComposeServices[], directory: string): NonNullable<Application["inputs"]> {
+  const all = models.map(({ inputs }) => inputs);
+  const paths = new Set(
+    all.flatMap(({ files, envFiles }) => [...files, ...envFiles].map((file) => resolve(file))),
+  );
+  if (paths.size > inputFilesMax)
+    throw new ServiceFileError([
+      `a deploy can name at most ${inputFilesMax} Compose files and env files; use include`,
+    ]);
+  const namesProject = all.some(
+    (each) => each.hasNamedEnvFiles && each.fromFiles.has("COMPOSE_PROJECT_NAME"),
+  );
+  return {
+    files: [...paths].map((path) => ({
+      name: oneLine(relative(directory, path).replaceAll(sep, "/")),
+      path: oneLine(path),
+    })),
+    ...(namesProject && { namesProject }),
   };
 }
 

@@ -1,7 +1,7 @@
 /** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
 import { absolutePath } from "./container.ts";
 import { choice, flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
-import { isProjectName, secretName } from "./names.ts";
+import { composeNameOf, isProjectName, secretName } from "./names.ts";
 import { noteIdsMax } from "./notes.ts";
 import { route, routeLimits } from "./route.ts";
 import { networkName, type ServiceSpec, serviceName, standbySetting } from "./spec.ts";
@@ -16,6 +16,7 @@ export const fileLimits = {
 } as const;
 
 export const lifetimeMsMax: number = 365 * 86_400_000;
+export const inputFilesMax = 64;
 const listMax = 1000;
 const unsetValuesMax = 20_000;
 const base64 = text(/^[A-Za-z0-9+/=]*$/, "base64", "czNjcmV0");
@@ -29,6 +30,11 @@ const origin = object({
     isDirty: flag.default(false).describe("The files had uncommitted changes"),
   }).optional(),
   message: releaseText.optional(),
+});
+
+const inputFile = object({
+  name: line.describe("Relative to the project directory"),
+  path: line.describe("On the client"),
 });
 
 const application = object({
@@ -49,6 +55,13 @@ const application = object({
       "The last part of the files' directory. It names the project of a Compose file without a `project`.",
     ),
   path: line.optional().describe("The first Compose file on the client, or the directory of other files"),
+  inputs: object({
+    files: list(inputFile, inputFilesMax).describe("The Compose files and the env files"),
+    namesProject: flag
+      .optional()
+      .describe("`project` comes from an --env-file, so the same files may run as other projects"),
+    mayDrop: flag.optional().describe("Confirms that files of the project's last deploy are missing"),
+  }).optional(),
   profiles: list(line, 32).optional().describe("The active profiles"),
   readsStandby: flag
     .optional()
@@ -114,6 +127,8 @@ const application = object({
     .describe("With `imagesFrom`, the services whose images the files build"),
 });
 
+export type InputFile = ValueOf<typeof inputFile>;
+
 export type ReleaseOrigin = ValueOf<typeof origin>;
 
 export const releaseOriginSchema: JsonSchema = origin.definition.schema("request");
@@ -130,6 +145,14 @@ export const applicationSchema: JsonSchema = application.definition.schema("requ
 /** Throws `services.invalid`. */
 export function readApplication(json: unknown): Application {
   return application.parse(json, "deploy", "application");
+}
+
+export type ProjectNames = Pick<Application, "project" | "compose" | "otherNames" | "directory">;
+
+/** The project that the leader chooses, unless the services are in the default project or a grant says otherwise. */
+export function likelyProject({ project, compose, otherNames, directory }: ProjectNames): string | undefined {
+  if (project !== undefined || !compose || otherNames) return project;
+  return isProjectName(composeNameOf(directory)) ? composeNameOf(directory) : undefined;
 }
 
 /** The named services, and those that they need. The search leaves out one that `isRunning`, and stops there unless it is a job. */

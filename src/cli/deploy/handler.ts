@@ -1,10 +1,9 @@
 /** `agent deploy`: translates the files here, so that errors can name their lines, and sends the specs. */
 
-import { existsSync, statSync } from "node:fs";
-import { delimiter } from "node:path";
+import { basename } from "node:path";
 import { isatty } from "node:tty";
 import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
-import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
+import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { ClientFailure } from "../../apps/releases/core/views.ts";
 import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
@@ -17,10 +16,12 @@ import { connect } from "../connect.ts";
 import { CliError, usageError } from "../errors.ts";
 import { forSteps, show } from "../output.ts";
 import { followRelease } from "../project/change.ts";
-import { guessProject, originOf, reportFailure } from "../release/origin.ts";
+import { messageOf, originOf, reportFailure } from "../release/origin.ts";
 import { checkProjectName } from "../service/names.ts";
 import type { Terminal } from "../terminal.ts";
+import { guessProject, readFiles } from "./files.ts";
 import { withImages } from "./images.ts";
+import { checkInputsEarly } from "./inputs.ts";
 import { showNotes } from "./notes.ts";
 import { forOlderServers } from "./older-servers.ts";
 import { previewText } from "./preview.ts";
@@ -36,18 +37,20 @@ export const handleDeploy: Handler = async (given, terminal) => {
   if (imagesFrom !== undefined) checkProjectName(imagesFrom);
   if (imagesFrom !== undefined && (given.flag("build") || given.flag("pull")))
     throw usageError("--images-from cannot be combined with --build or --pull");
-  const paths = filesOf(given, terminal);
-  const release = await originOf(paths[0]!, given);
+  const message = messageOf(given);
   try {
-    const files = await readFiles(given, terminal, paths).catch(async (error: unknown) => {
+    const files = await readFiles(given, terminal).catch(async (error: unknown) => {
       // On a terminal, connecting may ask for a password.
-      if (error instanceof ServiceFileError && !given.flag("dry-run") && !isatty(0))
-        await reportFailure(
-          { project: guessProject(paths, given, terminal), failure: "files", release },
-          () => connect(given, terminal),
+      if (error instanceof ServiceFileError && !given.flag("dry-run") && !isatty(0)) {
+        const { directory, ...guess } = guessProject(given, terminal);
+        const release = await originOf(directory, message);
+        await reportFailure({ ...guess, directory: basename(directory), failure: "files", release }, () =>
+          connect(given, terminal),
         );
+      }
       throw error;
     });
+    const release = await originOf(files.directory, message);
     const application = {
       ...files.application,
       ...(Object.keys(release).length > 0 && { release }),
@@ -60,30 +63,6 @@ export const handleDeploy: Handler = async (given, terminal) => {
     return 1;
   }
 };
-
-/** Throws ServiceFileError. */
-export async function readFiles(
-  given: Arguments,
-  terminal: Terminal,
-  paths?: readonly string[],
-): Promise<ServiceFiles> {
-  const envFile = given.maybe("env-file");
-  // Node reads the argument of any --env-file before the agent starts, which leaves a pipe empty.
-  if (envFile !== undefined && statSync(envFile, { throwIfNoEntry: false })?.isFile() === false)
-    throw usageError(
-      `--env-file: ${envFile} is not a regular file; pass the variables in the environment instead`,
-    );
-  const project = given.maybe("project");
-  if (project !== undefined) checkProjectName(project);
-  return readServiceFiles(paths ?? filesOf(given, terminal), {
-    environment: terminal.environment,
-    envFile,
-    project,
-    merges: given.list("compose-file").length > 0 || given.list("file").length === 0,
-    profiles: given.list("profile"),
-    only: given.list("service").flatMap((names) => names.split(",")),
-  });
-}
 
 export async function deployFiles(
   files: ServiceFiles,
@@ -126,7 +105,7 @@ async function submit(
   given: Arguments,
   terminal: Terminal,
 ): Promise<{ client: ApiClient; specs: ServiceFiles["specs"]; accepted: DeployResponse }> {
-  const { only, services } = files.application;
+  const { only, services, inputs } = files.application;
   const unknown = only?.find((name) => !services.includes(name));
   if (unknown !== undefined)
     throw usageError(`the files have no service "${unknown}"; choose among ${services.join(", ")}`);
@@ -138,6 +117,7 @@ async function submit(
     replace: given.flag("replace"),
     startEmpty: given.flag("start-empty"),
     ...(given.flag("share-hosts") && { sharesHosts: true }),
+    ...(inputs && given.flag("drop-inputs") && { inputs: { ...inputs, mayDrop: true } }),
     ...lifetimeOf(given),
     ...(files.notes.length > 0 && { noteIds: files.notes.slice(0, noteIdsMax).map(noteId) }),
     ...(files.application.imagesFrom && { builtServices: builtServices(files) }),
@@ -147,15 +127,16 @@ async function submit(
   const failing =
     (failure: ClientFailure) =>
     async (error: unknown): Promise<never> => {
-      const { project, release = {}, keepsCount } = application;
+      const { release = {}, keepsCount } = application;
       // After any other error of the request, the cluster may have accepted the deploy.
       const isFinal =
         failure === "build" ||
         (error instanceof CliError && error.detail.code === "cli.refused" && error.detail.status < 500);
       if (isFinal && !keepsCount && !given.flag("dry-run"))
-        await reportFailure({ project, failure, release }, () => client);
+        await reportFailure({ ...application, failure, release }, () => client);
       throw error;
     };
+  await checkInputsEarly({ ...files, application }, client, given).catch(failing("refused"));
   const all = await withProjectImages(files, client, given).catch(failing("build"));
   const specs = only ? withDependencies(only, all) : all;
   const body = {
@@ -198,28 +179,6 @@ function lifetimeOf(given: Arguments): Pick<Application, "lifetimeMs" | "confirm
   if (typeof lifetimeMs !== "number" || lifetimeMs > lifetimeMsMax)
     throw usageError(`--lifetime: "${text}" is not a duration of up to 365d, such as 72h or 7d`);
   return { lifetimeMs: Math.round(lifetimeMs), ...(confirm !== undefined && { confirm }) };
-}
-
-/** Without arguments, the files that Compose would read. */
-function filesOf(given: Arguments, terminal: Terminal): string[] {
-  const named = [...given.list("file"), ...given.list("compose-file")];
-  const overrideOf = (file: string): string[] =>
-    ["yaml", "yml"]
-      .map((type) => file.replace(/(?<=compose)\.ya?ml$/, `.override.${type}`))
-      .filter((each) => each !== file && existsSync(each))
-      .slice(0, 1);
-  for (const override of named.length === 1 ? overrideOf(named[0]!) : [])
-    terminal.complain(`agent: note: ${override} is not used; to merge it, name it too`);
-  if (named.length > 0) return named;
-  if (terminal.environment.COMPOSE_FILE) return terminal.environment.COMPOSE_FILE.split(delimiter);
-  const found = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"].find((file) =>
-    existsSync(file),
-  );
-  if (!found)
-    throw usageError(
-      "agent deploy: missing argument <file>, and there is no compose.yaml here; see agent deploy --help",
-    );
-  return [found, ...overrideOf(found)];
 }
 
 async function assertEncrypted(origin: Origin, client: ApiClient): Promise<void> {

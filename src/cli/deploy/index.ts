@@ -11,6 +11,22 @@ import {
 import { engineOption } from "../image/index.ts";
 import { projectOption } from "../project/index.ts";
 
+/** For every command that reads Compose files. */
+export const inputOptions: Action["options"] = {
+  "env-file": {
+    type: "string",
+    isRepeatable: true,
+    describe:
+      "File of variables for Compose files, which can also name them and the project; can be repeated",
+    defaultDescription: ".env",
+  },
+  "project-directory": explicitValue(
+    "Directory for relative paths, .env and the project's name",
+    "that of the first Compose file",
+  ),
+  "drop-inputs": explicitSwitch("Deploy although a Compose file or env file of the last deploy is missing"),
+};
+
 export const deploy: Action = {
   name: "deploy",
   positionals: "[file..]",
@@ -23,7 +39,7 @@ export const deploy: Action = {
       isRepeatable: true,
       noVariable: true,
       describe: "Compose file; repeat it to merge overrides",
-      defaultDescription: "compose.yaml and compose.override.yaml",
+      defaultDescription: "COMPOSE_FILE, or the nearest compose.yaml and its override",
     },
     profile: explicitList("Compose profile to enable; can be repeated"),
     service: explicitList(
@@ -57,11 +73,7 @@ export const deploy: Action = {
     ),
     message: { type: "string", alias: "m", noVariable: true, describe: "Text to record with the release" },
     ...engineOption,
-    "env-file": {
-      type: "string",
-      describe: "File of variables for Compose files",
-      defaultDescription: ".env beside the Compose file",
-    },
+    ...inputOptions,
     ...forceRolloutOption,
     verbose: explicitSwitch(
       "Show each service's version and replicas, and the notes that earlier deploys have shown",
@@ -73,6 +85,7 @@ export const deploy: Action = {
     ["deploy web.container db.container", "Deploy two containers, which succeed or roll back together"],
     ["deploy --build compose.yaml", "Build here, send the new layers to the cluster, and roll out"],
     ["deploy -p staging -f compose.yaml -f staging.yaml", "Deploy a separate copy, with overrides"],
+    ["deploy --env-file production.env", "Deploy the project and the files that production.env names"],
     ["deploy -p shop --images-from staging", "Ship the images that were tested in staging"],
     ["deploy --service web", "Deploy one service of compose.yaml, and leave the others as they are"],
     ["deploy compose.yaml --dry-run", "Show what would change"],

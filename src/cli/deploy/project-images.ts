@@ -5,7 +5,7 @@
  */
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import { withDependencies } from "../../apps/spec/application.ts";
+import { likelyProject, withDependencies } from "../../apps/spec/application.ts";
 import { deployProject, imageInProject } from "../../apps/spec/grant.ts";
 import { fullName } from "../../apps/spec/names.ts";
 import { ownGrant } from "../access/own-grant.ts";
@@ -27,7 +27,7 @@ export async function withProjectImages(
   const builders = specs.filter(({ name }) => sources.get(name)?.build);
   if (builders.length === 0) return specs;
   const grant = await ownGrant(client);
-  const project = grant ? deployProject(grant, application.project) : application.project;
+  const project = grant ? deployProject(grant, application.project) : likelyProject(application);
   if (!project) return specs;
   const { services } = await client.call("GET /argosy/v1/services");
   const deployedAs = (name: string): ServiceSummary | undefined =>

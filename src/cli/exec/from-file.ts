@@ -3,9 +3,21 @@ import { ServiceFileError } from "../../apps/formats/problems.ts";
 import { exactName, localName } from "../../apps/spec/names.ts";
 import { isUsageError } from "../../base/errors.ts";
 import type { Arguments } from "../command.ts";
-import { deployFiles, readFiles } from "../deploy/handler.ts";
-import { failure } from "../errors.ts";
+import { guessProject, readFiles } from "../deploy/files.ts";
+import { deployFiles } from "../deploy/handler.ts";
+import { failure, usageError } from "../errors.ts";
 import type { Terminal } from "../terminal.ts";
+
+/** Adds the project that an --env-file names, so that the command cannot run in another one. */
+export function withTargetProject(given: Arguments, terminal: Terminal): Arguments {
+  if (given.maybe("project") !== undefined || given.text("service").includes(".")) return given;
+  const { project } = guessProject(given, terminal);
+  if (project === undefined && given.list("compose-file").length === 0)
+    throw usageError(
+      "--env-file does not name a project; add COMPOSE_PROJECT_NAME to it, or pass -p. To set a variable of the command, use --env",
+    );
+  return given.with({ project });
+}
 
 /**
  * Returns the service's name in the cluster. Without -f, it returns null unless this directory's Compose file has the service in a

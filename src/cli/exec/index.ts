@@ -1,6 +1,7 @@
 /** `agent exec`, `agent cp`, `agent service run` and `agent port-forward`. */
 import type { Action } from "../command.ts";
 import { connectionOptions, outputOption } from "../common-options.ts";
+import { inputOptions } from "../deploy/index.ts";
 import { projectOption } from "../project/index.ts";
 
 const inProject = projectOption("Project of the service");
@@ -71,6 +72,7 @@ export const serviceRun: Action = {
         describe: "Deploy the service from this file first, without adding replicas",
         defaultDescription: "compose.yaml, for a service of an inactive profile",
       },
+      ...inputOptions,
       build: { type: "boolean", describe: "Build the image of the service in that file" },
       rm: { type: "boolean", describe: "Remove the one-off replica afterwards, which is the default" },
       detach: { alias: "d", type: "boolean", describe: "For a job: return once its run has been created" },

@@ -17,8 +17,10 @@ const pollMs = 200;
 const logLines = 1000;
 const oneOffFlags = ["tty", "env", "run-as", "workdir", "no-volumes"];
 
-export const handleRun: Handler = (given, terminal) =>
+export const handleRun: Handler = (typed, terminal) =>
   orFailedStatus(terminal, async () => {
+    const hasEnvFiles = typed.list("env-file").length > 0;
+    const given = hasEnvFiles ? (await import("./from-file.ts")).withTargetProject(typed, terminal) : typed;
     const start = startOf("run", given, terminal);
     const client = await connect(given, terminal);
     const name = serviceOf(given);

@@ -121,6 +121,7 @@ function recordTexts(record: ProjectStatus): string[] {
     "Deleted with its data at":
       record.expiresAt && `${timeText(record.expiresAt)}, unless it is deployed again`,
     "Deployed from": source?.path,
+    "Input files": source?.inputs?.map(({ name }) => name).join(", "),
     Profiles: source?.profiles.join(", "),
     Operation: operation && `${operation}; follow it with agent operation follow ${operation}`,
   };

@@ -58,7 +58,7 @@ export function releasesText(releases: readonly ReleaseView[]): string {
 }
 
 function detailsText(project: string, release: ReleaseView): string {
-  const { state, reason, time, user, plan, services } = release;
+  const { state, reason, time, user, inputs, plan, services } = release;
   const table = columns(services, {
     SERVICE: ({ name }) => name,
     VERSION: ({ version }) => version,
@@ -69,6 +69,7 @@ function detailsText(project: string, release: ReleaseView): string {
     escaping`${project}: ${releaseTitle(release)}\n`,
     planText(plan),
     escaping`Deployed at ${timeText(time)}${user ? ` by ${user}` : ""}; ${state}${reason ? `: ${reason}` : ""}\n`,
+    inputs ? escaping`Input files: ${inputs.join(", ")}\n` : "",
     services.length > 0 ? `\n${table}` : "",
   ].join("");
 }

@@ -143,6 +143,27 @@ test("a server's rejection names the line of the file", async (t) => {
   t.match(await agent(`deploy ${file} --env-file /dev/null`), { code: 2, err: "not a regular file" });
 });
 
+test("a deploy is sent again without its inputs to a leader that does not know them", async (t) => {
+  const file = join(t.testdir(), "compose.yaml");
+  writeFileSync(file, "services: {web: {image: web}}");
+  const error = { message: "not a known field", at: { service: "deploy", field: "application.inputs" } };
+  const agent = await scripted(t, {
+    "/deploys": [
+      [400, { error }],
+      [200, { changes: [] }],
+    ],
+  });
+  t.match(await agent(`deploy ${file} --dry-run`), { code: 0, out: "Dry run" });
+});
+
+test("a deploy that lacks an input file is refused before its build", async (t) => {
+  const file = join(t.testdir(), "compose.yaml");
+  writeFileSync(file, "services: {web: {build: .}}");
+  const source = { inputs: [{ name: "production.env", path: "/srv/production.env" }] };
+  const agent = await scripted(t, { "/projects/shop": [[200, { source }]] });
+  t.match(await agent(`deploy -p shop ${file} --build`), { code: 1, out: /^$/, err: "lacks production.env" });
+});
+
 test("drain waits for what can move, and names what stays", async (t) => {
   const [web, db] = [
     { unit: "web@1.service", health: "draining", tiedBy: "no other host is eligible" },

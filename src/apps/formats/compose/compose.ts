@@ -9,12 +9,14 @@ import { fileError, type Problems, reject, suggestion } from "../problems.ts";
 import { boolean, bytes, choice } from "../values.ts";
 import { projectSettings } from "./extensions.ts";
 import { importPaths } from "./imported-paths.ts";
-import { type ComposeModel, type LoadOptions, loadCompose, serviceNamesOf } from "./load.ts";
+import { chooseInputs, type InputOptions } from "./inputs.ts";
+import { type ComposeModel, loadCompose, serviceNamesOf } from "./load.ts";
 import { joinNetwork } from "./networks.ts";
+import { checkDeclaredFiles, checkEnvFileKey } from "./replaced-env.ts";
 import { readService } from "./service.ts";
 import { ComposeValue, type Project } from "./value.ts";
 
-export interface ComposeOptions extends LoadOptions {
+export interface ComposeOptions extends InputOptions {
   readonly profiles?: readonly string[] | undefined;
   /** The profiles of these services are active too. */
   readonly only?: readonly string[] | undefined;
@@ -22,8 +24,7 @@ export interface ComposeOptions extends LoadOptions {
   readonly merges?: boolean | undefined;
 }
 
-export interface ComposeServices {
-  readonly name: string | undefined;
+export interface ComposeServices extends Pick<ComposeModel, "name" | "inputs" | "replaced"> {
   readonly drafts: readonly Draft[];
   /** Also those of inactive profiles. */
   readonly defined: readonly string[];
@@ -34,22 +35,23 @@ export interface ComposeServices {
   readonly standby: StandbySetting | "off" | undefined;
 }
 
-/** Without -f, files that have no service in common stand alone, each with its own directory and .env. */
+/** Without -f, files that have no service in common stand alone, each with its own directory and .env. Without any, inputs.ts finds them. */
 export function readComposeFiles(
   files: readonly string[],
   options: ComposeOptions,
   problems: Problems,
 ): ComposeServices[] {
-  const apart = options.merges ? [] : files.map((file) => loadCompose([file], options, problems));
+  const load = (named: readonly string[]): ComposeModel =>
+    loadCompose(chooseInputs(named, options, problems), options.project, problems);
+  const apart = options.merges ? [] : files.map((file) => load([file]));
   const names = apart.flatMap(({ tree }) => serviceNamesOf(tree));
-  const models =
-    options.merges || new Set(names).size < names.length ? [loadCompose(files, options, problems)] : apart;
+  const models = apart.length === 0 || new Set(names).size < names.length ? [load(files)] : apart;
   problems.throwIfAny();
   return models.map((model) => readModel(model, options, problems));
 }
 
 function readModel(
-  { tree, name, variables }: ComposeModel,
+  { tree, name, variables, inputs, replaced }: ComposeModel,
   options: ComposeOptions,
   problems: Problems,
 ): ComposeServices {
@@ -118,12 +120,18 @@ function readModel(
         joinNetwork("default", [], draft.at(service.origin), project);
     });
   }
+  for (const file of replaced) {
+    for (const [key, service] of services) checkEnvFileKey(service, drafts.get(key)!, file);
+    for (const declared of [top.secrets, top.configs]) if (declared) checkDeclaredFiles(declared, file);
+  }
   const settings = top["x-argosy"]?.kind === "mapping" ? top["x-argosy"].entries() : undefined;
   settings?.get("ImportPaths")?.attempt((value) => importPaths(value, [...drafts.values()]));
   if (top.volumes?.kind === "mapping") noteSameNames(top.volumes);
   const optional = [...all].flatMap(([key, service]) => (isActive(service, []) ? [] : serviceNameOf(key)));
   return {
     name,
+    inputs,
+    replaced,
     optional,
     standby: top["x-argosy"] && standbyOf(top["x-argosy"]),
     profiles: profiles.filter(Boolean),

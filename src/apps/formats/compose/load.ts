@@ -1,28 +1,23 @@
 /** Combines Compose files into one tree: `-f` overrides, `include` and `extends`. Each node keeps its file, directory and variables. */
-import { statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import { readComposeEnvFile } from "../env-files.ts";
+import { composeNameOf } from "../../spec/names.ts";
 import type { Variables } from "../interpolate.ts";
 import { fileError, type Problems, reject } from "../problems.ts";
 import { readTextFile } from "../text-files.ts";
 import { checkExtensions } from "./extensions.ts";
+import { type ComposeInputs, defaultEnvFiles, readEnvFiles } from "./inputs.ts";
 import { merged } from "./merge.ts";
+import { type ReplacedEnvFile, rejectReplaced, replacedEnvFiles } from "./replaced-env.ts";
 import { ComposeValue } from "./value.ts";
 import { checkExpansion, parseYaml, type Source, type YamlNode } from "./yaml.ts";
-
-export interface LoadOptions {
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Replaces the .env beside the first file. */
-  readonly envFile?: string | undefined;
-  /** From -p. */
-  readonly project?: string | undefined;
-}
 
 export interface ComposeModel {
   readonly tree: YamlNode;
   readonly variables: Variables;
   /** From COMPOSE_PROJECT_NAME or `name`. */
   readonly name: string | undefined;
+  readonly inputs: ComposeInputs;
+  readonly replaced: readonly ReplacedEnvFile[];
 }
 
 const filesMax = 200;
@@ -30,19 +25,18 @@ const totalLengthMax = 2 ** 20;
 /** With those of inactive profiles. */
 const servicesMax = 1000;
 
+/** `project` is from -p. */
 export function loadCompose(
-  files: readonly string[],
-  { environment, envFile, project }: LoadOptions,
+  inputs: ComposeInputs,
+  project: string | undefined,
   problems: Problems,
 ): ComposeModel {
-  const directory = dirname(files[0]!);
-  let composeName: string | undefined = project;
-  const outer: Variables = (name) =>
-    (name === "COMPOSE_PROJECT_NAME" && composeName) ||
-    (Object.hasOwn(environment, name) ? environment[name] : undefined);
-  const envFiles = envFile === undefined ? undefined : [envFile];
-  const variables = withEnvFiles(outer, directory, envFiles, problems);
-  const loader = new Loader(problems);
+  const { files, directory } = inputs;
+  let composeName = project;
+  const variables: Variables = (name) =>
+    (name === "COMPOSE_PROJECT_NAME" && composeName) || inputs.variables(name);
+  const replaced = replacedEnvFiles(inputs);
+  const loader = new Loader(replaced, problems);
   const trees = files.map((file) => loader.parse({ file, directory, variables }));
   let name = variables("COMPOSE_PROJECT_NAME") || undefined;
   for (const tree of trees.toReversed())
@@ -52,39 +46,20 @@ export function loadCompose(
       ?.attempt((value) => {
         name ||= value.text() || undefined;
       });
-  composeName ??= (name ?? basename(resolve(directory)))
-    .toLowerCase()
-    .replace(/[^a-z0-9_-]/g, "")
-    .replace(/^[_-]+/, "");
-  return { tree: loader.combine(trees), variables, name };
-}
-
-/** `outer` takes precedence over the files. */
-function withEnvFiles(
-  outer: Variables,
-  directory: string,
-  files: readonly string[] | undefined,
-  problems: Problems,
-): Variables {
-  const found = new Map<string, string>();
-  for (const file of files ?? [`${directory}/.env`.replace(/^\.\//, "")]) {
-    // Python projects often have a directory named .env.
-    const isRead =
-      !statSync(file, { throwIfNoEntry: false })?.isDirectory() &&
-      readComposeEnvFile(file, outer, found, problems);
-    if (!isRead && files) throw fileError({ file, line: null }, "no such file");
-  }
-  return (name) => outer(name) ?? found.get(name);
+  composeName ??= composeNameOf(name ?? basename(resolve(directory)));
+  return { tree: loader.combine(trees), variables, name, inputs, replaced };
 }
 
 class Loader {
+  readonly #replaced: readonly ReplacedEnvFile[];
   readonly #problems: Problems;
   readonly #included = new Set<string>();
   readonly #parsed = new Map<string, YamlNode>();
   #count = 0;
   #length = 0;
 
-  constructor(problems: Problems) {
+  constructor(replaced: readonly ReplacedEnvFile[], problems: Problems) {
+    this.#replaced = replaced;
     this.#problems = problems;
   }
 
@@ -161,13 +136,20 @@ class Loader {
     const id = files.map((file) => resolve(file)).join("\0");
     if (this.#included.has(id)) return undefined;
     this.#included.add(id);
-    const variables = withEnvFiles(
-      item.node.source.variables,
-      directory,
-      env_file?.oneOrMore().map((each) => each.path()),
-      this.#problems,
-    );
+    const envFiles = env_file?.oneOrMore().map((each) => each.path()) ?? defaultEnvFiles(directory);
+    const variables = this.#withEnvFiles(item.node.source.variables, envFiles);
     return this.combine(files.map((file) => this.parse({ file, directory, variables })));
+  }
+
+  /** `outer` takes precedence over the files. */
+  #withEnvFiles(outer: Variables, files: readonly string[]): Variables {
+    const found = readEnvFiles(files, outer, this.#problems);
+    const replaced = this.#replaced.find(({ path }) => files.some((file) => resolve(file) === path));
+    return (name) => {
+      if (outer(name) === undefined && replaced?.names.includes(name))
+        rejectReplaced(replaced, name, `add ${name} to ${replaced.replacement}`);
+      return outer(name) ?? found.get(name);
+    };
   }
 
   #extend(service: ComposeValue, services: ComposeValue, chain: readonly string[]): YamlNode {

@@ -57,7 +57,14 @@ const summary: PropertiesOf<ProjectSummary> = {
   status: text("db.shop: down", "The same, with the service that causes it"),
   stopped: flag(false),
   source: nullable(
-    object({ path, profiles: list(text("debug")), services: list(name, "Also those of inactive profiles") }),
+    object({
+      path,
+      profiles: list(text("debug")),
+      services: list(name, "Also those of inactive profiles"),
+      inputs: optional(
+        list(object({ name: text("production.env"), path: text("/srv/shop/production.env") })),
+      ),
+    }),
   ),
   release: nullable(liveRelease),
   expiresAt: optional(time),

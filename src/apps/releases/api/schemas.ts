@@ -69,6 +69,7 @@ export const releaseList = {
       operation: optional(integer(12)),
       state: choice(...releaseStates),
       reason: optional(text("migrate.shop: exited with status 1")),
+      inputs: optional(list(text("production.env"), "The Compose files and env files")),
       services: list(releasedService),
       plan,
     }),

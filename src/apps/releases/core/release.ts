@@ -44,6 +44,8 @@ export interface Release extends Origin {
   readonly reason?: string | undefined;
   /** It succeeded, and a rollback has undone it since. `result` stays, because a later rollback may return to it. */
   readonly isRolledBack?: true | undefined;
+  /** The Compose files and env files, relative to the project directory. */
+  readonly inputs?: readonly string[] | undefined;
   /** All of the project. For a release that has not succeeded, what it would have been. */
   readonly services: readonly ReleasedService[];
   readonly plan: readonly PlanItem[];

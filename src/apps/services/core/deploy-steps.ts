@@ -10,10 +10,12 @@ import { checkedSpecs } from "../../spec/validate.ts";
 import { assertDeployAllowed } from "./confinement.ts";
 import { firewallNotes } from "./host-firewalls.ts";
 import type { ImageLookup } from "./image-choice.ts";
+import { assertNoInputLacks } from "./inputs.ts";
 import { isolated } from "./isolation.ts";
 import { withLabelRoutes } from "./label-routes.ts";
 import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
 import type { Cluster } from "./observe.ts";
+import { storedProject } from "./project-record.ts";
 import { type ProjectDeploy, planProject, selectedSpecs } from "./projects.ts";
 import { settingOf, standbyNotes, withPresentStandby } from "./standby.ts";
 import { assertNoStandby } from "./standby-removal.ts";
@@ -49,6 +51,7 @@ type Step = (deploy: ProjectDeploy, context: DeployContext, cluster: Cluster) =>
 /** The grant comes first, because the errors and notes of the others name the services of other projects. */
 const steps: readonly Step[] = [
   checkGrant,
+  checkInputs,
   checkUnsetValues,
   settleFileKinds,
   addLabelRoutes,
@@ -110,6 +113,15 @@ export function completeDeploy(
 
 function checkGrant(deploy: ProjectDeploy, { grant }: DeployContext, { catalog }: Cluster): ReturnType<Step> {
   if (grant) assertDeployAllowed(deploy, grant, catalog);
+  return {};
+}
+
+function checkInputs(
+  { project, application }: ProjectDeploy,
+  _context: DeployContext,
+  { catalog }: Cluster,
+): ReturnType<Step> {
+  assertNoInputLacks(project, storedProject(project, catalog).source?.inputs, application.inputs);
   return {};
 }
 

@@ -14,7 +14,9 @@ import {
 } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { lacking } from "./inputs.ts";
 import { type Overlap, overlapsOf } from "./ownership.ts";
+import { storedProject } from "./project-record.ts";
 import { hasSource } from "./records.ts";
 
 export interface ChoiceFacts {
@@ -41,8 +43,8 @@ export function chooseProject(
   for (const overlap of overlaps) {
     const { provenance } = overlap;
     // The file may have been given a name, or copied to run a second instance.
-    const isRenamed =
-      project !== named && provenance && !provenance.name && provenance.source !== application.source;
+    const isSameFile = provenance?.source === application.source && !application.inputs?.namesProject;
+    const isRenamed = project !== named && provenance && !provenance.name && !isSameFile;
     const doubt = isRenamed
       ? `it was deployed without the name ${named}`
       : doubtAbout(overlap, overlaps, application, isNamedByDirectory(application, project));
@@ -128,7 +130,10 @@ function holdsData({ running }: Overlap): boolean {
   return running === undefined || keepsData(running);
 }
 
-/** `project` has none of the services. A forgotten -p, a renamed directory or an added name must not start them without their data. */
+/**
+ * `project` has none of the services. A forgotten -p, a renamed directory or an added name must not start them without their data. Another
+ * env file that names its project is meant to make another copy.
+ */
 function assertNoSecondCopy(
   specs: readonly ServiceSpec[],
   application: Application,
@@ -137,11 +142,15 @@ function assertNoSecondCopy(
 ): void {
   const advice = (other: string): string =>
     `pass -p ${other} to update that, or -p ${project} for a separate copy`;
-  const [twin] = otherProjectsOf(application, project, catalog);
+  const isOtherTarget = (other: string): boolean => {
+    const { files = [], namesProject = false } = application.inputs ?? {};
+    return namesProject && lacking(files, storedProject(other, catalog).source?.inputs ?? []).length > 0;
+  };
+  const twin = otherProjectsOf(application, project, catalog).find((other) => !isOtherTarget(other));
   if (twin) throw conflict(`this file is deployed as the project ${twin}; ${advice(twin)}`);
   const owners = [...catalog.names, ...catalog.allVolumes().map(({ owner }) => owner)];
   for (const other of new Set(owners.map(projectOf))) {
-    if (other === project || other === defaultProject) continue;
+    if (other === project || other === defaultProject || isOtherTarget(other)) continue;
     const overlaps = overlapsOf(specs, other, catalog);
     const isOwn = (each: Overlap): boolean =>
       application.project === undefined

@@ -5,6 +5,7 @@ import { type RecordKey, type RecordWrite, recordIn } from "../../../records/cor
 import { remove } from "../../../units/core/registry-writes.ts";
 import { type ReleaseHistory, withValidReleases } from "../../releases/core/release.ts";
 import type { Undo, UndoableDeploy } from "../../releases/core/rollback.ts";
+import type { InputFile } from "../../spec/application.ts";
 import type { Catalog } from "./catalog.ts";
 import { forgetNotes } from "./known-notes.ts";
 import {
@@ -26,6 +27,8 @@ export interface Source {
   readonly profiles: readonly string[];
   /** All that the files define, also in inactive profiles. */
   readonly services: readonly string[];
+  /** The Compose files and env files. Absent in old records. */
+  readonly inputs?: readonly InputFile[] | undefined;
 }
 
 export interface DeployRecord extends UndoableDeploy {

@@ -17,6 +17,7 @@ import { releaseTitle } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import { hasProject } from "../../spec/grant.ts";
 import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
+import { inputsAfter } from "../core/inputs.ts";
 import { projectRecord, statesIn } from "../core/project-commands.ts";
 import {
   type NamedTarget,
@@ -166,7 +167,7 @@ export function beginRollout(
     };
   };
   if (isRepeated) return save(record, repeated.id, repeated.request.release);
-  const source = sourceOf(application);
+  const source = sourceOf(application, record);
   const adds = wayBack?.undoes.length
     ? undefined
     : deployRecordOf(project, outcome, { ...intent, pruned: pruning }, controller);
@@ -185,7 +186,17 @@ export function beginRollout(
   );
   const origin = originOf({ ...application?.release, build: foreignBuild(services, own) });
   const { plan = [] } = outcome;
-  const release = { number, time: cluster.wallMs, cause: intent.cause, user, ...origin, plan, services };
+  const inputs = application?.inputs?.files.map(({ name }) => name);
+  const release = {
+    number,
+    time: cluster.wallMs,
+    cause: intent.cause,
+    user,
+    ...origin,
+    inputs,
+    plan,
+    services,
+  };
   if (!isIdle) {
     const operation = begin({ source, adds, starts, release: number });
     return save(withRelease(record, { ...release, operation, result: "running" }), operation, number);
@@ -208,10 +219,10 @@ function hasTargets(all: readonly NamedTarget[], some: readonly NamedTarget[]): 
 }
 
 /** A service that is deployed only for `agent service run` is no part of a release. */
-function sourceOf(application: Application | undefined): Source | undefined {
+function sourceOf(application: Application | undefined, record: ProjectRecord): Source | undefined {
   if (!application || application.keepsCount) return undefined;
   const { path = application.directory, profiles = [], services } = application;
-  return { path, profiles, services };
+  return { path, profiles, services, inputs: inputsAfter(record.source?.inputs, application) };
 }
 
 /** An unchanged service counts too while an earlier command's rollout of the same version is undecided. */
@@ -267,5 +278,6 @@ function deployRecordOf(
     statesIn(project, catalog).every(({ stable }) => !stable) ||
     (projectRecord(project, cluster).deploys.length === 0 &&
       statesIn(project, catalog).every((state) => countOf(state) === 0));
-  return { id, time: wallMs, cause, user, source: sourceOf(application) ?? null, undo: isFirst ? [] : undo };
+  const source = sourceOf(application, projectRecord(project, cluster)) ?? null;
+  return { id, time: wallMs, cause, user, source, undo: isFirst ? [] : undo };
 }

@@ -1,6 +1,8 @@
 /** Deploys of applications on the real controller: projects, ownership, stored files and membership. */
+import { join } from "node:path";
 import { test } from "tap";
 import { chooseProject } from "../../../../../src/apps/services/core/project-choice.ts";
+import { storedProject } from "../../../../../src/apps/services/core/project-record.ts";
 import { isArchive, readApplication } from "../../../../../src/apps/spec/application.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
@@ -123,6 +125,53 @@ test("a file without a name stays with its services in the default project", asy
   t.equal(await preview([spec("wiki")], { source: "there", directory: "wiki" }), "create wiki.wiki");
   await apply([db(), web()], { ...elsewhere, project: "copy", explicit: true });
   t.equal(await preview([db(), web()], elsewhere), "none db.copy, none web.copy");
+});
+
+const inputs = (names, more = {}, root = "/srv") => ({
+  inputs: { files: names.split(" ").map((name) => ({ name, path: join(root, name) })), ...more },
+});
+
+test("a deploy that lacks an input file of the live release is refused", async (t) => {
+  const { apply, preview, call, pass, cluster } = await open(t);
+  const shop = { project: "shop", explicit: true };
+  const all = "compose.yaml prod.yaml ../etc/prod.env";
+  const refusal =
+    "this deploy lacks prod.yaml, ../etc/prod.env; name the same files with -f and --env-file, or pass --drop-inputs";
+  const few = { ...shop, ...inputs("compose.yaml") };
+  const confirmed = { ...shop, ...inputs("compose.yaml", { mayDrop: true }) };
+  const version = (command) => [spec("web", command), spec("worker")];
+  await apply(version("good"), { ...shop, ...inputs(all) });
+  t.same(storedProject("shop", cluster().catalog).releases[0].inputs, all.split(" "));
+  t.match(await preview(version("good"), few), refusal);
+  t.match(await preview(version("good"), { ...few, only: ["web"], keepsCount: true }), refusal);
+  for (const [names, root] of [
+    [`${all} more.yaml`, "/ci/shop"],
+    ["compose.yaml prod.yaml ../../etc/prod.env", "/ci/shop"],
+  ])
+    t.match(await preview(version("good"), { ...shop, ...inputs(names, {}, root) }), /^none/, names);
+
+  await apply(version("good 2"), shop);
+  t.match(await preview(version("good"), few), refusal, "a request without inputs keeps them");
+  await apply(version("good 3"), { ...confirmed, only: ["web"] });
+  t.match(await preview(version("good"), few), refusal, "the other services still come from them");
+  await apply(version("crash"), confirmed);
+  await pass(600_000, 2000);
+  t.match(await preview(version("good"), few), refusal, "a failed release keeps them");
+  await apply(version("good 4"), confirmed);
+  t.match(await preview(version("good"), few), /^update/);
+  await call("rollbackProject", "shop");
+  await pass();
+  t.match(await preview(version("good"), few), refusal, "a rollback restores them");
+});
+
+test("an env file that names its project makes a separate copy of a file", async (t) => {
+  const { apply, preview } = await open(t);
+  const target = (project, file) => ({ project, ...inputs(`compose.yaml ${file}`, { namesProject: true }) });
+  await apply([db()], { ...staging, ...inputs("compose.yaml staging.env") });
+  t.equal(await preview([db()], target("shop", "production.env")), "create db.shop");
+  t.match(await preview([db()], target("shop", "staging.env")), "pass -p staging to update that");
+  await apply([db()], { explicit: true });
+  t.match(await preview([db()], target("shop", "production.env")), "it was deployed without the name shop");
 });
 
 test("without the overlay, a file without a name goes to the default project", async (t) => {
