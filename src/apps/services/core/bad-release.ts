@@ -9,9 +9,10 @@ import { shortDurationText } from "../../../base/duration.ts";
 import { type Cluster, hostName, isHealthy, problemOf, type Replica, replicasOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
-import { newReplicasFailure, probeFailure } from "./regression.ts";
+import { newReplicasFailure } from "./regression.ts";
 import { failuresText, hasEnoughFailures, requestsOf, shareOf, withoutRepeats } from "./requests.ts";
 import { unreachedReplicas, unreachedRoute } from "./route-check.ts";
+import { probeFailure } from "./route-evidence.ts";
 import { awaitsStart, hasNoFallback, isStarting, rejectsCheck, setsStartPeriod } from "./starting.ts";
 
 const rejectedMs = 10_000;

@@ -1,5 +1,5 @@
 /**
- * A deploy fails if a route that worked before it keeps failing. Probes and visitors' requests are both evidence.
+ * A deploy fails if a route that worked before it keeps failing. route-evidence.ts reads that from probes and visitors' requests.
  *
  * | When                   | Which replicas                 | While they fail          |
  * |------------------------|--------------------------------|--------------------------|
@@ -9,44 +9,29 @@
  * Between the two, old and new versions run together, and a failure of an unchanged service says nothing about the result.
  */
 import { batchMsFor, stretchFor } from "../../../units/core/pace.ts";
-import { type ProbeResult, type RequestCounts, replicaReportPeriodMs } from "../../../units/core/report.ts";
-import { routeId } from "../../spec/route.ts";
-import type { RouteWatch, WatchedRoute } from "../../spec/route-watch.ts";
+import { replicaReportPeriodMs } from "../../../units/core/report.ts";
+import type { RouteWatch } from "../../spec/route-watch.ts";
 import { dependsOn } from "./dependencies.ts";
-import { type Cluster, isHealthy, type Replica, replicasOf } from "./observe.ts";
+import { isHealthy, type Replica, replicasOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf, isInProgress, type Rollout, type ServiceState, type Version } from "./records.ts";
-import {
-  failuresText,
-  hasEnoughFailures,
-  hasTraffic,
-  requestsOf,
-  shareOf,
-  withoutRepeats,
-} from "./requests.ts";
-import { changesVersion, probePollMs, probeResults, watchOf } from "./route-watch.ts";
+import { hasTraffic, requestsOf, shareOf } from "./requests.ts";
+import { failAlike, failingProbe, failingVisitors, probesOf, type Regression } from "./route-evidence.ts";
+import { changesVersion, probePollMs, watchOf } from "./route-watch.ts";
 import { awaitsStart, hidesItsStart, mayBeMigrating } from "./starting.ts";
 import { allConfirm } from "./traffic.ts";
 
 type Failure = NonNullable<Rollout["failure"]>;
-type View = Pick<Plan, "state" | "cluster">;
-
-interface Regression extends Failure {
-  /** The responses are 502, 503 or 504, which a program also causes while it starts. */
-  readonly isUnavailable: boolean;
-  /** False while visitors have sent too few requests to fail a deploy. */
-  readonly isCertain: boolean;
-}
 
 /** How long a route must keep failing. */
 const failingMs = { errors: 10_000, unavailable: 30_000 } as const;
-/** The share of failed requests must rise by this much, so that 45 % against 55 % decides nothing. */
-const riseMin = 0.3;
-const busyRequests = 5;
 /** Neither request counts nor the replicas of other services cause a plan. */
 const pollMs = 1000;
 /** The longest wait for a probe's result, or for mixed counts of requests to become clear. */
 const evidenceMsMax = 15_000;
+const oldVersionMsMax = 60_000;
+/** The counts cover several seconds, so the first failures after a switch are a small share. */
+const suspiciousRise = 0.05;
 /** `requestMs` is the time for the first result of a new replica: at least, and for as long as its routes have traffic. */
 const firstCounts = { baselineMin: 3, requestMs: { min: 4000, max: 30_000 }, pollMs: 200 } as const;
 const advice = "if that is intended, pass --force or set TrafficCheck=no";
@@ -87,7 +72,7 @@ export function newReplicasFailure(plan: Plan, version: Version, isLate: boolean
 export function finalVerdict(plan: Plan, watch: RouteWatch): "passed" | "waiting" | Failure {
   const { state, cluster } = plan;
   const { id } = state.rollout;
-  const members = [state, ...cluster.catalog.deployOf(state).slice(1)];
+  const members = cluster.catalog.deployOf(state);
   const services = Object.keys(watch.traffic)
     .flatMap((name) => cluster.catalog.state(name) ?? [])
     // Another command has stopped it, or is changing it.
@@ -95,7 +80,9 @@ export function finalVerdict(plan: Plan, watch: RouteWatch): "passed" | "waiting
       (each) => goalOf(each)?.replicas && (each.rollout.id === id || !isInProgress(each.rollout.phase)),
     );
   if (watch.step !== "after" && watch.routes.length > 0) {
-    if (oldVersionAnswers(plan, members, services)) plan.wakeIn(probePollMs);
+    const behindOthers = members.filter((member) => services.some(({ name }) => name !== member.name));
+    const answering = behindOthers.filter(({ name }) => oldVersionAnswers(plan, name));
+    if (answering.length > 0 && !plan.hasLasted("old version", id, oldVersionMsMax)) plan.wakeIn(probePollMs);
     else plan.set({ rollout: { ...state.rollout, watch: { ...watch, step: "after" } } });
     return "waiting";
   }
@@ -117,51 +104,32 @@ export function finalVerdict(plan: Plan, watch: RouteWatch): "passed" | "waiting
     const mayBeStarting =
       regression.isUnavailable && members.some((each) => mayBeStartingFor(each, service, plan));
     const limitMs = failingMs[regression.isUnavailable ? "unavailable" : "errors"];
+    // The log of a changed service explains more than that of the one in front.
+    const unit = service.rollout.id === id ? regression.unit : (plan.replicas[0]?.name ?? regression.unit);
     if (isLate || (!mayBeStarting && plan.hasLasted(`failing ${service.name}`, id, limitMs)))
-      return failureOf({
-        ...regression,
-        unit: members.includes(service) ? regression.unit : (plan.replicas[0]?.name ?? regression.unit),
-      });
+      return failureOf({ ...regression, unit });
     isOpen = true;
   }
   return isOpen ? "waiting" : "passed";
-}
-
-/** What the probes have found wrong with the service's new replicas, or at the end with any watched route. Null if nothing. */
-export function probeFailure(state: ServiceState, cluster: Cluster): string | null {
-  const watch = watchOf(state, cluster.catalog);
-  if (!watch) return null;
-  for (const name of watch.step === "after" ? Object.keys(watch.traffic) : [state.name]) {
-    const service = cluster.catalog.state(name);
-    const current = replicasOf(name, cluster).filter(({ version }) => version === service?.target.version);
-    const regression = service && failingProbe({ state, cluster }, watch, service, current);
-    if (regression) return regression.reason;
-  }
-  return null;
 }
 
 function failureOf({ reason, unit }: Regression): Failure {
   return { reason: `${reason} (${advice})`, unit };
 }
 
-/** True if a service in front may still reach a replica that is draining, such as through a connection that nginx keeps open. */
-function oldVersionAnswers(
-  plan: Plan,
-  members: readonly ServiceState[],
-  services: readonly ServiceState[],
-): boolean {
+/** True if a service in front may still reach an old replica. nginx and Caddy keep a connection open until the replica has exited. */
+function oldVersionAnswers(plan: Plan, service: string): boolean {
   const { cluster } = plan;
-  const connected = [...cluster.table.machines.values()].flatMap(
+  const draining = replicasOf(service, cluster).filter(({ health }) => health === "draining");
+  if (draining.length > 0 && !allConfirm(cluster.catalog.endpointsRevision(service), true, cluster))
+    return true;
+  const addresses = [...cluster.table.machines.values()].flatMap(
     ({ report }) => report.machine.ingress?.connections ?? [],
   );
-  return members
-    .filter((member) => services.some(({ name }) => name !== member.name))
-    .some(({ name }) => {
-      const draining = replicasOf(name, cluster).filter(({ health }) => health === "draining");
-      if (draining.length === 0) return false;
-      const isConfirmed = allConfirm(cluster.catalog.endpointsRevision(name), true, cluster);
-      return !isConfirmed || draining.some(({ report }) => connected.includes(report?.address ?? ""));
-    });
+  const isConnected = draining.some(({ report }) => addresses.includes(report?.address ?? ""));
+  // Hosts report no connections to a replica that has been removed.
+  const wasConnected = plan.first(`connected ${service}`, `${isConnected}`) === "true";
+  return draining.length > 0 ? isConnected : wasConnected && cluster.catalog.hasStopping(service);
 }
 
 /** True if `member` may not have finished its start, and that could be why `service` is unavailable. */
@@ -174,85 +142,6 @@ function mayBeStartingFor(member: ServiceState, service: ServiceState, { state, 
     changesVersion(member) &&
     (hidesItsStart(member, cluster) || mayBeMigrating(member, cluster))
   );
-}
-
-/** For each watched route of the service, the results that concern these replicas. */
-function probesOf(
-  plan: View,
-  watch: RouteWatch,
-  service: ServiceState,
-  replicas: readonly Replica[],
-): { before: WatchedRoute; results: ProbeResult[] }[] {
-  const routes = plan.cluster.catalog.goalVersion(service)?.spec.routes ?? [];
-  const own = new Set(routes.filter(({ port }) => port).map(routeId));
-  const units = new Set(replicas.map(({ name }) => name));
-  // A route may have no replica while it rolls out, but not afterwards.
-  if (watch.step === "after") units.add("");
-  const results = probeResults(plan, watch).filter(({ unit }) => units.has(unit));
-  return watch.routes
-    .filter(({ id }) => own.has(id))
-    .map((before) => ({ before, results: results.filter(({ route }) => route === before.id) }));
-}
-
-/** One response from any host and replica is enough, because a single broken host says nothing about the version. */
-function failingProbe(
-  plan: View,
-  watch: RouteWatch,
-  service: ServiceState,
-  replicas: readonly Replica[],
-): Regression | null {
-  for (const { before, results } of probesOf(plan, watch, service, replicas)) {
-    const [first] = results;
-    if (!first || results.some(({ status }) => status < 500)) continue;
-    return {
-      reason: `the route ${before.id} answered ${before.status} before, and now answers ${first.status}`,
-      unit: first.unit || null,
-      isUnavailable: first.status >= 502 && first.status <= 504,
-      isCertain: true,
-    };
-  }
-  return null;
-}
-
-interface Versions {
-  readonly current: readonly Replica[];
-  readonly old: readonly Replica[];
-}
-
-/** Most requests fail, and visitors were answered before, or still are by the old replicas. */
-function failingVisitors(
-  { cluster, state }: Plan,
-  watch: RouteWatch,
-  service: ServiceState,
-  { current, old }: Versions,
-): Regression | null {
-  const before = watch.traffic[service.name]!;
-  if (service.rollout.id === state.rollout.id && service.rollout.failedAlike) return null;
-  const all = requestsOf(current, cluster);
-  const beside = requestsOf(old, cluster);
-  // Old replicas that get the same requests without a failure show that no client is at fault.
-  const isProven = beside.requests > 0 && beside.failures === 0;
-  const wasWorking = before.requests > 0 && shareOf(before) <= 0.5;
-  // If a busy site fails all requests, one URL is its traffic. On a quiet site, it may be one client's.
-  const isOutage = all.failures === all.requests && before.requests >= busyRequests;
-  const counts = isProven || isOutage ? all : withoutRepeats(all);
-  if (!(isProven || wasWorking) || !isWorse(counts, before)) return null;
-  const [route] = cluster.catalog.goalVersion(service)?.spec.routes ?? [];
-  const earlier = wasWorking ? before : beside;
-  return {
-    reason: `${failuresText(counts, route ? `the route ${routeId(route)}` : service.name)} of visitors, and ${earlier.failures} of ${earlier.requests} before`,
-    unit: current.find((replica) => requestsOf([replica], cluster).failures > 0)?.name ?? null,
-    isUnavailable: all.unavailable > all.failures / 2,
-    isCertain: hasEnoughFailures(counts),
-  };
-}
-
-function failAlike({ cluster }: Plan, { current, old }: Versions): boolean {
-  const all = requestsOf(current, cluster);
-  const beside = requestsOf(old, cluster);
-  // With little traffic, the old replicas' share is diluted by earlier requests.
-  const failAsOften = beside.failures * current.length > 0.75 * all.failures * old.length;
-  return failAsOften || !isWorse(all, beside);
 }
 
 /** True if a probe has no result yet, or an unchanged service has new failures among requests from before the switch. */
@@ -271,7 +160,7 @@ function lacksEvidence(
   const isAlone = service.name === state.name && state.rollout.peers.length === 0;
   if (isAlone || before.requests === 0) return false;
   const counts = requestsOf(replicas, cluster);
-  if (counts.failures > 1 && shareOf(counts) > shareOf(before) + riseMin / 2) return true;
+  if (counts.failures > 1 && shareOf(counts) > shareOf(before) + suspiciousRise) return true;
   const isBusy = hasTraffic(cluster, cluster.catalog.goalVersion(service)?.spec.routes ?? []);
   return isBusy && !plan.hasLasted("last counts", state.rollout.id, replicaReportPeriodMs);
 }
@@ -296,8 +185,4 @@ function awaitsFirstCounts(
     return false;
   if (current.some(({ health }) => health === "stable")) plan.wakeIn(firstCounts.pollMs);
   return true;
-}
-
-function isWorse(counts: RequestCounts, other: RequestCounts): boolean {
-  return shareOf(counts) > Math.max(0.5, shareOf(other) + riseMin);
 }

@@ -131,7 +131,11 @@ function visitorsOf(service: string, cluster: Cluster): RequestCounts {
 
 /** The watch of the service's deploy. */
 export function watchOf(state: ServiceState, catalog: Catalog): RouteWatch | undefined {
-  return catalog.deployOf(state).find(({ rollout }) => rollout.watch)?.rollout.watch;
+  return ownerOf(state, catalog)?.rollout.watch;
+}
+
+function ownerOf(state: ServiceState, catalog: Catalog): ServiceState | undefined {
+  return catalog.deployOf(state).find(({ rollout }) => rollout.watch);
 }
 
 /** The results that the hosts have for the present step. */
@@ -148,8 +152,10 @@ export function probeResults(
 /** True until the deploy has recorded what its routes answer. */
 export function awaitsFirstProbes(plan: Plan): boolean {
   const { rollout } = plan.state;
-  const watch = watchOf(plan.state, plan.cluster.catalog);
-  if (watch?.step !== "before") return false;
+  const owner = ownerOf(plan.state, plan.cluster.catalog)?.rollout;
+  const watch = owner?.watch;
+  // During an upgrade, an older leader may have begun the rollouts without them.
+  if (watch?.step !== "before" || owner?.phase !== "waiting") return false;
   if (!rollout.watch) return true;
   const results = Map.groupBy(probeResults(plan, watch), ({ route }) => route);
   const isComplete = watch.routes.every(({ id }) => results.has(id));

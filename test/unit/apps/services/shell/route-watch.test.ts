@@ -248,3 +248,14 @@ test("the last probes wait until the front has no connection to the old replica"
   await pass(4000);
   t.equal(stateOf().rollout.phase, "deployed");
 });
+
+test("a deploy ends although an older leader has begun it without the first probes", async (t) => {
+  const { world, service, stateOf, deploy, begin, finish } = await siteOf(t, { answers: () => undefined });
+  await deploy("good 200");
+  await begin("good 500", false, [service("worker", "good")]);
+  const state = stateOf();
+  t.match(state.rollout, { phase: "waiting", watch: { step: "before" } });
+  const rolling = { ...state, rollout: { ...state.rollout, phase: "rolling" } };
+  await world.controller().change((_cluster, write) => write.edit({ state: rolling }));
+  t.match(await finish(), { phase: "deployed" });
+});
