@@ -57,6 +57,9 @@ export function chooseImage(
   if (lookup.type !== "found") {
     const { type, problem } = lookup;
     if (pull === "never" && isChanged) return { pin: undefined, hasMoved: false, warnings: [] };
+    // A promoted build has no tag in this project, and a new service must still get it.
+    const promoted = !current && pull !== "always" && findReleased?.();
+    if (promoted && promoted.source === "pushed") return { pin: promoted, hasMoved: false, warnings: [] };
     if (problem === null) return keep();
     const canKeep = current !== undefined || (isSameName && !isChanged);
     if (canKeep && pull !== "always") return keep(`did not check for a newer image: ${problem}`);
