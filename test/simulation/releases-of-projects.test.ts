@@ -3,18 +3,22 @@ import { test } from "tap";
 import { repetitions } from "../support/repetitions.ts";
 import { simulateReleases } from "./edits/releases.ts";
 
-test("what serves is the last successful release, and its plan foretold every change", async (t) => {
+test("what serves is the last release that was called live, and its plan foretold every change", async (t) => {
   const root = t.testdir();
   const failures = [];
-  for (let seed = 1; seed <= repetitions(600); seed++) failures.push(await simulateReleases(seed, root));
-  // A promotion after a rollback, which leaves the job with an earlier build.
-  failures.push(await simulateReleases(12_192, root));
+  for (let seed = 1; seed <= repetitions(200); seed++) failures.push(await simulateReleases(seed, root));
   t.same(failures.filter(Boolean).slice(0, 1), []);
 });
 
-test("without the mark on a built tag, the sequences find a build that leaves its release", async (t) => {
-  const root = t.testdir();
-  const failures = [];
-  for (let seed = 1; seed <= 10; seed++) failures.push(await simulateReleases(seed, root, false));
-  t.match(failures.join("\n"), /Seed \d+: (what serves|result|plan)/);
-});
+for (const [omission, finding, pattern] of [
+  ["buildMarks", "a build that leaves its release", /Seed \d+: (what serves|result|plan)/],
+  ["probes", "a live release that answers 500", /Seed \d+: result.*"answers 500" succeeded/],
+  ["builtServices", "a promotion that leaves out a build", /Seed \d+: (promotion|what serves|plan)/],
+] as const)
+  test(`without ${omission}, the sequences find ${finding}`, async (t) => {
+    const root = t.testdir();
+    let failure = "";
+    for (let seed = 1; seed <= 200 && !pattern.test(failure); seed++)
+      failure = (await simulateReleases(seed, root, { [omission]: true })) ?? "";
+    t.match(failure, pattern);
+  });

@@ -13,6 +13,7 @@ import { drainingKey } from "../../../src/units/core/report.ts";
 import type { UnitOption } from "../../../src/units/core/unit-file.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
 import { openPorts, reachingIngress } from "../../support/route-checks.ts";
+import { probeResultsOf } from "../../support/route-probes.ts";
 import { fakeValuesKey } from "../../support/values-key.ts";
 import { ImageVolumes, isImageVolume, seedPrefix } from "./image-volumes.ts";
 import { imageVolumePath, isPath } from "./steps.ts";
@@ -286,10 +287,22 @@ export class Host {
     });
   }
 
+  #ingress() {
+    const catalog = this.#world.controller?.cluster.catalog;
+    const reaching = reachingIngress(catalog);
+    const statusOf = this.#world.images?.statusOf;
+    if (!catalog || !statusOf) return reaching;
+    const { revision, units } = this.registry;
+    const confirming = { requests: [], connections: [], ...reaching, revision };
+    if (this.name !== "h1") return confirming;
+    const probes = probeResultsOf(catalog, this.id, (unit) => statusOf(this.#digestOf(units.get(unit)!)));
+    return { ...confirming, probes };
+  }
+
   #report(): void {
     const { id, name } = this;
     const draining = this.registry.metadataOf({ id, metadata: {} })[drainingKey] === "true";
-    const ingress = reachingIngress(this.#world.controller?.cluster.catalog);
+    const ingress = this.#ingress();
     const units = [...this.#replicas.values()].map(({ name, unit, phase, state, settings }) => ({
       name,
       hash: unit.content.hash,
@@ -301,7 +314,9 @@ export class Host {
       ...state,
       ...(this.imageVolumes.of(name) && { imageVolumes: imageVolumePath }),
       ...(settings.primary && { primary: this.#world.primaries.get(settings.service) === name }),
-      ...((settings.primary || settings.publish.length > 0) && { address: this.#world.addressOf(name) }),
+      ...((settings.primary || settings.publish.length > 0 || this.#world.images?.statusOf) && {
+        address: this.#world.addressOf(name),
+      }),
     }));
     const offer = {
       cpuMillis: 2000,

@@ -51,6 +51,7 @@ export class World {
         delta.machines.has(host.id) ||
         host.isWaiting ||
         mayCheckRoutes ||
+        (this.images?.statusOf && [...delta.records].some((key) => key.startsWith("endpoints/"))) ||
         (this.#addresses.size > 0 && [...delta.records].some((key) => key.startsWith("endpoints/")))
       )
         host.wake();
@@ -74,6 +75,8 @@ export class World {
   images?: {
     lookUp: OperationPorts["lookUpImage"];
     isBroken(digest: string | undefined, settings: ReplicaSettings): boolean;
+    /** The status with which a replica of this image responds. Hosts then probe the routes of deploys. */
+    statusOf?(digest: string | undefined): number;
   };
   engine: EngineLoop;
   controller: Controller;
