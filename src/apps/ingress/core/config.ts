@@ -18,7 +18,15 @@ import { bodyFilter, headSizeRules } from "./body.ts";
 import { streamScript } from "./compression.ts";
 import { cookieBytesMax, forwardAuthScript, type LoginPlan, loginFrontendLines } from "./forward-auth.ts";
 import { hangRules, pathTable } from "./hangs.ts";
-import { holdRules, holdScript, holdsMapName, streamTable } from "./hold.ts";
+import {
+  holdRules,
+  holdScript,
+  holdsMapName,
+  isReleased,
+  pauseFrontendLines,
+  releaseLines,
+  streamTable,
+} from "./hold.ts";
 import { latencyRules, timesMapName } from "./latency.ts";
 import { scriptLines } from "./lua.ts";
 import { backendName, digest, proxyFiles } from "./names.ts";
@@ -179,14 +187,15 @@ function answersChallenges(routes: readonly Route[]): boolean {
 
 function commonSections(input: ConfigInput, scripts: readonly string[]): string {
   const { directory } = input;
-  const successor = (name: string, options: string): string[] =>
+  const successor = (name: string, options: string, lines: readonly string[] = []): string[] =>
     ["Http", "Https"].map((frontend) =>
       section(`backend ${frontend}${name}`, [
         "http-reuse never",
         "option http-server-close",
         ...brokenUploadRules,
         "http-response set-status 200 if { status 204 } { res.hdr(grpc-status) -m found }",
-        `server successor unix@${directory}/${proxyFiles.sockets}/${frontend} send-proxy-v2${options}`,
+        ...lines,
+        `server successor unix@${directory}/${proxyFiles.sockets}/${frontend} send-proxy-v2 proxy-v2-options unique-id${options}`,
       ]),
     );
   return [
@@ -240,6 +249,8 @@ function commonSections(input: ConfigInput, scripts: readonly string[]): string 
     ]),
     ...successor("Successor", ""),
     ...successor("SuccessorH2", " proto h2"),
+    ...successor("Released", "", releaseLines(directory)),
+    section("frontend Pause", pauseFrontendLines(directory)),
   ].join("\n");
 }
 
@@ -299,7 +310,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     ...directRules,
     ...holdRules(directory),
     // After a reload, the old worker passes new requests to the current one, which has the current routes and targets.
-    `http-request set-var(txn.passed) bool(1) if { stopping } || ${needsSecondPass}`,
+    `http-request set-var(txn.passed) bool(1) if { stopping } || ${isReleased} || ${needsSecondPass}`,
     "acl passed var(txn.passed) -m found",
     "http-request set-log-level silent if passed",
     "http-request allow if passed",
@@ -323,6 +334,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     name === "Http" &&
       `http-request set-var(txn.plain) bool(1)${hasProxies ? " unless { req.hdr(x-forwarded-proto,1) -i https wss }" : ""}`,
     `use_backend ${name}SuccessorH2 if passed { stopping } { fc_http_major 2 } !{ req.hdr(upgrade) -m found }`,
+    `use_backend ${name}Released if ${isReleased}`,
     `use_backend ${name}Successor if passed`,
     "use_backend %[var(txn.route)] if { var(txn.route) -m found }",
     "default_backend NotFound",

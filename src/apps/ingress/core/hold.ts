@@ -22,6 +22,9 @@ export const streamRule =
 /** For the frontends, before they pass a request to the current worker. */
 export function holdRules(directory: string): string[] {
   return [
+    // The unique ID of the PROXY protocol takes the length of a hold to the second pass, for the rate limits.
+    "unique-id-format %[var(txn.held_ms,0)]",
+    "http-request set-var(txn.held_ms) fc_pp_unique_id if { so_name passed }",
     ifHasLua,
     `http-request lua.hold if { var(txn.route),map(${directory}/${holdsFile}) -m found } !{ path_beg /.well-known/acme-challenge/ }`,
     String.raw`http-request return status 503 content-type text/plain string "The service is restarting.\n" hdr retry-after 5 hdr cache-control no-store if { var(txn.held) -m found }`,
@@ -29,8 +32,34 @@ export function holdRules(directory: string): string[] {
   ];
 }
 
+/** A condition, after `holdRules`. */
+export const isReleased = "{ var(txn.released) -m found }";
+
 /**
- * HAProxy ends the action of a client that leaves, so no count could be decremented. Instead, each waiting request counts itself once in
+ * For the backend that takes released requests to a second pass. HAProxy 3 does not watch the connection of a client whose request is
+ * complete until it connects to a server, and then races to send it. So the first attempts fail. In the pause between attempts, HAProxy
+ * notices a client that has left, and drops its request. It pauses only after an asynchronous failure, such as that of a handshake.
+ */
+export function releaseLines(directory: string): string[] {
+  return [
+    "timeout connect 25ms",
+    "retries 100",
+    "option redispatch 2",
+    "use-server pause if TRUE",
+    `server pause ${pauseAddress(directory)} ssl verify none weight 0`,
+  ];
+}
+
+export function pauseFrontendLines(directory: string): string[] {
+  return [`bind ${pauseAddress(directory)} mode 600`, "tcp-request connection reject"];
+}
+
+function pauseAddress(directory: string): string {
+  return `unix@${directory}/${proxyFiles.sockets}/Pause`;
+}
+
+/**
+ * HAProxy may end the action of a client that leaves, so no count could be decremented. Instead, each waiting request counts itself once in
  * every second. Threads share nothing, so each has its part of the limits. A worker that is replaced passes its requests to the next.
  * Requests go on 10 ms apart, because a burst would overflow a short listen queue.
  */
@@ -58,6 +87,7 @@ core.register_action("hold", { "http-req" }, function(txn)
     core.msleep(25)
   end
   if counted then
+    txn:set_var("txn.released", true)
     released[route] = math.min(math.max(released[route] or 0, txn.f:date(0, "ms")) + 10, txn.f:date(0, "ms") + 5000)
     core.msleep(math.max(1, released[route] - txn.f:date(0, "ms")))
   end

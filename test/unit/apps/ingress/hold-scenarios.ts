@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
 import { holdsFile } from "../../../../src/apps/ingress/core/hold.ts";
@@ -64,21 +65,46 @@ test("a hold outlasts a reload and a restart of the agent", async (t) => {
   t.equal(next.urls.filter((url) => url === "/reload").length, 1);
 });
 
-test("a request that has waited for too long gets 503, and one that has left does not run", async (t) => {
+test("a request that has waited for too long gets 503", async (t) => {
   await change(site([], { ms: 300, callers: [] }));
   t.match(await request("http://a.test/"), { status: 503, headers: { "retry-after": "5" } });
   t.match((await world.proxy.counts()).get("a.test"), { serverErrors: 0 });
   await change(site([next]));
+});
+
+test("the request of a client that has left is not sent", async (t) => {
   await change(site([], long));
-  const leaving = new AbortController();
-  const left = request("http://a.test/left", { method: "POST", body: "x", signal: leaving.signal });
-  await waiting(1);
-  leaving.abort();
-  await t.rejects(left);
-  await waiting(0);
+  const head = (path) => `POST ${path} HTTP/1.1\r\nhost: a.test\r\ncontent-length: 1\r\n\r\n`;
+  const plain = () => connect(80, "127.0.0.1");
+  const secure = () =>
+    connectTls({ port: 443, host: "127.0.0.1", servername: "a.test", rejectUnauthorized: false });
+  const clients = Array.from({ length: 20 }, (_, index) => {
+    const socket = (index % 2 === 0 ? plain() : secure()).on("error", () => {}).resume();
+    const isBodyLate = index % 4 < 2;
+    socket.write(head(`/left-${index}`) + (isBodyLate ? "" : "x"));
+    return { socket, rest: isBodyLate ? "x" : "" };
+  });
+  const session = connectH2();
+  const overH2 = requestH2(session, { ":path": "/left-h2" }, "x").catch(() => {});
+  await waiting(clients.length + 1);
+  await Promise.all(clients.map(({ socket, rest }) => new Promise((resolve) => socket.write(rest, resolve))));
+  // This request also gives the proxy the time to read the bodies.
+  const staying = request("http://a.test/stays", { method: "POST", body: "x" });
+  await waiting(clients.length + 2);
+  await Promise.all(clients.map(({ socket }) => new Promise((resolve) => socket.end(resolve))));
+  session.destroy();
+  await overH2;
   await change(site([next]));
-  await request("http://a.test/");
-  t.notOk(next.urls.includes("/left"));
+  t.equal((await staying).status, 200);
+  await until("the proxy has ended all requests", async () => {
+    const sessions = await new RuntimeApi(runDirectory).worker("show sess");
+    return !/fe=Https? /.test(sessions);
+  });
+  for (const { socket } of clients) socket.destroy();
+  t.same(
+    next.urls.filter((url) => url.startsWith("/left")),
+    [],
+  );
 });
 
 test("a route that has replicas waits only for the first part of a hold, and its callers not at all", async (t) => {
