@@ -17,6 +17,12 @@ import { architecturesIn } from "./platform.ts";
 import { type BuiltImage, withScratch } from "./push.ts";
 import { dockerHubSearch, imageScheme, qualifiedContexts, textOf } from "./short-names.ts";
 
+interface BuildFailure {
+  readonly problem: string;
+  /** The end of podman's error output. */
+  readonly errors: string;
+}
+
 interface Command {
   readonly words: string[];
   readonly env: NodeJS.ProcessEnv;
@@ -65,7 +71,7 @@ export class LocalBuilder implements Disposable {
     this.#temporaryTags.push(localName);
     let attempts = 0;
     const run = async (...flags: string[]): Promise<string> => {
-      const problem = await withScratch(this.#terminal, async (scratch) => {
+      const failed = await withScratch(this.#terminal, async (scratch) => {
         const { words, env } = await this.#command(build, scratch);
         return runBuild(this.#builder, {
           words: [...words, ...flags, `--tag=${localName}`, build.context],
@@ -73,9 +79,10 @@ export class LocalBuilder implements Disposable {
         });
       });
       const advice = isForeign ? `; RUN steps for ${platform} need emulation, such as qemu-user-static` : "";
-      if (problem !== null) {
+      if (failed) {
+        const { problem, errors } = failed;
         const text = await dockerfileTextOf(build);
-        const lacking = buildKitAdvice(this.#builder, withoutLinkFlags(this.#builder, text) ?? text);
+        const lacking = buildKitAdvice(this.#builder, withoutLinkFlags(this.#builder, text) ?? text, errors);
         throw failure(
           `${program} failed to build ${name} (${problem})${lacking}${advice}; nothing was deployed`,
         );
@@ -205,7 +212,7 @@ async function secretArguments(
   return { words, env };
 }
 
-async function runBuild({ program, kind }: Builder, { words, env }: Command): Promise<string | null> {
+async function runBuild({ program, kind }: Builder, { words, env }: Command): Promise<BuildFailure | null> {
   const output = new OutputQueue(() => {});
   const withoutExport = words.filter((word) => !word.startsWith("--cache-to="));
   for (let attempt = 1, args = words; ; attempt++) {
@@ -223,7 +230,8 @@ async function runBuild({ program, kind }: Builder, { words, env }: Command): Pr
       }
     };
     const [problem] = await Promise.all([failureOf(child, ""), relay()]);
-    if (problem === null || attempt === buildAttemptsMax) return problem;
+    if (problem === null) return null;
+    if (attempt === buildAttemptsMax) return { problem, errors: tail };
     if (exportsCache && cacheExportError.test(tail)) {
       args = withoutExport;
       output.push(
@@ -232,6 +240,6 @@ async function runBuild({ program, kind }: Builder, { words, env }: Command): Pr
       );
     } else if (cacheRace.test(tail))
       output.push(2, Buffer.from("podman's build cache changed during the build; building again\n"));
-    else return problem;
+    else return { problem, errors: tail };
   }
 }

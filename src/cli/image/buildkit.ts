@@ -33,6 +33,9 @@ const features: readonly Feature[] = [
 
 /** podman ignores the directive, which does no harm if it names Docker's own syntax. */
 const foreignSyntax = /^\uFEFF?(?:#[^\n]*\n)*?#\s*syntax\s*=\s*(?!\S*docker\/dockerfile)\S/i;
+/** How podman rejects what it does not know. It finds the features that the table lacks, and those of a Dockerfile in a Git repository. */
+const syntaxError =
+  /^Error: .*(only supports the --|unknown instruction|invalid (mount|filesystem) (type|option)|unknown flag|incorrect secret flag)/im;
 const continuation = /\\[ \t\r]*\n/g;
 
 export function hasBuildKit(builder: Builder): boolean {
@@ -64,10 +67,11 @@ export function withoutLinkFlags(builder: Builder, text: string): string | undef
   return text.replace(flags, (start) => start.replace(/--link(=\w+)?(?=[\s\\]|$)/g, ""));
 }
 
-/** For the error of a failed build. Empty if the engine lacks nothing. */
-export function buildKitAdvice(builder: Builder, text: string): string {
+/** For the error of a failed build, whose last output is `errors`. Empty if nothing suggests that the engine lacks a feature. */
+export function buildKitAdvice(builder: Builder, text: string, errors: string): string {
   const missing = missingFeatures(builder, text);
-  if (missing.length === 0) return "";
+  if (missing.length === 0 && !(builder.kind === "podman" && syntaxError.test(errors))) return "";
+  const lacking = missing.join(" and ") || "an instruction or flag";
   const engine = builder.kind === "podman" ? "this version of podman" : "Docker without buildx";
-  return `; its Dockerfile uses ${missing.join(" and ")}, which ${engine} may lack, so install and start Docker with the buildx plugin and deploy with --engine docker, or rewrite those lines`;
+  return `; its Dockerfile uses ${lacking}, which ${engine} may lack, so install and start Docker with the buildx plugin and deploy with --engine docker, or rewrite those lines`;
 }

@@ -125,6 +125,8 @@ test("a failed build names what podman lacks", async (t) => {
     build(t, { podman: "build*) exit 125;;", keys: { dockerfileText } }).stderr;
   t.match(failed("FROM scratch\nCOPY --parents a b"), /uses COPY --parents.*--engine docker/);
   t.notMatch(failed("FROM scratch\nCOPY --link a b"), /--engine docker/, "podman got it without the flag");
+  const podman = "build*) echo 'Error: COPY only supports the --from flag' >&2; exit 125;;";
+  t.match(build(t, { podman }).stderr, /uses an instruction.*--engine docker/);
 });
 
 test("the images of a Dockerfile", async (t) => {
