@@ -222,8 +222,9 @@ function followPeers(plan: Plan): void {
     const partners = restartingWith(plan.state, plan.cluster.catalog);
     const isAwaited = (peer: ServiceState): boolean =>
       dependencies.includes(peer.name) && !partners.includes(peer);
+    const cause = dependencies.length > 0 ? "dependencies are ready; " : "";
     if (!unfinished.some(isAwaited) && !awaitsOutage(plan))
-      plan.setRollout({ phase: "rolling" }, `dependencies are ready; rolling out version ${target.version}`);
+      plan.setRollout({ phase: "rolling" }, `${cause}rolling out version ${target.version}`);
   } else if (rollout.phase === "ready" && unfinished.length === 0 && routesHavePassed(plan, peers)) {
     recordChangedSharing(plan);
     plan.set({
