@@ -127,13 +127,20 @@ export class VolumeChecker {
   write(host: Host): void {
     const { violate } = this.#modules;
     const writers = this.#running().filter((writer) => writer.host === host);
+    // A one-off replica may run beside its service only on the volume that two services share.
+    const isGuest = ({ unit }: Writer): boolean =>
+      unit.startsWith("left@") && host.unitHost.units.get(unit).text.includes("\nOneOff=plain");
     for (const writer of writers) {
       const { unit, id, files } = writer;
       const [service] = unit.split("@");
       const rival = writers.find(
-        (other) => other !== writer && other.files === files && other.unit.startsWith(`${service}@`),
+        (other) =>
+          other !== writer &&
+          other.files === files &&
+          other.unit.startsWith(`${service}@`) &&
+          !isGuest(other),
       );
-      if (rival) violate(`${unit} and ${rival.unit} both write to ${id}`);
+      if (rival && !isGuest(writer)) violate(`${unit} and ${rival.unit} both write to ${id}`);
       if (files.rows.length === 0) this.#beginLineage(writer);
       const lineage = this.#lineages.get(files.rows[0]!)!;
       if (!lineage.isRecorded) lineage.id = id;
