@@ -120,7 +120,7 @@ export class LocalBuilder implements Disposable {
 
   /** Names a result that gets no other name, such as a base for other builds. A host's cleanup would remove it, and with it the cache. */
   async keep({ localName }: BuiltImage, purpose: string): Promise<void> {
-    const name = `${buildRepository}:cache-${hash("sha256", purpose).slice(0, 16)}`;
+    const name = `localhost/argosy-cache:${hash("sha256", purpose).slice(0, 16)}`;
     if (this.#builder.kind === "podman") await query(this.#builder.program, ["tag", "--", localName, name]);
   }
 
