@@ -5,7 +5,7 @@ import { CliError } from "../errors.ts";
 
 type Send = (request: DeployRequest) => Promise<DeployResponse>;
 
-const newField = /^(files\.\d+\.kind|application\.(inputs|noteIds))$/;
+const newField = /^(files\.\d+\.kind|application\.(inputs|noteIds|unsetValues))$/;
 
 export function forOlderServers(send: Send): Send {
   return (request) =>
@@ -20,6 +20,11 @@ export function forOlderServers(send: Send): Send {
 function withoutNewFields(request: DeployRequest): DeployRequest {
   const services = request.services.map(withoutFileKinds);
   if (!request.application) return { ...request, services };
-  const { inputs: _inputs, noteIds: _noteIds, ...application } = request.application;
+  const {
+    inputs: _inputs,
+    noteIds: _noteIds,
+    unsetValues: _unsetValues,
+    ...application
+  } = request.application;
   return { ...request, services, application };
 }
