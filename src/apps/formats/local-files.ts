@@ -136,7 +136,7 @@ function storeFiles(entries: ArchiveEntry[], shown: string, uses: readonly Use[]
     const isWritable = !volume.readOnly && isAdjustable(path, volume.target, entries);
     if (isWritable)
       draft.problems.note(
-        `${shown} is stored with the version, and what a replica changes in its copy is lost when it is replaced; to keep changes, use a named volume`,
+        `${shown} is stored with the version, and a replica can change its copy only while it starts; to keep changes, use a named volume`,
       );
     else if (!volume.readOnly) {
       draft.unwritablePaths.push(shown);

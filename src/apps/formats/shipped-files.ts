@@ -39,7 +39,7 @@ function unchangedInGit(directory: string): Set<string> {
 }
 
 /**
- * Whether a replica may change its copy of stored files. The changes are lost with the replica, which suits an entry point that adjusts
+ * Whether a replica may change its copy of stored files while it starts. The changes are lost with the replica, which suits an entry point that adjusts
  * its configuration. Where a program would write data, an error is better than a loss. An empty file is there to be filled.
  */
 export function isAdjustable(path: string, target: string, [root]: readonly ArchiveEntry[]): boolean {

@@ -16,7 +16,7 @@ const hostFiles = [
   "/etc/os-release",
   "/etc/lsb-release",
 ];
-const socketName = /[._](sock|socket)$/;
+const socketName = /\.(sock|socket)$/;
 const kernelDirectories = ["/dev", "/proc", "/sys"];
 
 /** A directory at such a path is left over from a container engine, and counts as missing. */

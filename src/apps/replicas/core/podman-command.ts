@@ -1,5 +1,6 @@
 /** The podman commands in the unit of a container. private-files.ts has the arguments that other users must not see. */
 
+import { posix } from "node:path";
 import { mountPoints } from "../../spec/image-data.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type ContainerSpec, isNamedVolume, type SecretUse } from "../../spec/spec.ts";
@@ -8,6 +9,7 @@ import { argument } from "./quoting.ts";
 import {
   containerHostName,
   containerNameOf,
+  hasWritableFiles,
   type Line,
   mountedVolumes,
   type RenderHost,
@@ -101,6 +103,11 @@ function detaches({ settings }: ReplicaUnit, { tty, stdinOpen }: ContainerSpec, 
 }
 
 /** The container's output and exit status become the unit's. */
+/** See host/write-window.ts. */
+function reopening({ settings, files }: ReplicaUnit): string[] {
+  return hasWritableFiles(settings) ? [`-mount -o remount,rw ${argument(posix.dirname(files.stored))}`] : [];
+}
+
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {
   const name = containerNameOf(unit.name);
   const graceSeconds = unit.settings.oneOff ? 0 : Math.ceil(container.stopGraceMs / 1000);
@@ -125,7 +132,7 @@ export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host
     : shell('exec podman stop --ignore "$@" >/dev/null', "sh", `--time=${graceSeconds}`, name);
   const flags = runArguments(unit, container, host).map(argument).join(" ");
   const lines: Line[] = [
-    ...preparations.map((command): Line => ["ExecStartPre", command]),
+    ...[...reopening(unit), ...preparations].map((command): Line => ["ExecStartPre", command]),
     ["ExecStart", `${wrapper}sh ${argument(unit.files.script)} ${enter}podman ${flags}`],
     ["ExecStop", `-${stop}`],
     ["ExecStopPost", `-${shell(cleanUp, memoryEvents, name, removed, containerPid, endedPid)}`],

@@ -203,3 +203,7 @@ export function mountedVolumes({ volumes }: ReplicaSettings): VolumeSpec[] {
 export function serviceOption({ options }: Pick<ReplicaUnit, "options">, key: string): string | undefined {
   return options.findLast(({ section, name }) => section === "Service" && name === key)?.value;
 }
+
+export function hasWritableFiles({ files }: ReplicaSettings): boolean {
+  return files?.some(({ kind }) => kind === "writable") ?? false;
+}

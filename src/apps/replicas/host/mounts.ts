@@ -108,7 +108,8 @@ export async function prepareMounts(
     const seeding = own && { unit, own, image: image ?? container.image, mount, volume, generation, filling };
     if (seeding) await directories.exclusively(name, () => seedVolume(seeding, host));
     const seed = seedPathOf(unit, mount.target);
-    if (seed)
+    // The application may have emptied its volume on purpose.
+    if (seed && !volume?.hasData)
       await directories.exclusively(name, () =>
         fillFromImage("/", { ...filling, target: seed }, { commands: host.commands, directories }),
       );

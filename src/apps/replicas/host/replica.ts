@@ -29,6 +29,7 @@ import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
 import { ReplicaResources } from "./resources.ts";
 import { RouteProbe } from "./route-probe.ts";
 import { containerPidOf, createdContainer, ranOutOfMemory } from "./run-files.ts";
+import { openFileProblem, WriteWindow } from "./write-window.ts";
 
 const problemLengthMax = 500;
 
@@ -40,6 +41,7 @@ export class Replica implements LocalReplica {
   readonly #resources: Readonly<ReplicaResources>;
   readonly #routeProbe: RouteProbe;
   readonly #listeners: ListenerWatch;
+  readonly #writeWindow: WriteWindow;
   #order = 0;
   #reported: SystemdState = unknownState;
   #timer: Timer | null = null;
@@ -61,6 +63,9 @@ export class Replica implements LocalReplica {
     this.#primary = unit.settings.primary && new PrimaryCheck(unit.settings.primary);
     this.#routeProbe = new RouteProbe(unit, host, () => this.#report());
     this.#listeners = new ListenerWatch(unit, host, () => this.#report());
+    this.#writeWindow = new WriteWindow(unit, host, (isClosed) =>
+      isClosed ? this.#report() : this.kill(openFileProblem),
+    );
     this.#log = new FailureLog(unit.name, host);
     const { mode, health, healthyForMs, container, memoryBytes } = unit.settings;
     const restartsEnded = (serviceOption(unit, "Restart") ?? "always") === "always";
@@ -266,6 +271,7 @@ export class Replica implements LocalReplica {
   close(): void {
     this.#routeProbe.close();
     this.#listeners.close();
+    this.#writeWindow.update(false);
     this.#resources.close();
     this.#timer?.cancel();
     this.#monitor.cancelAction();
@@ -307,6 +313,7 @@ export class Replica implements LocalReplica {
       .slice(0, problemLengthMax);
     return {
       ...state,
+      ...(this.#writeWindow.isClosing && { health: "healthy" }),
       ...(problem && { problem }),
       ...(primary !== undefined && { primary }),
       ...(primaryFailure && { primaryFailure }),
@@ -339,6 +346,7 @@ export class Replica implements LocalReplica {
       this.#resources.finishJob({ order: this.#order, result }).then(() => this.#advance(), warn);
     this.probeRoutes();
     this.#listeners.update(this.#monitor.isRunning);
+    this.#writeWindow.update(this.#monitor.state.health === "stable");
     this.#report();
     if (this.unit.settings.volumes.length > 0) this.#host.local.changed();
     if (action === "launch") void this.#launch(signal);

@@ -8,7 +8,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import { fileLimits, isArchive } from "../../spec/application.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import type { ContainerSpec, StoredFile } from "../../spec/spec.ts";
-import type { ReplicaUnit } from "../core/unit.ts";
+import { hasWritableFiles, type ReplicaUnit } from "../core/unit.ts";
 import { imageUser, ownerInRoot, withImageRoot } from "./image-files.ts";
 import type { Owner } from "./process-settings.ts";
 import { isMountPoint, mustRun } from "./programs.ts";
@@ -45,7 +45,7 @@ export async function unpackFiles(
     if (!archive) throw unavailable("fetching the files again");
     await unpack(archive, join(partial, `${index}`), isChanged(file) ? user : null);
   }
-  if (settings.files.some(({ kind }) => kind === "writable")) await limitGrowth(root, commands);
+  if (hasWritableFiles(settings)) await limitGrowth(root, commands);
   await rename(partial, files.stored);
 }
 

@@ -22,6 +22,7 @@ import type { ProjectDeploy } from "./projects.ts";
 import { assertPromotionComplete } from "./promotion.ts";
 import { goalOf, type ServiceState, unitVersionOf, type Version } from "./records.ts";
 import { releasedImages } from "./releases.ts";
+import { neededWrites } from "./secret-writes.ts";
 import { bindMounts } from "./slots/binding.ts";
 import type { Files } from "./slots/comparison.ts";
 import { type PathSearch, withoutEmptyCopies } from "./slots/first-hosts.ts";
@@ -54,7 +55,9 @@ export function decideDeploy(given: readonly ServiceSpec[], facts: DeployFacts, 
   const versions = drafts.map(({ version }) => version);
   if (facts.application) assertPromotionComplete(versions, facts.application, cluster.catalog);
   const outcome = planRollout(drafts, facts, cluster);
-  return facts.dryRun ? outcome : { ...outcome, secretWrites: facts.secretWrites };
+  return facts.dryRun
+    ? outcome
+    : { ...outcome, secretWrites: neededWrites(facts.secretWrites ?? [], versions) };
 }
 
 /** A restart or an update of an image or a secret deploys a stored spec, whose mounts are bound already. */

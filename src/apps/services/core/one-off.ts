@@ -84,7 +84,8 @@ function dataOf(spec: ServiceSpec): VolumeSpec[] {
 
 /**
  * Whether a one-off replica may use the mount while the service runs. If the volume is shared only because another service writes to it,
- * such as a database's backup tool, that does not show that the service's own program can run twice. It then needs a command.
+ * such as a database's backup tool, that does not show that the service's own program can run twice. It then needs a command,
+ * and must be the user's own application or have that other service's image.
  */
 function allowsOneOff(mount: VolumeSpec, version: Version, plan: Plan, request: OneOffRequest): boolean {
   const { spec, sharesWith } = version;
@@ -93,7 +94,11 @@ function allowsOneOff(mount: VolumeSpec, version: Version, plan: Plan, request: 
   const { provenance, target } = plan.state;
   if (Number(target.replicas) > 1 || (provenance && isStatedInVersion(mount, provenance))) return true;
   const otherWriters = sharesWith?.[volumeId(nameOfMount(spec.name, mount))] ?? [];
-  return otherWriters.length > 0 && request.hasCommand;
+  const image = spec.container?.image;
+  const isBuilt = version.image ? version.image.source === "pushed" : image?.startsWith("localhost/");
+  const showsSharing = (writer: string): boolean =>
+    isBuilt || plan.cluster.catalog.stableVersion(writer)?.spec.container?.image === image;
+  return request.hasCommand && otherWriters.some(showsSharing);
 }
 
 function assertNoWriter(plan: Plan, version: Version, { source }: VolumeSpec): void {

@@ -35,9 +35,9 @@ export function chooseProject(
   if (application.explicit) return application.project ?? defaultProject;
   assertOneName(specs, application, catalog);
   const project = proposedProject(specs, application, facts);
-  if (application.replace) return project;
   const overlaps = overlapsOf(specs, project, catalog);
   if (overlaps.length === 0) assertNoSecondCopy(specs, application, project, catalog);
+  if (application.replace) return project;
   if (overlaps.length === 0) assertNotOccupied(application, project, catalog);
   const named = application.project ?? project;
   for (const overlap of overlaps) {
@@ -154,14 +154,45 @@ function assertNoSecondCopy(
     const overlaps = overlapsOf(specs, other, catalog);
     const isOwn = (each: Overlap): boolean =>
       application.project === undefined
-        ? application.compose === true && (!each.running || doubtAbout(each, overlaps, application) === null)
-        : each.provenance?.name === undefined && hasSource(each.provenance, application.source);
+        ? application.compose === true && (!each.running || mayBeEditOf(each, overlaps, application))
+        : isUnnamedHere(each, application);
     const own = overlaps.filter(holdsData).find(isOwn);
     if (own)
       throw conflict(
         `${fullName(own.spec.name, project)} would start without the data of ${fullName(own.spec.name, other)}, which seems to come from the same file; ${advice(other)}`,
       );
   }
+}
+
+/** Whether the service was deployed without a name, from this file or from another checkout of it. */
+function isUnnamedHere(
+  { provenance }: Overlap,
+  { source, directory, services, inputs }: Application,
+): boolean {
+  if (!provenance || provenance.name !== undefined) return false;
+  const isCheckout =
+    !provenance.isolates &&
+    !inputs?.namesProject &&
+    provenance.directory === directory &&
+    hasMostOf(services, provenance.services);
+  return isCheckout || hasSource(provenance, source);
+}
+
+/** Stricter than `doubtAbout`, because a mistake starts an empty database: a new command or a renamed sibling raises no doubt. */
+function mayBeEditOf(overlap: Overlap, all: readonly Overlap[], application: Application): boolean {
+  const { running, spec, siblings } = overlap;
+  const [was, is] = [running?.container, spec.container];
+  const container = was && is ? { ...is, command: was.command, entrypoint: was.entrypoint } : is;
+  const edited = {
+    ...overlap,
+    spec: { ...spec, container },
+    siblings: hasMostOf(application.services, siblings) ? [] : siblings,
+  };
+  return doubtAbout(edited, all, application) === null;
+}
+
+function hasMostOf(services: readonly string[], earlier: readonly string[]): boolean {
+  return earlier.filter((name) => services.includes(name)).length > earlier.length / 2;
 }
 
 /** Two applications in directories of the same name must not become one project, in which each would prune the other. */
@@ -233,8 +264,7 @@ function doubtAbout(
       : null;
   const [route] = running.routes ?? [];
   const keepsHost = running.routes?.some(({ host }) => spec.routes?.some((each) => each.host === host));
-  if (needsSamePath && isForeign && route && spec.routes && !keepsHost)
-    return `it has the route ${route.host}`;
+  if (isForeign && route && spec.routes && !keepsHost) return `it has the route ${route.host}`;
   const [port] = running.publish.filter(({ assigned }) => !assigned);
   const keepsPort = running.publish.some(({ hostPort }) =>
     spec.publish.some((each) => each.hostPort === hostPort),

@@ -211,6 +211,8 @@ export class Deploys {
     application: Application,
     intent: Intent,
   ): Promise<DeployResponse> {
+    // The steps depend on the format, which a store without services does not have yet.
+    if (!intent.dryRun) await this.#controller.migrate();
     const hasOverlay = await this.#hasOverlay();
     const { cluster } = this.#controller;
     const context = { ...this.#ports, hasOverlay, grant: this.#grant, user: intent.user };

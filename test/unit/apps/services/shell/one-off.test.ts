@@ -72,11 +72,12 @@ test("it runs beside a volume that is shared anyway", async (t) => {
   const uploads = (more = {}) => ({ source: "uploads", target: "/uploads", ...more });
   const shared = uploads({ sharing: "shared" });
   const owned = uploads({ owner: "web" });
-  for (const [name, mounts, ofWorker, hasCommand, runs] of [
+  for (const [name, mounts, ofWorker, hasCommand, runs, registry = "localhost"] of [
     ["stated", [shared], [], true, true],
     ["stated, without a command", [shared], [], false, true],
     ["another service writes", [owned], [owned], true, true],
     ["another service writes, without a command", [owned], [owned], false, false],
+    ["a backup tool writes to a database's volume", [owned], [owned], true, false, "docker.io"],
     ["another service only reads", [owned], [{ ...owned, readOnly: true }], true, false],
     ["beside an exclusive volume", [shared, { source: "own", target: "/own" }], [], true, false],
   ]) {
@@ -84,7 +85,7 @@ test("it runs beside a volume that is shared anyway", async (t) => {
     const service = (name, volumes) => ({
       ...spec(name),
       unit: [],
-      container: { image: `localhost/${name}` },
+      container: { image: `${registry}/${name}` },
       volumes,
     });
     const application = { compose: true, source: "file", services: ["web", "worker"] };

@@ -312,6 +312,45 @@ test("a secret changes in the transaction of its deploy, or not at all", async (
   t.equal(cluster().catalog.state("web").versions.length, 2);
 });
 
+test("another directory name does not start an empty copy of a database", async (t) => {
+  const { apply, preview } = await open(t);
+  const files = [db(), web(), spec("worker")];
+  const renamed = { source: "ci", directory: "shop-main", path: "/ci/shop-main/compose.yaml" };
+  await apply(files, { directory: "shop", path: "/srv/shop/compose.yaml" });
+  for (const [what, specs, application] of [
+    ["--replace", files, { ...renamed, replace: true }],
+    ["a new flag", [db({ command: ["postgres", "-c", "fsync=on"] }), web(), spec("worker")], renamed],
+    ["a renamed worker", [db(), web(), spec("celery")], renamed],
+    ["a new name in another checkout", files, { source: "ci", directory: "shop", project: "store" }],
+  ])
+    t.match(await preview(specs, application), "would start without the data of db.shop", what);
+  t.match(
+    await preview([db(), spec("api"), spec("cron")], renamed),
+    "create db.shop-main",
+    "another application",
+  );
+});
+
+test("another site does not take over one in the default project", async (t) => {
+  const { apply, preview } = await open(t);
+  const site = (name) => [
+    container("redis", "redis:7", {}, data),
+    container("web", `localhost/${name}-web`, {}, { routes: [{ host: `${name}.test`, port: 80 }] }),
+  ];
+  await apply(site("blog"), { directory: "blog", explicit: true });
+  t.match(await preview(site("wiki"), { source: "wiki", directory: "wiki" }), "it has the route blog.test");
+});
+
+test("a seed that changes no service is not stored", async (t) => {
+  const { apply, store } = await open(t);
+  const volumes = [{ source: "data", target: "/data", sharing: "shared" }];
+  const seeded = web({ replicas: 2, volumes, files: [{ target: "/data", content: 1, kind: "seed" }] });
+  await apply([seeded], { contents: [btoa("1")] });
+  const next = await store.nextVersion();
+  await apply([seeded], { contents: [btoa("2")] });
+  t.equal(await store.nextVersion(), next);
+});
+
 test("members include starting and stopping replicas, and outlast the leader", async (t) => {
   const { apply, cluster, replaceLeader, powerOff, pass, endpoints } = await open(t);
   const units = (name) =>
