@@ -426,7 +426,7 @@ services:
       t.notMatch((await localImages(dev)).join(), "argosy-build");
       t.match(await run(dev, `rm token; ${command}`), "no changes");
       await agent("service remove full");
-      await agent("image remove full-full");
+      await agent("image remove default-full");
     },
   );
 

@@ -96,7 +96,7 @@ export async function readServiceFiles(
       : names[0] && { project: names[0] }),
     ...{ explicit: options.project !== undefined, compose: models.length > 0 },
     source: hash("sha256", `${hostname()} ${models.length > 0 ? first : dirname(first)}`).slice(0, 16),
-    directory: basename(directory).replace(/\p{Cc}/gu, ""),
+    directory: (models[0]?.inputs.directoryName ?? basename(directory)).replace(/\p{Cc}/gu, ""),
     path: oneLine(models.length > 0 ? first : dirname(first)),
     profiles: [...new Set(models.flatMap(({ profiles }) => profiles))].slice(0, 32).map(oneLine),
     ...(models.length > 0 && { inputs: inputsOf(models, directory) }),

@@ -1,5 +1,6 @@
 /** Reads the files of every command that takes Compose files. apps/formats/compose/inputs.ts has the rules for choosing them. */
 import { readFileSync, statSync } from "node:fs";
+import { devNull } from "node:os";
 import { basename, dirname, resolve } from "node:path";
 import {
   type ComposeInputs,
@@ -24,7 +25,9 @@ function namedFiles(given: Arguments): string[] {
 function inputOptionsOf(given: Arguments, { environment }: Terminal): InputOptions {
   const envFiles = given.list("env-file");
   // Node reads the argument of any --env-file before the agent starts, which leaves a pipe empty.
-  const irregular = envFiles.find((file) => statSync(file, { throwIfNoEntry: false })?.isFile() === false);
+  const irregular = envFiles.find(
+    (file) => file !== devNull && statSync(file, { throwIfNoEntry: false })?.isFile() === false,
+  );
   if (irregular !== undefined)
     throw usageError(
       `--env-file: ${irregular} is not a regular file; pass the variables in the environment instead`,

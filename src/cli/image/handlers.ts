@@ -64,7 +64,14 @@ export const handlePrune: Handler = async (given, terminal) => {
           escaping`${host}: removed ${images} image${images === 1 ? "" : "s"} from podman, and ${sizeText(bytes)} of stored layers\n`,
       ),
   ];
-  show(given, terminal, result, () => lines.join("") || "Nothing to remove.\n");
+  show(
+    given,
+    terminal,
+    result,
+    () =>
+      lines.join("") ||
+      "Nothing to remove. For the earlier stages of builds and for failed builds, run podman image prune where they were made.\n",
+  );
   for (const problem of result.problems) terminal.complain(`warning: ${problem}`);
   return 0;
 };

@@ -1,6 +1,6 @@
 /** A Compose file (compose-spec.io): its top level, and the rules that span services. */
 
-import { basename, join, resolve } from "node:path";
+import { basename, join } from "node:path";
 import { serviceLimits, standbyBytes } from "../../spec/spec.ts";
 import type { StandbySetting } from "../../spec/standby.ts";
 import { readAlias } from "../container-options.ts";
@@ -90,7 +90,7 @@ function readModel(
       `a deploy can have 1 to ${serviceLimits.servicesPerDeploy} services; deploy them in parts`,
     );
   const project: Project = {
-    name: options.project ?? name ?? basename(resolve(tree.source.directory)),
+    name: options.project ?? name ?? inputs.directoryName,
     awaited: new Set(),
     find: (kind, key) => top[kind]?.entries().get(key),
     declared: (kind, key) =>

@@ -7,8 +7,8 @@
  * 3. The Compose files: the arguments, or else COMPOSE_FILE, or else the nearest default file with its override.
  * 4. If step 2 had no named files, the .env of the project directory, which is known by now. It changes no variable that is set.
  */
-import { existsSync, statSync } from "node:fs";
-import { delimiter, dirname, join, resolve } from "node:path";
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { basename, delimiter, dirname, isAbsolute, join, resolve } from "node:path";
 import { readComposeEnvFile } from "../env-files.ts";
 import type { Variables } from "../interpolate.ts";
 import { fileError, type Problems, ServiceFileError } from "../problems.ts";
@@ -27,6 +27,7 @@ export interface ComposeInputs {
   readonly files: readonly string[];
   /** Relative paths in the files start here, and it names a project that has no other name. */
   readonly directory: string;
+  readonly directoryName: string;
   /** Those that were read. */
   readonly envFiles: readonly string[];
   /** The user has named the env files, so they take the place of .env. */
@@ -87,6 +88,7 @@ export function chooseInputs(
   return {
     files: files.map((file) => (file === "-" ? standardInput : file)),
     directory,
+    directoryName: basename(resolve(workingDirectory(environment.PWD), directory)),
     envFiles,
     hasNamedEnvFiles,
     fromFiles,
@@ -116,6 +118,16 @@ export function defaultEnvFiles(directory: string): string[] {
 /** The file that Compose merges into the default file of this directory. */
 export function overrideIn(directory: string): string | undefined {
   return firstIn(directory, overrideFiles);
+}
+
+/** Like Compose, keeps a symbolic link in the shell's path, so that a link such as `current` names the same project for every release. */
+function workingDirectory(ofShell: string | undefined): string {
+  const isCurrent =
+    ofShell !== undefined &&
+    isAbsolute(ofShell) &&
+    existsSync(ofShell) &&
+    realpathSync(ofShell) === realpathSync(".");
+  return isCurrent ? ofShell : ".";
 }
 
 function namedEnvFilesOf({ envFiles = [], environment }: InputOptions): readonly string[] {

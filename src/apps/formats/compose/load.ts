@@ -1,5 +1,5 @@
 /** Combines Compose files into one tree: `-f` overrides, `include` and `extends`. Each node keeps its file, directory and variables. */
-import { basename, dirname, resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { composeNameOf } from "../../spec/names.ts";
 import type { Variables } from "../interpolate.ts";
 import { fileError, type Problems, reject } from "../problems.ts";
@@ -46,7 +46,7 @@ export function loadCompose(
       ?.attempt((value) => {
         name ||= value.text() || undefined;
       });
-  composeName ??= composeNameOf(name ?? basename(resolve(directory)));
+  composeName ??= composeNameOf(name ?? inputs.directoryName);
   return { tree: loader.combine(trees), variables, name, inputs, replaced };
 }
 

@@ -60,6 +60,16 @@ export function probeRequest(route: Route, { address, port }: Target): ProbeRequ
   };
 }
 
+/** Many sites only redirect from their root, as to a login page. Null unless the redirect leads to another page of the same replica. */
+export function redirected(probe: ProbeRequest, status: number, location = ""): ProbeRequest | null {
+  const { host, "x-forwarded-prefix": prefix = "" } = probe.headers;
+  const url = URL.parse(location, `http://${host}${prefix}${probe.path}`);
+  if (status < 300 || status > 399 || !url) return null;
+  if (url.hostname !== host || !url.pathname.startsWith(prefix)) return null;
+  const path = `/${url.pathname.slice(prefix.length).replace(/^\//, "")}${url.search}`;
+  return path === probe.path ? null : { ...probe, path };
+}
+
 export interface Probe {
   readonly route: Route;
   /** Null if the route has no replica, so that the proxy responds with 503. */

@@ -16,7 +16,7 @@ export interface MonitorOptions extends Workload {
   readonly isJob: boolean;
   readonly health: ImageCheck | null;
   readonly healthyForMs: number;
-  /** How long each start may take. Until a check has passed, failed checks do not restart the replica before this time. */
+  /** How long each start may take. Until it is stable, failed checks do not restart the replica before this time. */
   readonly deadlineMs: number;
   /** False if the unit has its own Restart=, which then decides whether an ended process is started again. */
   readonly restartsEnded: boolean;
@@ -78,6 +78,7 @@ export class ReplicaMonitor {
   #runningSince: number | null = null;
   #healthySince: number | null = null;
   #hasPassed = false;
+  #wasStable = false;
   #failedChecks = 0;
   /** The problem of the last check, if the application rejected it. */
   #rejection: { readonly problem: string; readonly checkStatus: number } | null = null;
@@ -352,6 +353,7 @@ export class ReplicaMonitor {
     this.#healthySince ??= now;
     const stableAt = this.#healthySince + healthyForMs;
     if (this.#health !== "stable") this.#health = now >= stableAt ? "stable" : "healthy";
+    this.#wasStable ||= this.#health === "stable";
     const isPolled = health !== null && health.probe.type !== "notify";
     this.#checkAt = Math.min(
       isPolled ? nextCheckAt(now, health.intervalMs) : never,
@@ -374,8 +376,8 @@ export class ReplicaMonitor {
     }
     this.#fail({ problem }, now);
     this.#hasWaited = true;
-    // A program that has not passed yet may be migrating or recovering its data, and would begin again after a restart.
-    const startLeftMs = this.#hasPassed ? 0 : this.#options.deadlineMs - this.#ageMs(now);
+    // It may be migrating or recovering its data, even if a database's temporary server has passed a check.
+    const startLeftMs = this.#wasStable ? 0 : this.#options.deadlineMs - this.#ageMs(now);
     this.#stopAt = now + Math.max(startLeftMs, backoffMs(backoff, this.#setbacks));
   }
 
@@ -415,6 +417,7 @@ export class ReplicaMonitor {
     this.#runningSince = null;
     this.#healthySince = null;
     this.#hasPassed = false;
+    this.#wasStable = false;
     this.#rejection = null;
     this.#failedChecks = 0;
     this.#checkAt = never;

@@ -113,8 +113,9 @@ export function finalVerdict(plan: Plan, watch: RouteWatch): "passed" | "waiting
   return isOpen ? "waiting" : "passed";
 }
 
-function failureOf({ reason, unit }: Regression): Failure {
-  return { reason: `${reason} (${advice})`, unit };
+function failureOf({ reason, unit, isUnavailable }: Regression): Failure {
+  const ofSlowStart = isUnavailable ? "if it starts slowly, add a health check; " : "";
+  return { reason: `${reason} (${ofSlowStart}${advice})`, unit };
 }
 
 /** True if a service in front may still reach an old replica. nginx and Caddy keep a connection open until the replica has exited. */

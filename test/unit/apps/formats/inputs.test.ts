@@ -1,4 +1,5 @@
 /** Which files, variables and name a deploy uses, from its flags on. docker-compose is the oracle. */
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { ServiceFileError } from "../../../../src/apps/formats/problems.ts";
@@ -147,4 +148,13 @@ test("bad inputs get an error, and the failure still finds its project", async (
   await t.rejects(read({ "env-file": Array(33).fill("a.env") }), /at most 32 env files/);
   const guess = (flags) => likelyProject(guessProject(new Arguments(flags), { environment: {} }));
   t.equal(guess({ "env-file": ["a.env"] }), "live");
+});
+
+test("a link to a release's directory names the project", async (t) => {
+  enter(t, { "r1/compose.yaml": "services: {web: {build: .}}" }, "r1");
+  const link = join(process.cwd(), "../current");
+  symlinkSync("r1", link);
+  const { application, specs } = await read({ "env-file": ["/dev/null"] }, { PWD: link });
+  t.same([application.directory, specs[0].container.image], ["current", "localhost/current-web"]);
+  t.equal((await read({}, { PWD: home })).application.directory, "r1", "an outdated $PWD");
 });

@@ -257,3 +257,11 @@ test("a slow start is unhealthy, but is not restarted before the deadline", asyn
   replica.runUntil(650_000);
   t.equal(replica.launches.length, 3);
 });
+
+test("one passed check of a temporary server does not end the start", async (t) => {
+  const replica = new Replica({ health: http, deadlineMs: 300_000 });
+  t.match(replica.runUntil(3000), { health: "healthy" });
+  replica.checkProblem = "connection refused";
+  replica.runUntil(200_000);
+  t.equal(replica.launches.length, 1);
+});
