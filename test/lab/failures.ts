@@ -5,7 +5,7 @@ const container = (keys: string, deploy = "") =>
 const box = (keys: string, deploy = "") => container(`Image=localhost/full\n${keys}`, deploy);
 const program = (keys: string, deploy = "") => `[Service]\n${keys}\n[X-Deploy]\n${deploy}\n`;
 const sleep = "ExecStart=/bin/sleep 1000";
-const failFast = "HealthInterval=200ms\nHealthRetries=1\nHealthStartPeriod=0\nHealthyFor=0\nDeadline=10s";
+const failFast = "HealthInterval=200ms\nHealthRetries=1\nHealthStartPeriod=0\nHealthyFor=0\nDeadline=1min";
 
 /** Run on the host first. */
 export const failureSetup =

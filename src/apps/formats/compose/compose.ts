@@ -12,7 +12,7 @@ import { importPaths } from "./imported-paths.ts";
 import { chooseInputs, type InputOptions } from "./inputs.ts";
 import { type ComposeModel, loadCompose, serviceNamesOf } from "./load.ts";
 import { joinNetwork } from "./networks.ts";
-import { checkDeclaredFiles, checkEnvFileKey } from "./replaced-env.ts";
+import { checkDeclaredFiles, checkEnvFileKey, checkOwnProject } from "./replaced-env.ts";
 import { readService } from "./service.ts";
 import { ComposeValue, type Project } from "./value.ts";
 
@@ -120,6 +120,7 @@ function readModel(
         joinNetwork("default", [], draft.at(service.origin), project);
     });
   }
+  for (const [key, service] of services) checkOwnProject(service, drafts.get(key)!, inputs);
   for (const file of replaced) {
     for (const [key, service] of services) checkEnvFileKey(service, drafts.get(key)!, file);
     for (const declared of [top.secrets, top.configs]) if (declared) checkDeclaredFiles(declared, file);

@@ -52,6 +52,7 @@ function adviceFor(written: string, { replacement }: ReplacedEnvFile): string {
   return `write ${written}, and add ENV_FILE=${replacement} to ${replacement}`;
 }
 
+const projectVariable = "COMPOSE_PROJECT_NAME";
 const chosenFile = `\${ENV_FILE:-.env}`;
 
 /** `draft` has been read from `service`. */
@@ -94,4 +95,21 @@ export function checkMounts(draft: Draft, replaced: ReplacedEnvFile): void {
         rejectReplaced(replaced, replaced.names[0]!, "mount only what the service needs, or rename .env");
     });
   }
+}
+
+/** A copy of a target's env file may still name the original as ENV_FILE. The service then has the other project's name and secrets. */
+export function checkOwnProject(service: ComposeValue, draft: Draft, inputs: ComposeInputs): void {
+  const own = inputs.hasNamedEnvFiles && inputs.fromFiles.get(projectVariable);
+  const other = draft
+    .list<{ name: string; value: string }>("container.environment")
+    .find(({ name, value }) => name === projectVariable && value !== own && value !== inputs.variables(name));
+  if (!own || !other || service.kind !== "mapping") return;
+  service
+    .entries()
+    .get("env_file")
+    ?.attempt(() =>
+      reject(
+        `it would get the variables of the project ${other.value}, although this is ${own}; name ${inputs.envFiles.at(-1)} here, or in its ENV_FILE`,
+      ),
+    );
 }

@@ -84,6 +84,7 @@ export function planOf(
       ...portChanges(transition, after),
       ...isolationChanges(transition),
       ...dataChanges(transition),
+      ...linkLocalChanges(transition),
     ];
     const isExplained = own.some(({ kind }) => restartingKinds.includes(kind));
     const restart: Change[] =
@@ -246,6 +247,13 @@ function isolationChanges({ before, after }: Transition): Change[] {
   if (!after.spec.networks) return [{ kind: "protection", text: "REMOVES its isolation", isLoss: true }];
   const names = after.spec.networks.map(({ name }) => name).join(", ");
   return [{ kind: "protection", text: `becomes isolated: only services on ${names} can connect to it` }];
+}
+
+function linkLocalChanges({ before, after }: Transition): Change[] {
+  const isBlocked = after?.restrictions?.blocksLinkLocal;
+  if (!before || !after || before.restrictions?.blocksLinkLocal === isBlocked) return [];
+  const text = `${isBlocked ? "can no longer" : "can again"} connect to link-local addresses; that needs no restart`;
+  return [{ kind: "protection", text }];
 }
 
 function dataChanges({ before, after, data: given }: Transition): Change[] {

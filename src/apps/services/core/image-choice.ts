@@ -62,6 +62,8 @@ export function chooseImage(
     if (promoted && promoted.source === "pushed") return { pin: promoted, hasMoved: false, warnings: [] };
     if (problem === null) return keep();
     const canKeep = current !== undefined || (isSameName && !isChanged);
+    const hasRegistry = current ? current.source === "registry" : !image.startsWith("localhost/");
+    if (canKeep && pull !== "always" && !hasRegistry) return keep();
     if (canKeep && pull !== "always") return keep(`did not check for a newer image: ${problem}`);
     if (type === "known" && pull !== "always" && !isSameName) {
       const warning = `${problem}; using ${shortDigest(lookup.pin.digest)}, which the cluster already has`;
@@ -74,7 +76,7 @@ export function chooseImage(
   const released = lookup.isBuild && pull !== "always" && findReleased?.();
   if (released) {
     const isOther = pin.digest !== released.digest && pull !== "never";
-    const warning = `the last build of ${image} is not the one of this project's release; deploy with --build, or with --pull to roll it out`;
+    const warning = `it keeps the build of the live release; the last build of ${image} failed, was rolled back or is another project's, and only --pull would roll that out`;
     return {
       pin: isChanged ? released : (current ?? released),
       hasMoved: false,

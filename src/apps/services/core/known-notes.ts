@@ -42,9 +42,7 @@ export function repeatedNotes(
   const texts = [
     ...notes,
     ...(orphans.length > 0 && !application.prune ? [orphansNote(orphans)] : []),
-    ...changes.flatMap(({ name, action, warnings = [] }) =>
-      action === "none" ? warnings.map((text) => standingWarning(name, text)) : [],
-    ),
+    ...changes.flatMap(({ name, warnings = [] }) => warnings.map((text) => standingWarning(name, text))),
   ];
   const ids = [...new Set([...(application.noteIds ?? []), ...texts.map(noteId)])].slice(0, noteIdsMax);
   // The default project holds several applications, and a part of the files has fewer notes than the whole.

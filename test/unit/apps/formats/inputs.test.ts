@@ -158,3 +158,20 @@ test("a link to a release's directory names the project", async (t) => {
   t.same([application.directory, specs[0].container.image], ["current", "localhost/current-web"]);
   t.equal((await read({}, { PWD: home })).application.directory, "r1", "an outdated $PWD");
 });
+
+test("a copied target does not read the file of the original", async (t) => {
+  const target = (project: string) =>
+    `COMPOSE_PROJECT_NAME=${project}\nENV_FILE=staging.env\nKEY=${project}\n`;
+  const files = {
+    "a/compose.yaml": `services: {web: {image: a, env_file: "\${ENV_FILE}"}}`,
+    "a/staging.env": target("staging"),
+    "a/production.env": target("shop"),
+  };
+  enter(t, files, "a");
+  await t.resolves(read({ "env-file": ["staging.env"] }));
+  await t.resolves(read({ "env-file": ["staging.env"], project: "pr-1" }));
+  await t.rejects(
+    read({ "env-file": ["production.env"] }),
+    /variables of the project staging, although this is shop/,
+  );
+});

@@ -44,7 +44,8 @@ test("the database keeps running, and nothing is noted", async (t) => {
   await deploy("operator", [db(images.operator)]);
   for (const user of ["ci", "operator", "ci"]) {
     const { notes, plan, changes } = await deploy(user, [db(images[user])]);
-    t.same([notes, plan, changes[0].warnings], [undefined, [], []], user);
+    const effects = plan.filter(({ text }) => !text.endsWith("needs no restart"));
+    t.same([notes, effects, changes[0].warnings], [undefined, [], []], user);
     t.same([...world.running.keys()], ["db.shop@1.service"]);
   }
   t.match(world.cluster().catalog.membership("db.shop").replicas, [{ blocksLinkLocal: true }]);
