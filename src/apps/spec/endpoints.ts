@@ -64,6 +64,8 @@ export interface Endpoints {
   readonly replicas: readonly Endpoint[];
   /** Replicas that were healthy when their host fell silent or lost its links. Only that host still uses them, for its routes and published ports. */
   readonly silent?: readonly Endpoint[];
+  /** The addresses of the last replicas that were lost with their hosts. Hosts reset the connections to them. */
+  readonly lost?: readonly string[];
   readonly hold?: Hold;
   /** Hosts may take this long to act on this write. Absent in a small cluster. */
   readonly applyWithinMs?: number;
@@ -82,6 +84,7 @@ export function isEndpoints(value: unknown): value is Endpoints {
     starting = [],
     slots = [],
     rivals = [],
+    lost = [],
     leftTo = {},
     hold = { routes: {}, callers: [] },
   } = (value ?? {}) as Partial<Endpoints>;
@@ -105,6 +108,8 @@ export function isEndpoints(value: unknown): value is Endpoints {
     Array.isArray(starting) &&
     starting.every(isAddress) &&
     Array.isArray(rivals) &&
+    Array.isArray(lost) &&
+    lost.every(isAddress) &&
     Array.isArray(hold?.callers) &&
     hold.callers.every(isAddress) &&
     Object.values(hold.routes ?? [null]).every(Number.isSafeInteger) &&

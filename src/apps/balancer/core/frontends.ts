@@ -27,6 +27,8 @@ export interface Frontend {
   readonly healthy: readonly string[];
   /** Established connections to other targets are closed too. */
   readonly primaryOnly?: true;
+  /** The addresses of replicas that were lost with their hosts. Established connections to them are closed. */
+  readonly lost?: readonly string[];
   /** A deployer's port, which the host's daemons can take over. */
   readonly yields?: true;
   /** A port that an earlier release has published, and that other machines reach whatever the host's firewall says. */
@@ -96,7 +98,8 @@ export function frontendsOf(service: Endpoints, host: BalancerHost): Frontend[] 
       ...(!obeysFirewall && { bypassesFirewall: true }),
     });
   }
-  return service.primaryOnly ? frontends.map((each) => ({ ...each, primaryOnly: true })) : frontends;
+  const { primaryOnly, lost } = service;
+  return frontends.map((each) => ({ ...each, ...(primaryOnly && { primaryOnly }), ...(lost && { lost }) }));
 }
 
 /** The frontends of all services. The cost of a change depends only on the size of the changed service. */

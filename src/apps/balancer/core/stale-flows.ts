@@ -20,6 +20,7 @@ export interface Flow {
 /** Whether existing flows can be wrong after this change. */
 export function strandsFlows({ before, after }: FrontendChange): boolean {
   if (!before?.targets.length) return after !== undefined;
+  if (after?.lost?.some((address) => !before.lost?.includes(address))) return true;
   const healthy = new Set(after?.healthy);
   return before.healthy.some((target) => !healthy.has(target));
 }
@@ -40,10 +41,11 @@ export function isStale(flow: Flow, { suspects, primaryOnly, active, localAddres
     isPort ? { kind: flow.protocol, key: String(flow.port) } : { kind: "virtual", key: flow.address },
   );
   if (!suspects.has(id)) return false;
-  // An established connection may finish on a replica that is draining, but not on a former primary.
-  const mayFinish = !primaryOnly?.has(id) || flow.targetAddress === flow.address;
-  if (flow.protocol === "tcp" && flow.isReplied && mayFinish) return false;
   const frontend = active.get(id);
+  // An established connection may finish on a replica that is draining, but not on a former primary or a lost replica.
+  const isCutOff = primaryOnly?.has(id) || frontend?.lost?.includes(flow.targetAddress);
+  const mayFinish = !isCutOff || flow.targetAddress === flow.address;
+  if (flow.protocol === "tcp" && flow.isReplied && mayFinish) return false;
   if (!frontend) return flow.targetAddress !== flow.address;
   return !frontend.healthy.includes(isPort ? `${flow.targetAddress}:${flow.targetPort}` : flow.targetAddress);
 }

@@ -41,6 +41,7 @@ const requestDrainMs = 30_000;
 const unroutable = ["loopback", "unspecified", "linkLocal", "multicast", "broadcast", "ipv4Mapped"];
 /** By default, a subnet lease outlasts its agent by at least this time. */
 const leaseLeftMs = 3_600_000;
+const lostAddressesMax = 32;
 
 /**
  * Whether a replica on a silent host may still run at its last address, as it does if only the agent has stopped. One that was moved or
@@ -159,6 +160,12 @@ export function updateEndpoints(plan: Plan): void {
     : [...new Set([...silent, ...cutOff])].filter((entry) => !best.includes(entry));
   const replicas = listOf(best);
   const routes = wanted.length > 0 ? readyRoutes(wanted, replicas, before && routesIn(before)) : [];
+  const lost = lostAddresses(
+    before,
+    [...serving, ...silent].map(([, endpoint]) => endpoint),
+    starting,
+    plan,
+  );
   const after: Endpoints = {
     name,
     address: before?.address ?? freeAddress(name, plan.cluster),
@@ -178,12 +185,29 @@ export function updateEndpoints(plan: Plan): void {
     ...(routes.length > 0 && { routes }),
     replicas,
     ...(others.length > 0 && { silent: listOf(others) }),
+    ...(lost.length > 0 && { lost }),
     ...(before?.hold && { hold: before.hold }),
   };
   if (primary && primary[0].name !== listedPrimary(before))
     plan.failovers.push(`${primary[0].name} on ${hostName(primary[1].machine, plan.cluster)} is the primary`);
   if (JSON.stringify(after) !== JSON.stringify({ ...before, applyWithinMs: undefined }))
     plan.endpoints = after;
+}
+
+/** A client that waits for the reply of a dead host would otherwise wait for hours. An address that is in use again is no longer lost. */
+function lostAddresses(
+  before: Endpoints | undefined,
+  members: readonly Endpoint[],
+  starting: readonly string[],
+  { cluster }: Plan,
+): string[] {
+  const inUse = new Set([...members.flatMap(({ addresses }) => addresses), ...starting]);
+  const ofGoneHosts = listedIn(before)
+    .filter(({ machine }) => isGone(machine, cluster))
+    .flatMap(({ addresses }) => addresses.slice(0, 1));
+  return [...new Set([...ofGoneHosts, ...(before?.lost ?? [])])]
+    .filter((address) => !inUse.has(address))
+    .slice(0, lostAddressesMax);
 }
 
 /** A port stays with the host's program while that is restarted, or its clients would connect to a deployer's service. A new version tries again. */

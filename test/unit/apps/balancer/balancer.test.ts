@@ -115,6 +115,29 @@ test("stale flows", async (t) => {
     t.equal(isStale({ ...flow, ...change }, scope), expected, name);
 });
 
+test("established connections to a lost replica are stale", async (t) => {
+  const frontends = new Frontends(host);
+  for (const record of [web([remote, local]), web([local])]) frontends.setService("web", record);
+  frontends.takeChanges();
+  const scope = {
+    suspects: new Set([`${vip}/virtual`]),
+    active: frontends.active,
+    localAddresses: new Set(),
+  };
+  const flow = {
+    protocol: "tcp",
+    address: vip,
+    port: 80,
+    targetAddress: remote,
+    targetPort: 80,
+    isReplied: true,
+  };
+  t.notOk(isStale(flow, scope), "its host may only be silent");
+  frontends.setService("web", { ...web([local]), lost: [remote] });
+  t.ok(frontends.takeChanges().some(strandsFlows));
+  t.same([isStale(flow, scope), isStale({ ...flow, targetAddress: local }, scope)], [true, false]);
+});
+
 test("destinations to explain", async (t) => {
   const find = (text: string) => findDestination(text, new Map([["web", web([remote])]]), ["h1"]);
   for (const text of ["web", "web:8080", "WEB.argosy.internal.:1/udp", vip, `${vip}:80`])
