@@ -2,6 +2,7 @@
 import { test } from "tap";
 import { standbyFindings } from "../../src/apps/alerts/core/standby.ts";
 import { lossOutcomeText } from "../../src/apps/projects/core/status.ts";
+import { ServiceError } from "../../src/apps/spec/errors.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { imagesWithVolumes } from "./edits/image-volumes.ts";
 import { Project } from "./standby/project.ts";
@@ -675,4 +676,57 @@ test("a project whose only data is in an image's VOLUME gets its standby, and ke
   await fault(project, "power loss", primary, 60_000);
   await project.pass(30_000);
   t.same(project.writingHosts, [standby.name]);
+});
+
+const withMigration = (release: number) => ({
+  line,
+  release,
+  more: `  migrate: { image: "migrate:${release}", x-argosy: { Mode: job } }\n`,
+});
+
+/** Deploys a second release while no snapshot reaches the standby, until its migration has exited. */
+async function migratedWithoutCopy(t) {
+  const project = await started(t, withMigration(1));
+  await project.pass(15_000);
+  const run = () => project.catalog.state("migrate.shop").runs[0];
+  t.match(run(), { version: 1, state: "succeeded" });
+  const { hosts } = project.world.volumes.leader.modules;
+  const { sendSnapshot } = hosts;
+  hosts.sendSnapshot = () => Promise.reject(new ServiceError("services.unavailable", "the link is down"));
+  await project.deploy(withMigration(2));
+  await project.pass(15_000);
+  t.match(run(), { version: 2, state: "running" }, "the run waits for the standby");
+  return { project, run, repair: () => Object.assign(hosts, { sendSnapshot }) };
+}
+
+test("a job succeeds once the standby has its writes", async (t) => {
+  const { project, run, repair } = await migratedWithoutCopy(t);
+  repair();
+  await project.pass(6000);
+  t.match(run(), { version: 2, state: "succeeded" });
+});
+
+test("a job does not wait for a standby that is recorded as stale", async (t) => {
+  const { project, run } = await migratedWithoutCopy(t);
+  await project.pass(55_000);
+  t.same([run().state, project.record.state], ["succeeded", "stale"]);
+});
+
+test("a release whose migration a failover has lost does not go live", async (t) => {
+  const { project, run, repair } = await migratedWithoutCopy(t);
+  const { primary, standby } = project;
+  await fault(project, "power loss", primary);
+  repair();
+  await project.pass(90_000);
+  t.same([run().state, project.writingHosts], ["lost", [standby.name]]);
+  t.equal(project.catalog.state("web.shop").stable.version, 1);
+});
+
+test("the address of a replica that a failover has replaced is lost", async (t) => {
+  const project = await started(t, { line, isRouted: true });
+  const { addresses } = project.catalog.endpoints("db.shop").replicas[0];
+  t.notOk(project.catalog.endpoints("db.shop").lost);
+  await fault(project, "power loss", project.primary);
+  await project.pass(40_000);
+  t.same(project.catalog.endpoints("db.shop").lost, addresses);
 });

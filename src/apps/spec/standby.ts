@@ -94,3 +94,6 @@ export function standbyProblem(
     `Standby keeps all replicas on one host, where only one can use the volume ${spec.volumes[own]!.source}; run one replica, give the volume Sharing: shared, or set ReplicaSet if the replicas copy it themselves`,
   ];
 }
+
+/** A copy that was further behind when its primary was lost needs a command. */
+export const staleCopyMs = 60_000;

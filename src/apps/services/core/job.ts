@@ -12,6 +12,7 @@ import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts
 import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
 import { conflict } from "../../spec/errors.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
+import { copyOfWrites } from "./job-copy.ts";
 import { avoidHost, isCrashing } from "./moves.ts";
 import { hostName, oneOffWriter, problemOf, type Replica, stoppingProblem } from "./observe.ts";
 import type { Plan } from "./plan.ts";
@@ -139,8 +140,11 @@ function followRun(plan: Plan, run: JobRun, limitMs: number | null): void {
   const version = plan.version(run.version);
   const finish = (state: JobRun["state"], reason: string): void => finishRun(plan, replica, state, reason);
   if (!replica || !version) finish("cancelled", "its unit was removed");
-  else if (replica.health === "succeeded") finish("succeeded", "exit status 0");
-  else if (replica.health === "failed" || isCrashing(replica))
+  else if (replica.health === "succeeded") {
+    const copy = copyOfWrites(plan, run);
+    if (copy === "safe") finish("succeeded", "exit status 0");
+    if (copy === "lost") finish("lost", "the project failed over before its standby had the job's writes");
+  } else if (replica.health === "failed" || isCrashing(replica))
     finish("failed", problemOf(replica, plan.cluster) ?? "failed");
   else if (replica.condition === "gone" || (replica.machine === null && run.host !== null))
     finish(

@@ -30,6 +30,8 @@ export interface Cluster {
   readonly engine: Pick<Engine, "tryPlacing" | "explain" | "delayed">;
   readonly now: Instant;
   readonly wallMs: number;
+  /** By project, a time before which its standby has every write. Only what this leader has seen. */
+  readonly copiedAt?: ReadonlyMap<string, number>;
 }
 
 export interface Replica {

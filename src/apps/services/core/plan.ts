@@ -49,6 +49,8 @@ export class Plan {
   isFinal = false;
   /** The last serving replica is about to stop (hold.ts). */
   needsHold = false;
+  /** A job has just ended, and waits for the next round of its project's standby (job-copy.ts). */
+  needsCopy = false;
   /** Null if they stay as they are. */
   endpoints: Endpoints | null = null;
   membership: Membership | null = null;

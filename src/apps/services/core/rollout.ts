@@ -405,7 +405,8 @@ function stepJob(plan: Plan, version: Version): void {
   const isStopped = version.spec.replicas === 0;
   runJob(plan, isStopped ? null : version);
   if (!plan.isEmpty) return;
-  if (run?.state === "running" && run.tick === null && isPastDeadline(plan, version)) {
+  const awaitsCopy = plan.replicas[0]?.health === "succeeded";
+  if (run?.state === "running" && run.tick === null && !awaitsCopy && isPastDeadline(plan, version)) {
     failLateRun(plan, plan.replicas[0], version.spec.rollout.deadlineMs);
     return;
   }

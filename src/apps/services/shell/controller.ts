@@ -20,6 +20,7 @@ import type { RegistryDelta } from "../../../units/core/registry.ts";
 import type { EngineCompanion, EngineContext } from "../../../units/shell/engine-companion.ts";
 import { OperationRunner } from "../../operations/shell/runner.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
+import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { standbyOwner } from "../../spec/standby.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
@@ -105,6 +106,10 @@ export class Controller implements EngineCompanion {
   readonly operations: OperationRunner;
   /** Two applications must not both find a name free, and one command must not prune the files of another. */
   readonly deploys = new SerialQueue();
+  /** See Cluster.copiedAt. The standbys keep it. */
+  readonly copiedAt: Map<string, number> = new Map();
+  /** By project, what starts the next round of its standby early. */
+  readonly copiers: Map<string, () => void> = new Map();
 
   constructor(context: EngineContext, modules: ControllerModules) {
     this.#context = context;
@@ -154,7 +159,8 @@ export class Controller implements EngineCompanion {
   get cluster(): Cluster {
     const { clock } = this.#modules;
     const { engine, table } = this.#context;
-    return { catalog: this.#catalog, engine, table, now: clock.now(), wallMs: Math.floor(clock.wallMs()) };
+    const times = { now: clock.now(), wallMs: Math.floor(clock.wallMs()) };
+    return { catalog: this.#catalog, engine, table, copiedAt: this.copiedAt, ...times };
   }
 
   /** Waits for hosts that have only just fallen silent, or have not found this leader yet. Call it before deciding without their data. */
@@ -345,6 +351,7 @@ export class Controller implements EngineCompanion {
     const { cluster } = this;
     const plan = planService(state, cluster, timeline);
     this.#wake(service, plan.wakeInMs);
+    if (plan.needsCopy) this.copiers.get(projectOf(service))?.();
     if (!plan.isEmpty) void this.#write(service, new Write(this.#catalog, cluster.wallMs).plan(plan));
   }
 

@@ -17,6 +17,7 @@ import { isInProgress } from "../../../services/core/records.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { belongsInPool, latestSpecsOf, misplacedVolumes, settingOf } from "../../../services/core/standby.ts";
 import { serviceOfName } from "../../../spec/replica-unit.ts";
+import { staleCopyMs } from "../../../spec/standby.ts";
 import {
   type Failover,
   isRunning,
@@ -33,8 +34,7 @@ import { isDraining, isLost, pooledVolumes, standbyServices } from "./project.ts
 
 export const standbyTimings = {
   round: 5000,
-  /** A copy that was further behind when its primary was lost needs a command. */
-  stale: 60_000,
+  stale: staleCopyMs,
   /** A standby that is down, drained or failing gets this long to return, because a new one needs a full copy. */
   replacement: 600_000,
   /** A host that has just booted, or whose agent restarts, fails its admission for a moment. */

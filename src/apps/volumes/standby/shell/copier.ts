@@ -46,6 +46,7 @@ export class Copier {
       { action: `copy ${project}`, step: () => this.#step() },
       { ...leader.modules, signal },
     );
+    leader.controller.copiers.set(project, () => this.#loop.wake());
   }
 
   /** Returns the present pair. It ends the round of an earlier one, or of one with a lost host. */
@@ -119,7 +120,10 @@ export class Copier {
     pair.hasLaterData = failure instanceof LaterDataError;
     pair.problem = failure ? messageOf(ofPrimary ?? failure) : null;
     if (!failure || ofPrimary || pair.hasLaterData) vouch();
-    if (!failure) pair.confirmedAt = cluster.now;
+    if (!failure) {
+      pair.confirmedAt = cluster.now;
+      this.#leader.controller.copiedAt.set(this.#project, cluster.now);
+    }
     const source = this.#rounds.reports.get(primary);
     const needsSpace = Boolean(source && isLowOnSpace(source) && failure) && record.state !== "current";
     await failureOf(this.#rounds.prune(primary, !needsSpace, signal));

@@ -109,6 +109,8 @@ export class ProjectStandby {
 
   close(): void {
     this.#closed.abort();
+    this.#leader.controller.copiers.delete(this.#project);
+    this.#leader.controller.copiedAt.delete(this.#project);
   }
 
   get #record(): StandbyRecord | undefined {
