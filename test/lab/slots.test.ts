@@ -338,7 +338,7 @@ ${more}`;
       "mkdir -p /srv/old/files; cd /srv/old/files; echo 1 >a; ln a b; ln -s a c; chown 12 . a; chmod 640 a",
     );
     await deploy("old", file(""));
-    await t.rejects(deploy("old", file(key, failing)), /rolled back/);
+    await t.rejects(deploy("old", file(key, failing)), /release 1 is still live/);
     await replicasOf("reader.old");
     await inside("app.old", "echo 2 >>/app/uploads/a");
     const before = await run(h2, `cd /srv/old/files; busybox ${list}`);

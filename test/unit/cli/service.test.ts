@@ -140,7 +140,7 @@ test("a server's rejection names the line of the file", async (t) => {
     out: "",
     err: `agent: ${file}, line 4: no such secret\n`,
   });
-  t.match(await agent(`deploy ${file} --env-file /dev/null`), { code: 2, err: "not a regular file" });
+  t.match(await agent(`deploy ${file} --env-file /dev/zero`), { code: 2, err: "not a regular file" });
 });
 
 test("a deploy is sent again without its inputs to a leader that does not know them", async (t) => {

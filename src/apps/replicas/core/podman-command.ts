@@ -1,6 +1,5 @@
 /** The podman commands in the unit of a container. private-files.ts has the arguments that other users must not see. */
 
-import { posix } from "node:path";
 import { mountPoints } from "../../spec/image-data.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type ContainerSpec, isNamedVolume, type SecretUse } from "../../spec/spec.ts";
@@ -105,7 +104,7 @@ function detaches({ settings }: ReplicaUnit, { tty, stdinOpen }: ContainerSpec, 
 /** The container's output and exit status become the unit's. */
 /** See host/write-window.ts. */
 function reopening({ settings, files }: ReplicaUnit): string[] {
-  return hasWritableFiles(settings) ? [`-mount -o remount,rw ${argument(posix.dirname(files.stored))}`] : [];
+  return hasWritableFiles(settings) ? [`-mount -o remount,rw ${argument(files.storedMount)}`] : [];
 }
 
 export function containerLines(unit: ReplicaUnit, container: ContainerSpec, host: RenderHost): Line[] {

@@ -30,6 +30,8 @@ export interface RunFiles {
   readonly storeVariables: string;
   /** Holds each of `settings.files` under its index. */
   readonly stored: string;
+  /** The tmpfs that holds `stored`. */
+  readonly storedMount: string;
   /** Holds the two files that a container can write: its hosts file and its copy of `resolver`. */
   readonly etcDirectory: string;
   readonly hosts: string;
@@ -125,6 +127,7 @@ export function runFilesOf(runDirectory: string, unit: string, pod?: string): Ru
     store: `${directory}/store`,
     storeVariables: `${directory}/store.env`,
     stored: `${directory}/stored/files`,
+    storedMount: `${directory}/stored`,
     containerPid: `${directory}/container.pid`,
     endedPid: `${directory}/ended.pid`,
     etcDirectory: `${directory}/etc`,

@@ -1,7 +1,7 @@
 /** Unpacks the files that are stored with a replica's version. They may hold keys, so they stay in memory. */
 import { existsSync } from "node:fs";
 import { chmod, lchown, mkdir, rename, rm, statfs, symlink, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import type { Commands } from "../../../host/command/commands.ts";
@@ -31,7 +31,7 @@ export async function unpackFiles(
   { commands }: ReplicaHost,
 ): Promise<void> {
   if (!settings.files || existsSync(files.stored)) return;
-  const [root, partial] = [dirname(files.stored), `${files.stored}.new`];
+  const [root, partial] = [files.storedMount, `${files.stored}.new`];
   await mkdir(root, { recursive: true });
   // /run is often mounted with noexec, and the files may be scripts.
   if (!(await isMountPoint(root)))

@@ -2,7 +2,6 @@
  * A replica may adjust its copies of stored files while it starts. They are read-only from then on, because a later write would be lost
  * with the replica. The unit makes them writable again before each start.
  */
-import { dirname } from "node:path";
 import { sleep } from "../../../base/sleep.ts";
 import { hasWritableFiles, type ReplicaUnit } from "../core/unit.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -40,7 +39,7 @@ export class WriteWindow {
     const closing = { isDone: false };
     this.#closing = closing;
     const { commands, clock } = this.#host;
-    const args = ["-o", "remount,ro", dirname(this.#unit.files.stored)];
+    const args = ["-o", "remount,ro", this.#unit.files.storedMount];
     for (let attempt = 0; attempt < attempts.count && !closing.isDone; attempt++) {
       if (attempt > 0) await sleep(clock, attempts.pauseMs);
       if (this.#closing !== closing) return;

@@ -3,7 +3,7 @@ import { test } from "tap";
 import { WriteWindow } from "../../../../src/apps/replicas/host/write-window.ts";
 
 function windowOf(kind: string, status: number) {
-  const unit = { settings: { files: [{ kind }] }, files: { stored: "/run/a/stored/files" } };
+  const unit = { settings: { files: [{ kind }] }, files: { storedMount: "/run/a/stored" } };
   const calls = [];
   const commands = {
     async run(program, args) {
