@@ -678,14 +678,13 @@ test("a project whose only data is in an image's VOLUME gets its standby, and ke
   t.same(project.writingHosts, [standby.name]);
 });
 
-const withMigration = (release: number) => ({
-  line,
-  release,
-  more: `  migrate: { image: "migrate:${release}", x-argosy: { Mode: job } }\n`,
-});
-
 /** Deploys a second release while no snapshot reaches the standby, until its migration has exited. */
-async function migratedWithoutCopy(t) {
+async function migratedWithoutCopy(t, setting = line) {
+  const withMigration = (release: number) => ({
+    line: setting,
+    release,
+    more: `  migrate: { image: "migrate:${release}", x-argosy: { Mode: job } }\n`,
+  });
   const project = await started(t, withMigration(1));
   await project.pass(15_000);
   const run = () => project.catalog.state("migrate.shop").runs[0];
@@ -720,6 +719,14 @@ test("a release whose migration a failover has lost does not go live", async (t)
   await project.pass(90_000);
   t.same([run().state, project.writingHosts], ["lost", [standby.name]]);
   t.equal(project.catalog.state("web.shop").stable.version, 1);
+});
+
+test("a job on another host does not wait for ever for a manual failover", async (t) => {
+  const { project, run } = await migratedWithoutCopy(t, `${line}, Failover: manual`);
+  t.not(run().host, project.primary.name);
+  await fault(project, "power loss", project.primary);
+  await project.pass(45_000);
+  t.match(run(), { state: "lost", problem: /before its standby had the job's writes/ });
 });
 
 test("the address of a replica that a failover has replaced is lost", async (t) => {

@@ -17,6 +17,8 @@ export function copyOfWrites(plan: Plan, run: JobRun): "safe" | "waiting" | "los
   const record = cluster.catalog.standby(project);
   if (!record || !cluster.catalog.volumesIn(project).some(({ subvolume }) => subvolume)) return "safe";
   if (record.failover && record.failover.time > run.startedAt) return "lost";
+  // The primary is lost, and a promotion may take as long as its operator does.
+  if (record.state === "waiting") return "lost";
   // The first copy of a standby that is chosen later has the writes.
   if (record.standby === null) return "safe";
   const endedAt = Number(plan.first(`ended ${run.unit}`, `${cluster.now}`));

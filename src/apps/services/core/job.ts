@@ -143,7 +143,8 @@ function followRun(plan: Plan, run: JobRun, limitMs: number | null): void {
   else if (replica.health === "succeeded") {
     const copy = copyOfWrites(plan, run);
     if (copy === "safe") finish("succeeded", "exit status 0");
-    if (copy === "lost") finish("lost", "the project failed over before its standby had the job's writes");
+    if (copy === "lost")
+      finish("lost", "the project's primary was lost before its standby had the job's writes");
   } else if (replica.health === "failed" || isCrashing(replica))
     finish("failed", problemOf(replica, plan.cluster) ?? "failed");
   else if (replica.condition === "gone" || (replica.machine === null && run.host !== null))
