@@ -6,6 +6,8 @@ import type { PublishedPort } from "./spec.ts";
 export const virtualRange = "241.0.0.0/16";
 
 export const serviceDomain = "argosy.internal";
+/** The default of net.ipv4.ip_local_port_range. */
+export const firstEphemeralPort = 32_768;
 
 export interface Endpoint {
   /** Such as web@4.service. */

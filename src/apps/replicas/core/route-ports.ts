@@ -1,5 +1,6 @@
 /** Which ports a host probes for a rollout, and which ones a replica listens on. */
 import ipaddr from "ipaddr.js";
+import { firstEphemeralPort } from "../../spec/endpoints.ts";
 import { ofRollout, portsToReach } from "../../spec/route-check.ts";
 import type { ClusterView } from "./volume-gate.ts";
 
@@ -8,8 +9,6 @@ const listenersMax = 8;
 const listenState = "0A";
 /** TCP_CLOSE, which is also the state of a UDP socket without a peer. */
 const closedState = "07";
-/** The default of net.ipv4.ip_local_port_range. */
-const firstEphemeralPort = 32_768;
 
 /** The ports are not in the unit, because a change of routes replaces no replica. `version` is that of the unit. */
 export function probedPorts(

@@ -1,4 +1,4 @@
-/** Finds out whether anything could connect to a replica. The leader never runs a second copy of one that only works in the background. */
+/** Finds out whether anything could connect to a replica. If not, a rollout stops it before its successor starts. */
 import { readFile } from "node:fs/promises";
 import { type Backoff, backoffMs } from "../../../base/backoff.ts";
 import { Instant } from "../../../base/ids.ts";

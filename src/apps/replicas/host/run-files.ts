@@ -133,7 +133,7 @@ export async function prepareEtcDirectory(
 
 export async function removeRunFiles(unit: ReplicaUnit, { commands }: ReplicaHost): Promise<void> {
   const tmpfs = hostTmpfsMounts(unit).map(({ source }) => source);
-  for (const path of [unit.files.etcDirectory, dirname(unit.files.stored), ...tmpfs])
+  for (const path of [unit.files.etcDirectory, unit.files.storedMount, ...tmpfs])
     if (await isMountPoint(path)) await mustRun(commands, "umount", ["-l", path]);
   await rm(unit.files.directory, { recursive: true, force: true });
 }

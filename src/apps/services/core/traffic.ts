@@ -13,6 +13,7 @@ import { hasBrokenLink, isGone, isUnreachable, mayGetTraffic } from "../../../un
 import {
   type Endpoint,
   type Endpoints,
+  firstEphemeralPort,
   listedIn,
   routesIn,
   type SlotEndpoint,
@@ -33,7 +34,6 @@ import { drainMsOf } from "./template.ts";
 /** Longer than an agent's restart. A host that is down must not hold up rollouts for the whole agent TTL. */
 const confirmationMsMax = 10_000;
 const confirmationPollMs = 20;
-const firstEphemeralPort = 32_768;
 const requestsPollMs = 100;
 /** The default of DrainFor= for open requests. It can be generous, because the drain ends with the last of them. */
 const requestDrainMs = 30_000;
