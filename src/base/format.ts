@@ -21,9 +21,11 @@ export const formats = {
   closed: 7,
   /** Hosts request the routes of a release, and know the inputs that it records. */
   checkedReleases: 8,
+  /** A standby grants its primary's lease, and proxies hold the response to a write until the standby has it. */
+  pairs: 9,
 } as const;
 
 /** The oldest format that the service controller can work with. Every host of the previous release knows it. */
 export const lowestFormat: number = formats.usageFiles;
 
-export const highestFormat: number = formats.checkedReleases;
+export const highestFormat: number = formats.pairs;

@@ -209,6 +209,8 @@ const standbySize = integer(standbyBytes.min, standbyBytes.max, "from 1G to 16T"
 export const standbySetting = object({
   sizeBytes: standbySize,
   failover: choice("automatic", "manual").default("automatic"),
+  /** Absent in a version from before format 9, which is asynchronous and has no lease. */
+  replication: choice("sync", "async").optional(),
 });
 
 const service = object(

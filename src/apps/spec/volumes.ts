@@ -110,6 +110,22 @@ export function lossText({ time, from, to, lostSince, lostUntil }: Failover): st
   return `failed over from ${from} to ${to}; any writes from ${since} to ${until} that ${from} accepted are only in the kept copy there`;
 }
 
+/** What the primary has stated about its standby. The protocol is in apps/volumes/standby/FAILOVER.md. */
+export interface Pairing {
+  /** Counts the changes, so that a delayed request cannot undo a later one. */
+  readonly turn: number;
+  /** The only machine whose grants the primary uses. */
+  readonly standby: string | null;
+  /** The SHA-256 hash of the key that the primary presents there. */
+  readonly keyHash: string;
+  /** The standby has every write that the gate has confirmed, and the primary runs only on its grants. */
+  readonly isPaired: boolean;
+  /** The primary's host can freeze replicas. */
+  readonly canFreeze: boolean;
+  /** The leader is replacing the primary. `fast`: only the standby's last grant has to expire. */
+  readonly revoked?: "fast" | "slow" | undefined;
+}
+
 export interface StandbyRecord {
   /** The machine that has the volumes. */
   readonly primary: string;
@@ -140,6 +156,10 @@ export interface StandbyRecord {
   readonly shortUntil?: number | undefined;
   /** How far the wall clock has stepped since the times in the snapshots' names. */
   readonly skewMs?: number | undefined;
+  /** Absent until the present primary has stated one. */
+  readonly pairing?: Pairing | undefined;
+  /** The proxies hold responses for this project, so the primary should pair. */
+  readonly isGated?: true | undefined;
 }
 
 /** It stays when its last volume is removed, so that no generation repeats. */

@@ -51,6 +51,8 @@ export interface ReplicaNeeds {
   readonly pullOnly: boolean;
   /** The unit is for one command, and is not one of the service's replicas. A `writer` has the service's volumes to itself. */
   readonly oneOff?: "plain" | "writer";
+  /** Its project's standby grants its lease, which replaces the fence on a host that can freeze it. */
+  readonly leased?: true;
   /** The replica on an unreachable host that this one stands in for. */
   readonly spareFor?: string;
 }
@@ -122,6 +124,7 @@ export function replicaNeedsOf(options: readonly UnitOption[]): ReplicaNeeds | n
     pullOnly: all("PullOnly")[0] === "true",
     ...(oneOff && { oneOff: oneOff === "plain" ? oneOff : "writer" }),
     ...(spareFor && { spareFor }),
+    ...(all("Leased")[0] === "true" && { leased: true }),
   };
 }
 
@@ -144,6 +147,7 @@ export function replicaNeedsOptions(needs: ReplicaNeeds): UnitOption[] {
     ["PullOnly", needs.pullOnly ? "true" : null],
     ["OneOff", needs.oneOff ?? null],
     ["SpareFor", needs.spareFor ?? null],
+    ["Leased", needs.leased ? "true" : null],
   ];
   return entries.flatMap(([name, value]) =>
     value ? [{ section: replicaSection, name, value: `${value}` }] : [],
