@@ -340,6 +340,7 @@ export function routeText({ host, path, port, headers = [], ...route }: Route): 
     timeout: time(route.timeoutMs),
     "idle-timeout": time(route.idleTimeoutMs),
     hold: time(route.holdMs),
+    replication: route.replication,
     "max-body": size(route.maxBodyBytes),
     "stream-body": route.streamBody,
     allow: route.allow?.join(),

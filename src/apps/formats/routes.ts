@@ -30,6 +30,7 @@ const settings: Readonly<Record<string, (value: string, earlier: Options) => Opt
   timeout: (value) => ({ timeoutMs: duration(value) }),
   "idle-timeout": (value) => ({ idleTimeoutMs: duration(value) }),
   hold: (value) => ({ holdMs: duration(value) }),
+  replication: (value) => ({ replication: choice("async")(value.toLowerCase()) }),
   "max-body": (value) => ({ maxBodyBytes: bytes(value) }),
   allow: (value, { allow = [] }) => ({ allow: [...allow, ...networksOf(value)] }),
   "basic-auth": (value) => ({

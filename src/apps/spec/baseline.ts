@@ -55,7 +55,7 @@ const withAnyValue: readonly string[] = [
     "routes.",
     `host path exact partial port h2c stripPrefix http=allow http=only privateCertificate timeoutMs idleTimeoutMs holdMs
     maxBodyBytes streamBody sticky allow stripAuth redirect temporary headers.name headers.value compress rateLimit.requests rateLimit.periodMs
-    rateLimit.burst forwardAuth.port forwardAuth.path forwardAuth.headers`,
+    rateLimit.burst forwardAuth.port forwardAuth.path forwardAuth.headers replication=async`,
   ),
   // `unitOptions` checks these three together.
   ...settings("unit.", "section name value"),

@@ -116,6 +116,9 @@ export const route = object(
       .optional()
       .describe("For each client on each host. Further requests get status 429."),
     forwardAuth: forwardAuth.optional().describe("A service that must approve each request"),
+    replication: choice("async")
+      .optional()
+      .describe("The response to a write does not wait until the project's standby has it"),
   },
   "Route",
 );
@@ -184,6 +187,8 @@ export function routeProblem(given: Route): string | undefined {
 export interface ServedRoute extends Route {
   /** The version of the secret `basicAuth`. */
   readonly usersVersion?: number;
+  /** The proxy holds the response to a write until the standby of the service's project has it. */
+  readonly gated?: true;
 }
 
 /** The key of a route in a replica's `routePorts`. */
@@ -193,9 +198,9 @@ export function upstreamOf({ port, h2c }: Route): string {
 
 /** False for a record that was edited by hand, and for a later release's setting, which might be a protection. */
 export function isServedRoute(value: unknown): value is ServedRoute {
-  const { usersVersion, ...rest } = (value ?? {}) as ServedRoute;
+  const { usersVersion, gated, ...rest } = (value ?? {}) as ServedRoute;
   const read = unlessInvalid(() => route.parse(rest));
-  if (!read) return false;
+  if (!read || (gated !== undefined && gated !== true)) return false;
   const hasUsers = read.basicAuth ? Number.isSafeInteger(usersVersion) : usersVersion === undefined;
   return hasUsers && read.path === rest.path && routeProblem(read) === undefined;
 }

@@ -43,6 +43,8 @@ export class Catalog {
   readonly #names = new Set<string>();
   readonly #owners = new Set<string>();
   readonly #projects = new MultiMap<string>();
+  /** By project, the services with a version in use whose standby is synchronous. */
+  readonly #synchronous = new MultiMap<string>();
   readonly #replicas = new MultiMap<string>();
   readonly #released = new MultiMap<string>();
   readonly #networks = new NetworkIndex();
@@ -81,6 +83,7 @@ export class Catalog {
       const latest = state && hasFailed(state.rollout.phase) ? state.stable : state?.target;
       for (const other of this.#networks.set(name, this.version(name, latest?.version)?.spec.networks))
         touched.add(other);
+      for (const other of this.#indexReplication(name, state)) touched.add(other);
     }
     for (const unit of units) {
       const service = serviceOfName(unit);
@@ -91,6 +94,21 @@ export class Catalog {
       this.#released[this.registry.releases.has(unit) ? "add" : "delete"](service, unit);
     }
     return touched;
+  }
+
+  /** Returns the services whose routes gain or lose the gate. */
+  #indexReplication(name: string, state: ServiceState | undefined): Iterable<string> {
+    const project = projectOf(name);
+    const before = this.isSynchronous(project);
+    const specs = state ? this.specsInUse(state) : [];
+    if (specs.some(({ standby }) => standby?.replication === "sync")) this.#synchronous.add(project, name);
+    else this.#synchronous.delete(project, name);
+    return this.isSynchronous(project) === before ? [] : this.#projects.get(project);
+  }
+
+  /** Whether any version in use in the project has a standby with synchronous replication. */
+  isSynchronous(project: string): boolean {
+    return this.#synchronous.get(project).size > 0;
   }
 
   get names(): ReadonlySet<string> {

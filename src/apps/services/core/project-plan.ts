@@ -14,6 +14,7 @@ import { assertHostsFree, assertNetworksFree, assertPortsFree, assertRoutesFree 
 import { assertNetworksUnchanged } from "./confinement.ts";
 import { outagesOf, prerequisitesOf } from "./dependencies.ts";
 import { placementsOf } from "./dry-run.ts";
+import { assertReplicationOptionKnown } from "./gate.ts";
 import {
   assertIdle,
   assertNotDraining,
@@ -101,6 +102,7 @@ interface Proposal extends PlanFacts {
 const checks: readonly ((proposal: Proposal, cluster: Cluster) => void)[] = [
   ({ specs, pruned }, { catalog }) => assertStandbyPossible(specs, pruned, catalog),
   checkStandbyRemoval,
+  ({ specs }, { catalog }) => assertReplicationOptionKnown(specs, catalog),
   assertNamesFree,
   ({ changed, grant }, cluster) => grant && assertWithinBudget(changed.map(goalOfDraft), grant, cluster),
   assertCanRollOut,

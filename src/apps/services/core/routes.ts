@@ -1,6 +1,7 @@
 /** Decides which routes a service serves. */
 
 import type { Endpoint } from "../../spec/endpoints.ts";
+import { projectOf } from "../../spec/names.ts";
 import { blockOf } from "../../spec/proxy-labels.ts";
 import {
   ingressPorts,
@@ -15,6 +16,7 @@ import {
 } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
+import { isGatedRoute } from "./gate.ts";
 import { invalid } from "./guards.ts";
 import { goalOf, isInProgress, type ServiceState, type Version, versionsInUse } from "./records.ts";
 import { hostPortsOf, publishedPortsOf } from "./template.ts";
@@ -38,6 +40,7 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
         ...(earlier?.partial && isProtected(earlier) && { partial: true }),
         ...withoutHold(route),
         ...(route.basicAuth && { usersVersion: version!.secretVersions[route.basicAuth] ?? 0 }),
+        ...(isGatedRoute(route, projectOf(name), catalog) && { gated: true }),
       });
     }
   }
