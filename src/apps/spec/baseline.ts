@@ -26,7 +26,7 @@ const withAnyValue: readonly string[] = [
     networks.aliases networks.internal`,
   ),
   // services/core/standby.ts gives a deployer's specs the setting that the project has.
-  ...settings("standby.", "sizeBytes failover=automatic failover=manual"),
+  ...settings("standby.", "sizeBytes failover=automatic failover=manual replication=sync replication=async"),
   ...settings(
     "container.",
     `entrypoint command environment.name environment.value user workingDirectory readOnly stopGraceMs init hostName capDrop

@@ -3,6 +3,7 @@ import { shortDurationText } from "../../base/duration.ts";
 import { unlessInvalid } from "./errors.ts";
 import { isBlock, withoutLabelPasswords } from "./proxy-labels.ts";
 import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec, standbyBytes } from "./spec.ts";
+import { isLeased, type StandbySetting } from "./standby.ts";
 import { withoutSeeds } from "./stored-files.ts";
 
 interface SpecWithSecrets {
@@ -16,16 +17,21 @@ export function identityOf({ spec, secretVersions }: SpecWithSecrets): string {
   return JSON.stringify([{ ...normalized(spec), replicas: spec.replicas === "all" }, secrets]);
 }
 
-/** True if two versions differ at most in their routes and the secrets of these, the size of their standby, and label passwords that `other` hides. */
+/** True if two versions differ at most in their routes and the secrets of these, the size and replication of their standby, and label passwords that `other` hides. */
 export function haveSameReplicas(one: SpecWithSecrets, other: SpecWithSecrets): boolean {
   const withoutRoutes = ({ spec: { routes: _routes, ...spec }, secretVersions }: SpecWithSecrets): string =>
     identityOf({
-      spec: spec.standby ? { ...spec, standby: { ...spec.standby, sizeBytes: standbyBytes.min } } : spec,
+      spec: spec.standby ? { ...spec, standby: asReplicasSeeIt(spec.standby) } : spec,
       secretVersions: Object.fromEntries(spec.secrets.map(({ name }) => [name, secretVersions[name]!])),
     });
   return [one, { ...one, spec: withoutLabelPasswords(one.spec) }]
     .map(withoutRoutes)
     .includes(withoutRoutes(other));
+}
+
+function asReplicasSeeIt(setting: StandbySetting): StandbySetting {
+  const { failover } = setting;
+  return { sizeBytes: standbyBytes.min, failover, ...(isLeased(setting) && { replication: "sync" }) };
 }
 
 /** Reading a spec again gives it this release's key order and defaults. */

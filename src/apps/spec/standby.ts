@@ -29,6 +29,11 @@ export function projectOfStandbyOwner(owner: string): string | null {
   return owner.startsWith(ownerPrefix) ? owner.slice(ownerPrefix.length) : null;
 }
 
+/** Whether the replicas run on the standby's lease, and not behind the fence. See apps/volumes/standby/FAILOVER.md. */
+export function isLeased(setting: StandbySetting | undefined): boolean {
+  return setting?.failover === "automatic" && setting.replication !== undefined;
+}
+
 /** The record of a pool that has no copy yet. */
 export function firstStandbyRecord(
   setting: StandbySetting,
@@ -42,6 +47,7 @@ export function firstStandbyRecord(
     former: [],
     sizeBytes: setting.sizeBytes,
     mode: setting.failover,
+    ...(setting.replication && { replication: setting.replication }),
     state: "missing",
     problem: null,
     lowSpace: [],

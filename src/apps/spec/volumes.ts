@@ -138,6 +138,8 @@ export interface StandbyRecord {
   readonly sizeBytes: number;
   /** The last setting of `Failover`, which outlasts the services. */
   readonly mode: "automatic" | "manual";
+  /** The same for `Replication`. */
+  readonly replication?: "sync" | "async" | undefined;
   /** A deploy has said Standby: off, so the volumes that no service mounts leave the pool too. */
   readonly isOff?: true | undefined;
   readonly state: (typeof standbyStates)[number];

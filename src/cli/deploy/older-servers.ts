@@ -1,11 +1,13 @@
 /** Lets a deploy pass while the leader still runs the previous release, which rejects the fields that it does not know. */
 import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
+import type { StandbySetting } from "../../apps/spec/standby.ts";
 import { withoutFileKinds } from "../../apps/spec/stored-files.ts";
 import { CliError } from "../errors.ts";
 
 type Send = (request: DeployRequest) => Promise<DeployResponse>;
 
-const newField = /^(files\.\d+\.kind|application\.(inputs|noteIds|unsetValues))$/;
+const newField =
+  /^(files\.\d+\.kind|(application\.)?standby\.replication|application\.(inputs|noteIds|unsetValues))$/;
 
 export function forOlderServers(send: Send): Send {
   return (request) =>
@@ -18,7 +20,7 @@ export function forOlderServers(send: Send): Send {
 }
 
 function withoutNewFields(request: DeployRequest): DeployRequest {
-  const services = request.services.map(withoutFileKinds);
+  const services = request.services.map(withoutFileKinds).map(withoutAsync);
   if (!request.application) return { ...request, services };
   const {
     inputs: _inputs,
@@ -26,5 +28,14 @@ function withoutNewFields(request: DeployRequest): DeployRequest {
     unsetValues: _unsetValues,
     ...application
   } = request.application;
-  return { ...request, services, application };
+  return { ...request, services, application: withoutAsync(application) };
+}
+
+/** Such a leader replicates asynchronously. `sync` stays in the request, so that the leader rejects it. */
+function withoutAsync<Holder extends { readonly standby?: StandbySetting | undefined }>(
+  holder: Holder,
+): Holder {
+  if (holder.standby?.replication !== "async") return holder;
+  const { replication: _replication, ...standby } = holder.standby;
+  return { ...holder, standby };
 }

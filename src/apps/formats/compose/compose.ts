@@ -174,6 +174,11 @@ function standbyOf(block: ComposeValue): ComposeServices["standby"] {
     if (!entries.has("Standby")) reject("it needs Standby, such as Standby: 20G");
     if (typeof setting === "object") setting = { ...setting, failover };
   });
+  entries.get("Replication")?.attempt((value) => {
+    const replication = choice("sync", "async")(value.text());
+    if (!entries.has("Standby")) reject("it needs Standby, such as Standby: 20G");
+    if (typeof setting === "object") setting = { ...setting, replication };
+  });
   return setting;
 }
 

@@ -5,7 +5,7 @@ import type { Problems } from "../problems.ts";
 import type { YamlNode } from "./yaml.ts";
 
 const extension = "x-argosy";
-export const projectSettings: readonly string[] = ["Standby", "Failover", "ImportPaths"];
+export const projectSettings: readonly string[] = ["Standby", "Failover", "Replication", "ImportPaths"];
 const settings: readonly string[] = [...projectSettings, "Sharing", ...Object.keys(deployKeys)];
 
 type Path = readonly string[];

@@ -129,7 +129,8 @@ export function readService(service: ComposeValue, draft: Draft, project: Projec
       value.readKeys({
         ...Object.fromEntries(Object.entries(deployKeys).map(([key, read]) => [key, list(read)])),
         Route: (routes) => readRoutes(routes, draft, project),
-        Standby: () => reject("it applies to the whole project; move it to x-argosy at the top of the file"),
+        Standby: rejectProjectSetting,
+        Replication: rejectProjectSetting,
       }),
   });
   readEnvironment(keys.get("environment"), keys.get("env_file"), draft);
@@ -321,4 +322,8 @@ function readFullHostName(name: string, domain: string, spec: SpecWriter): void 
   const isShort = domain !== "" && /^\w[\w-]*$/.test(name);
   readHostName(isShort ? `${name}.${domain}` : name, spec);
   if (isShort) readAlias(name, spec);
+}
+
+function rejectProjectSetting(): never {
+  return reject("it applies to the whole project; move it to x-argosy at the top of the file");
 }

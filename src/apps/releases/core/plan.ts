@@ -295,7 +295,6 @@ function outages({ before, after, order, whileStopped = "outage" }: Transition):
 /** The services with a volume all have the project's setting. */
 function standbyChanges(before: readonly ServiceSpec[], after: readonly ServiceSpec[]): Change[] {
   const [old, next] = [before, after].map((specs) => specs.find(({ standby }) => standby)?.standby);
-  if (JSON.stringify(old) === JSON.stringify(next)) return [];
   if (!next) {
     // The standby outlasts the services that use it.
     const hadStandby = ({ name }: ServiceSpec): boolean =>
@@ -305,5 +304,20 @@ function standbyChanges(before: readonly ServiceSpec[], after: readonly ServiceS
       "REMOVES the standby and its snapshots: the data will no longer survive the loss of its host";
     return [{ kind: "standby", text, isLoss: true }];
   }
-  return [{ kind: "standby", text: old ? "the standby's settings changed" : "adds a standby" }];
+  if (!old) return [{ kind: "standby", text: "adds a standby" }];
+  const changes: Change[] = [];
+  if (old.sizeBytes !== next.sizeBytes || old.failover !== next.failover)
+    changes.push({ kind: "standby", text: "the standby's settings changed" });
+  if (old.replication !== "sync" && next.replication === "sync")
+    changes.push({
+      kind: "standby",
+      text: "replication becomes synchronous: the response to a write waits until the standby has it",
+    });
+  if (old.replication === "sync" && next.replication !== "sync")
+    changes.push({
+      kind: "standby",
+      text: "REMOVES synchronous replication: a failover can lose writes that were answered",
+      isLoss: true,
+    });
+  return changes;
 }

@@ -7,6 +7,7 @@ import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../.
 import type { ImageData } from "../core/image-data.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
+import type { ProjectFreezer } from "./freezer-port.ts";
 import type { VolumeDirectories } from "./volume-directories.ts";
 
 export interface LocalReplica {
@@ -31,6 +32,7 @@ type Replicas = ReadonlyMap<string, LocalReplica>;
 
 export class LocalReplicas {
   readonly root: string;
+  readonly freezer: ProjectFreezer = { canFreeze: false, allow: async () => {}, release: async () => {} };
   /** The one-off replicas that have a session. */
   readonly attached = new Set<LocalReplica>();
   /** The driver sets it. Saves the data in an image's VOLUME that no replica can inherit. */

@@ -22,7 +22,7 @@ import { hostOfSlot, isTiedInVain, replacesImageData } from "./slots/image-data.
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { misplacedVolumes } from "./standby.ts";
-import { forbidsOverlap, runsAlone, stopsFirst } from "./template.ts";
+import { forbidsOverlap, needsLease, runsAlone, stopsFirst } from "./template.ts";
 import { mayStillRun } from "./traffic.ts";
 import { lowestFree } from "./volume-records.ts";
 
@@ -138,12 +138,14 @@ function outlastsEligibility(replica: Replica, plan: Plan): boolean {
   return mayStillRun(replica, plan) && answersProbes(replica.machine!, plan.cluster);
 }
 
-/** Versions with and without a standby can share units. If no move of the volumes is left to replace a replica, it gets its Lost= here. */
+/** Versions with and without a standby can share units. If no move of the volumes is left to replace a replica, it gets its Lost= and its lease here. */
 function hasOutdatedFence(
   { plan, version: { spec } }: Step,
   { unit, condition, isCompleted }: Replica,
 ): boolean {
-  if ((unit.requirements.lost === "stop") === (spec.standby?.failover === "automatic")) return false;
+  const hasRightLost = (unit.requirements.lost === "stop") === (spec.standby?.failover === "automatic");
+  const hasRightLease = Boolean(unit.requirements.replica?.leased) === needsLease(spec);
+  if (hasRightLost && hasRightLease) return false;
   const hadStandby = keepsData(spec) && plan.state.versions.some((each) => plan.version(each)?.spec.standby);
   return (
     hadStandby &&

@@ -17,7 +17,7 @@ import { lifetimeAfterDeploy, lifetimeNote } from "./lifetime.ts";
 import type { Cluster } from "./observe.ts";
 import { storedProject } from "./project-record.ts";
 import { type ProjectDeploy, planProject, selectedSpecs } from "./projects.ts";
-import { settingOf, standbyNotes, withPresentStandby } from "./standby.ts";
+import { settingOf, standbyNotes, withPresentStandby, withReplication } from "./standby.ts";
 import { assertNoStandby } from "./standby-removal.ts";
 import { assertNothingBlanked } from "./unset-values.ts";
 import type { DeployRequest } from "./views.ts";
@@ -77,6 +77,14 @@ export function checkDeploy(
     application,
     pull: new Map(policies),
   };
+}
+
+/** For an operator's deploy. Throws ServiceError. */
+export function withDefaultReplication(deploy: CheckedDeploy, format: number): CheckedDeploy {
+  const completed = <Holder extends ServiceSpec | Application>(holder: Holder): Holder =>
+    holder.standby ? { ...holder, standby: withReplication(holder.standby, format) } : holder;
+  const { specs, application } = deploy;
+  return { ...deploy, specs: specs.map(completed), application: application && completed(application) };
 }
 
 /** By service. A promotion follows its source, and a policy in the file does not follow the build of another deploy. */
@@ -178,6 +186,8 @@ function keepStandby(deploy: ProjectDeploy, context: DeployContext, { catalog }:
   const kept = settingOf(specs);
   if (isStated && (stated?.sizeBytes !== kept?.sizeBytes || stated?.failover !== kept?.failover))
     notes.push("the file's Standby setting is ignored, because only an operator can change it");
+  else if (stated?.replication && stated.replication !== (kept?.replication ?? "async"))
+    notes.push("the file's Replication setting is ignored, because only an operator can change it");
   return { specs, notes };
 }
 

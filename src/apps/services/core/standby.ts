@@ -1,11 +1,20 @@
 /** What a project's services ask of its standby, and the checks of a command that changes that. */
+import { formats } from "../../../base/format.ts";
 import { binarySizeText } from "../../../base/size-text.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
+import { conflict } from "../../spec/errors.ts";
 import { dataMountsOf, keepsData } from "../../spec/mounts.ts";
 import { defaultProject, externalOwner, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import { type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
-import { isHostPath, isSameName, taskSizeProblem, type Volume, volumeId } from "../../spec/volumes.ts";
+import { isLeased, type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
+import {
+  isHostPath,
+  isSameName,
+  type StandbyRecord,
+  taskSizeProblem,
+  type Volume,
+  volumeId,
+} from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { invalid } from "./guards.ts";
 import type { Cluster } from "./observe.ts";
@@ -15,14 +24,28 @@ export function latestSpecsOf(project: string, catalog: Catalog): ServiceSpec[] 
   return catalog.inProject(project).flatMap((name) => latestSpec(name, catalog) ?? []);
 }
 
-/** The largest size, and manual if any service says so. */
+/** The largest size, manual if any service says so, and the weakest replication. */
 export function settingOf(specs: readonly ServiceSpec[]): StandbySetting | undefined {
   const all = specs.flatMap(({ standby }) => standby ?? []);
   if (all.length === 0) return undefined;
   return {
     sizeBytes: Math.max(...all.map(({ sizeBytes }) => sizeBytes)),
     failover: all.some(({ failover }) => failover === "manual") ? "manual" : "automatic",
+    ...(all.every(({ replication }) => replication) && {
+      replication: all.every(({ replication }) => replication === "sync") ? "sync" : "async",
+    }),
   };
+}
+
+/** An operator's setting as it is stored. `format` is 0 in a store without services. Throws ServiceError. */
+export function withReplication(setting: StandbySetting, format: number): StandbySetting {
+  const { replication, ...rest } = setting;
+  if (format === 0 || format >= formats.pairs) return { ...rest, replication: replication ?? "sync" };
+  if (replication === "sync")
+    throw conflict(
+      "Replication: sync needs this release on every host; finish agent upgrade, or try again in a minute",
+    );
+  return rest;
 }
 
 /** A volume that no service mounts keeps its data in the pool, and so its snapshots, until a deploy says Standby: off. */
@@ -60,11 +83,17 @@ export function withPresentStandby(
   const project = projectOf(names[0] ?? "");
   const [record, all] = [catalog.standby(project), latestSpecsOf(project, catalog)];
   // The pool outlasts the services.
-  const left =
-    record?.standby && !record.isOff && !all.some(keepsData)
-      ? { sizeBytes: record.sizeBytes, failover: record.mode }
-      : undefined;
-  return withStandby(specs, settingOf(all.filter(({ name }) => names.includes(name))) ?? left);
+  const left = record?.standby && !record.isOff && !all.some(keepsData) ? settingIn(record) : undefined;
+  const present = settingOf(all.filter(({ name }) => names.includes(name))) ?? left;
+  // After a deploy of only some services, their settings can differ.
+  return withStandby(specs, present).map((spec) => {
+    const replication = latestSpec(spec.name, catalog)?.standby?.replication;
+    return spec.standby && replication ? { ...spec, standby: { ...spec.standby, replication } } : spec;
+  });
+}
+
+function settingIn({ sizeBytes, mode, replication }: StandbyRecord): StandbySetting {
+  return { sizeBytes, failover: mode, ...(replication && { replication }) };
 }
 
 /** Whether giving the service this spec would add, change or remove a standby. */
@@ -74,8 +103,9 @@ export function changesStandby(spec: ServiceSpec, catalog: Catalog): boolean {
   const record = catalog.standby(projectOf(spec.name));
   const present =
     settingOf(latestSpecsOf(projectOf(spec.name), catalog)) ??
-    (record?.standby ? { failover: record.mode } : undefined);
-  return spec.standby.failover !== present?.failover;
+    (record?.standby ? settingIn(record) : undefined);
+  const { failover, replication } = spec.standby;
+  return failover !== present?.failover || replication !== (before ?? present).replication;
 }
 
 /** Whether the service's volumes enter or leave the pool after this change. That replaces its replicas, so the rollout need not. */
@@ -192,21 +222,28 @@ export function standbyNotes(
           "Standby: off removes the standby and its snapshots; the services stop briefly while their volumes leave the pool",
         ]
       : [];
-  const notes = [
-    after.failover === "automatic"
-      ? "Standby: a failover can lose the last seconds of writes, and these services stop if their host is cut off from the cluster"
-      : "Standby: after a lost host, agent volume promote starts these services on a copy that lacks the last seconds of writes",
-  ];
+  const notes = [`Standby: ${promiseText(after)}`];
   if (!before)
     notes.push(
       `the copy is made in the background; if the volumes exist already, their services stop briefly, to move into the pool; see agent project status ${project}`,
     );
   if (servers > 0 && servers < 3)
     notes.push(
-      `with fewer than three servers, the loss of a server stops all failovers${after.failover === "automatic" ? ", and these services too" : ""}; add servers with agent machine add HOST`,
+      `with fewer than three servers, the loss of a server stops all failovers${after.failover === "automatic" && !isLeased(after) ? ", and these services too" : ""}; add servers with agent machine add HOST`,
     );
   const { sizeBytes = 0 } = catalog.standby(project) ?? {};
   if (sizeBytes > after.sizeBytes)
     notes.push(`a standby cannot shrink, so it stays at ${binarySizeText(sizeBytes)}`);
   return notes;
+}
+
+function promiseText({ failover, replication }: StandbySetting): string {
+  const loss =
+    replication === "sync"
+      ? "the response to a POST, PUT, PATCH or DELETE on a route waits until the standby has the writes; a failover can lose the last seconds of writes that no such response covers"
+      : "a failover can lose the last seconds of writes";
+  if (failover === "manual") return `${loss}, and waits for agent volume promote`;
+  return replication
+    ? `${loss}, and these services pause while their host is cut off from both its standby and the cluster`
+    : `${loss}, and these services stop if their host is cut off from the cluster`;
 }

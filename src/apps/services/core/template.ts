@@ -11,6 +11,7 @@ import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } 
 import { withoutPrivateValues } from "../../spec/private-values.ts";
 import { replicaName, settingsOptions } from "../../spec/replica-unit.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
+import { isLeased } from "../../spec/standby.ts";
 import type { Catalog } from "./catalog.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 
@@ -150,7 +151,13 @@ export function needsOf(version: Version): ReplicaNeeds {
     avoid: [],
     pullOnly: false,
     once: spec.mode === "job",
+    ...(needsLease(spec) && { leased: true }),
   };
+}
+
+/** A one-off replica without the volumes has the setting too, but may run on any host. */
+export function needsLease(spec: ServiceSpec): boolean {
+  return isLeased(spec.standby) && keepsData(spec);
 }
 
 function usesOf({ spec, network }: Version): string[] {

@@ -5,7 +5,7 @@ import { heldRoutesOf } from "./dependencies.ts";
 import { bypassingPorts } from "./host-firewalls.ts";
 import { type Version, withReplicas } from "./records.ts";
 import { replacesImageData } from "./slots/image-data.ts";
-import { runsAlone, stopsFirst } from "./template.ts";
+import { needsLease, runsAlone, stopsFirst } from "./template.ts";
 import type { ServiceChange } from "./views.ts";
 
 export function deployedAs(name: string, catalog: Catalog): Version | undefined {
@@ -39,6 +39,8 @@ function restartReasonOf(before: Version | undefined, after: Version, catalog: C
   const differs = (field: (version: Version) => unknown): boolean =>
     before !== undefined && JSON.stringify(field(before)) !== JSON.stringify(field(after));
   if (differs(({ spec }) => spec.standby?.failover)) return "its standby changes";
+  if (differs(({ spec }) => needsLease(spec)))
+    return needsLease(after.spec) ? "it begins to run on its standby's lease" : "its standby changes";
   if (differs(({ network }) => network)) return `it moves to the ${after.network} network`;
   if (differs(({ runtime }) => runtime)) return "an earlier release of Argosy started it";
   if (differs(({ sharesWith }) => sharesWith)) return "other services write to its volume than before";

@@ -23,6 +23,7 @@ import {
   completeDeploy,
   type DeployCommand,
   pullPolicies,
+  withDefaultReplication,
 } from "../core/deploy-steps.ts";
 import { checkForExternalEtcd } from "../core/external-etcd.ts";
 import type { ImageLookup, RegistryAccess } from "../core/image-choice.ts";
@@ -167,7 +168,7 @@ export class Deploys {
   }
 
   async deploy(command: DeployCommand): Promise<DeployResponse> {
-    const request = checkDeploy(command, this.#grant);
+    const request = await this.#withReplication(checkDeploy(command, this.#grant));
     const { specs, application, dryRun = false, user } = request;
     if (specs.some(dependsOnHosts)) await this.#controller.awaitLateHosts();
     if (application?.imagesFrom) await awaitRecords(this.#controller);
@@ -195,6 +196,13 @@ export class Deploys {
     const withStandby: SpecsOf = ({ catalog }) =>
       settingOf(specs) ? specs : checkedSpecs(withPresentStandby(specs, [], catalog));
     return { ...(await this.apply(withStandby, intent)), ...(notes.length > 0 && { notes }) };
+  }
+
+  /** A deployer keeps the present setting, whatever its file says. */
+  async #withReplication(request: CheckedDeploy): Promise<CheckedDeploy> {
+    if (this.#grant || !(settingOf(request.specs) ?? request.application?.standby)) return request;
+    if (!request.dryRun) await this.#controller.migrate();
+    return withDefaultReplication(request, this.#controller.cluster.catalog.registry.format);
   }
 
   /** Deploys specs that are complete, such as stored ones. */

@@ -41,6 +41,9 @@ test("the line", async (t) => {
     ["{ Standby:20G }", db, /with a space after the colon/],
     ["Standby=20G", db, /expected a mapping/],
     ["[Standby: 20G]", db, /expected a mapping/],
+    ["{ Replication: async }", db, /it needs Standby/],
+    ["{ Standby: 1G, Replication: true }", db, /sync.* async/],
+    ["{ Standby: 1G, replication: async }", db, /did you mean Replication/],
     ["{ Failover: manual }", db, /it needs Standby/],
     ["{ Standby: 1G, Failover: never }", db, /automatic.* manual/],
     [

@@ -57,7 +57,10 @@ export type RoutineStep =
   /** With `isNeeded`, a host that can only hold the copy is better than none. */
   | { readonly type: "choose-standby"; readonly isNeeded: boolean }
   | { readonly type: "drop-standby"; readonly isUnused: boolean }
-  | { readonly type: "configure"; readonly setting: Pick<StandbyRecord, "sizeBytes" | "mode"> }
+  | {
+      readonly type: "configure";
+      readonly setting: Pick<StandbyRecord, "sizeBytes" | "mode" | "replication">;
+    }
   | { readonly type: "delete-copy"; readonly volume: Volume; readonly copy: KeptCopy }
   | { readonly type: "delete-pool"; readonly machine: string };
 
@@ -220,6 +223,11 @@ export function* routineSteps(
     yield {
       type: "configure",
       setting: { sizeBytes: Math.max(setting.sizeBytes, record.sizeBytes), mode: setting.failover },
+    };
+  if (setting && setting.replication !== record.replication)
+    yield {
+      type: "configure",
+      setting: { sizeBytes: record.sizeBytes, mode: record.mode, replication: setting.replication },
     };
   const isExcluded = specs.some(
     (spec) => spec.standby && standby !== null && fits(spec, standby, cluster) === false,
