@@ -23,7 +23,7 @@ import { operationRoutes } from "../apps/services/api/operation-routes.ts";
 import { serviceRoutes } from "../apps/services/api/routes.ts";
 import { storeAccessRoutes } from "../apps/store-access/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";
-import { hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
+import { hostChannelRoutes, hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
 import { networkRoutes } from "../network/api/routes.ts";
 import { statusRoutes } from "../status/routes.ts";
@@ -42,6 +42,7 @@ export const routeGroups = [
   operationRoutes,
   volumeRoutes,
   hostVolumeRoutes,
+  hostChannelRoutes,
   uploadRoutes,
   backupRoutes,
   backupHostRoutes,

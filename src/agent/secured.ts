@@ -89,7 +89,14 @@ export async function prepareSecured(
     open({ kv, server, machineId, ...modules }) {
       if (server) return secureServer({ ...common, ...modules, server, connections });
       assert(kv instanceof RemoteKv, "a worker's store is remote");
-      return secureWorker({ ...common, ...modules, kv, machineId, revoked });
+      return secureWorker({
+        ...common,
+        ...modules,
+        kv,
+        machineId,
+        revoked,
+        hostListPath: `${adminSocket}.hosts`,
+      });
     },
   };
 }

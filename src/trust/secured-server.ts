@@ -11,7 +11,6 @@ import { MemberId } from "../base/ids.ts";
 import { repeatAligned } from "../base/repeat.ts";
 import { TaskLoop } from "../base/task-loop.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
-import type { Dialing } from "../host/tls/dialing.ts";
 import { isEncrypted } from "../network/core/config.ts";
 import { skydnsPrefix } from "../network/core/skydns-prefix.ts";
 import { formatKnownTo } from "../previous-release/hosts.ts";
@@ -23,7 +22,7 @@ import { hostRoutes } from "./api/host-routes.ts";
 import { callerOf } from "./api/respond.ts";
 import { credentialRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
-import { hostNameOf, serviceNameOf, userOf, workerServerName } from "./core/identity.ts";
+import { hostNameOf, serviceNameOf, userOf } from "./core/identity.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
 import { type CallerKind, callerKindOf, clusterPrefixes, roleOfHost, viewerPrefixes } from "./core/roles.ts";
@@ -47,6 +46,7 @@ import { guardedKv } from "./shell/guarded-kv.ts";
 import { HostLink } from "./shell/host-link.ts";
 import { Hosts } from "./shell/hosts.ts";
 import { isRunning } from "./shell/is-running.ts";
+import { addressOf } from "./shell/known-hosts.ts";
 import { leaderCalls } from "./shell/leader-calls.ts";
 import { migrateOldViewers } from "./shell/old-viewers.ts";
 import { RecordStore } from "./shell/record-store.ts";
@@ -169,13 +169,11 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     witnesses: () => new Map(witnesses.map(({ name }) => [name, isConnected(name, server) === true])),
     credentials: async () => (await records.state("local")).credentials,
     hostAddresses: async () =>
-      (await records.state("local")).hosts.map((host) => ({
-        name: host.name,
-        machineId: host.machineId,
-        url: clientUrlOf(host.address),
-        tls: dialingTo(host, modules.tls),
-        isWitness: host.isWitness,
-      })),
+      (await records.state("local")).hosts.map((host) => addressOf(host, modules.tls)),
+    async findHost(machineId) {
+      const host = (await records.list("hosts", "local")).find((each) => each.machineId === machineId);
+      return host ? addressOf(host, modules.tls) : null;
+    },
     knownFormats: async () => (await records.list("hosts", "linearizable")).map(formatKnownTo),
     tls: {
       admit: (socket, certificate) => connections.admit("client", socket, certificate),
@@ -222,7 +220,16 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       const rotateKey = (): Promise<string> => clusterKey.rotate();
       await app.register(serveRoutes(callerRoutes, { describeCaller }));
       await app.register(
-        serveRoutes(hostRoutes, { hosts, roster, listHosts, removeHost, assertRemovable, clock, logger }),
+        serveRoutes(hostRoutes, {
+          hosts,
+          roster,
+          records,
+          listHosts,
+          removeHost,
+          assertRemovable,
+          clock,
+          logger,
+        }),
       );
       await app.register(
         serveRoutes(credentialRoutes, { authority, credentials, clusterKey, rotateKey, logger }),
@@ -344,10 +351,6 @@ async function remove(
   });
 }
 
-function dialingTo({ role, id }: HostRecord, tls: Dialing): Dialing {
-  return role === "worker" ? () => ({ ...tls(), servername: workerServerName(id) }) : tls;
-}
-
 /** Workers do not know the addresses of a cluster that was restored onto new hosts. */
 function announcer({
   tls,
@@ -359,7 +362,7 @@ function announcer({
       method: "POST",
       path: "/announce",
       body: { servers },
-      tls: dialingTo(worker, tls),
+      tls: addressOf(worker, tls).tls,
       timeoutMs: checkInMs,
     } as const;
     await callHost(clientUrlOf(address), call).catch((error: unknown) =>

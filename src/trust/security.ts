@@ -59,6 +59,8 @@ export interface Security {
   readonly roleOf: (request: FastifyRequest) => Role | null;
   /** All hosts, at the addresses that they joined with. Empty on a worker. */
   hostAddresses(): Promise<HostAddress[]>;
+  /** Also on a worker, and without a majority. Null if the machine is not in the cluster, as far as this host knows. */
+  readonly findHost: (machineId: string) => Promise<HostAddress | null>;
   /** Only on a server. The highest format that each host knew at its last check-in. */
   knownFormats?(): Promise<number[]>;
   /** Only on a server. Whether it is connected to each witness, by name. Witnesses run no units, and so send no reports. */

@@ -131,6 +131,8 @@ const routes = [
   ["A", "", "server", /^\/argosy\/v1\/host-sessions\/:unit$/],
   ["AOD", "", "", /^\/argosy\/v1\/logs\/:name$/],
   ["A", "", "server", /^\/argosy\/v1\/host-logs\/:name$/],
+  ["AW", "", "host", /^\/argosy\/v1\/host-channel$/],
+  ["AW", "", "", /^\/argosy\/v1\/self\/peers$/],
   ["", "", "server", /^\/argosy\/v1\/announce$/],
   ["", "A", "", /^\/argosy\/v1\/open-ports$/],
   ["A", "A", "", /^\/argosy\/v1\/upgrade(\/(continue|cancel))?$/],
@@ -362,7 +364,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
   });
 
   await t.test(
-    "a worker serves root its own state, servers their own routes, and others nothing",
+    "a worker serves root its own state, hosts their own routes, and others nothing",
     async (t) => {
       const [local, remote] = [
         await tryRoutes({ socketPath: cluster.socketOf("w1") }),
@@ -373,6 +375,7 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       const expected = (who) => list.filter(({ row }) => row[2] === who).map(describe);
       t.strictSame(passed(local.filter(onWorker), list), expected("local"));
       t.strictSame(passed(remote.filter(onWorker), list).sort(), [
+        "GET /argosy/v1/host-channel",
         "GET /argosy/v1/host-images/content/:digest",
         "GET /argosy/v1/host-logs/:name",
         "GET /argosy/v1/host-proxy",
@@ -389,7 +392,16 @@ test("access to a secured cluster", { skip: notBuilt, timeout: 600_000 }, async 
       ]);
       t.strictSame(servedRpcs(await tryRpcs({ socketPath: cluster.socketOf("w1") })), []);
       t.strictSame(servedRpcs(await tryRpcs(workerPort(accepted.server))), []);
-      const { server: _server, ...others } = {
+      t.strictSame(
+        passed(await tryRoutes(workerPort(accepted.worker), list, { body: null }), list),
+        expected("host"),
+      );
+      t.strictSame(servedRpcs(await tryRpcs(workerPort(accepted.worker))), []);
+      const {
+        server: _server,
+        worker: _worker,
+        ...others
+      } = {
         ...accepted,
         foreign: rejected.foreign,
         removed: removedWorker.tls,

@@ -78,8 +78,8 @@ export type ChangeNotes = string | ChangeNote | readonly ChangeNote[];
 export interface Access {
   /** The roles that may call it on a server of a cluster created by `agent init`. */
   readonly roles: Roles;
-  /** The caller that may use it on a worker of such a cluster: root on that host, or a server. Default: neither. */
-  readonly onWorker?: "local" | "server";
+  /** The caller that may use it on a worker of such a cluster: root on that host, a server, or any host. Default: none. */
+  readonly onWorker?: "local" | "server" | "host";
   /** A path parameter that, in a worker's request, must be the machine ID that the worker joined with. */
   readonly ownMachine?: string;
   /** Default: root. */

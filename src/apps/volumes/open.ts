@@ -4,17 +4,20 @@ import { serveRoutes } from "../../api/serve-routes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
 import { lazy } from "../../base/lazy.ts";
+import type { AgentHost } from "../../host/agent-client.ts";
 import { Commands } from "../../host/command/commands.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { DeployExtensions } from "../services/open.ts";
 import type { LeaderCommands } from "../services/shell/leader-commands.ts";
-import { hostVolumeRoutes } from "./api/host-routes.ts";
+import { hostChannelRoutes, hostVolumeRoutes } from "./api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "./api/routes.ts";
 import type { PauseWriters } from "./host/instant-export.ts";
 import { VolumeAccess } from "./shell/access.ts";
 import type { HostCalls } from "./shell/host-calls.ts";
 import type { VolumeOperations } from "./shell/operations.ts";
 import type { RemoteVolumeHosts } from "./shell/remote-hosts.ts";
+import type { Peers } from "./standby/channel/peers.ts";
+import type { PeerCalls, PeerHandlers } from "./standby/shell/peer-ports.ts";
 
 export interface OpenVolumes {
   readonly volumes: LeaderCommands<VolumeOperations>;
@@ -22,6 +25,12 @@ export interface OpenVolumes {
   readonly hostCalls: () => Promise<HostCalls>;
   /** Backups provide it, because their pauses and those of exports must not overlap. */
   readonly pauseWriters: ExtensionPoint<PauseWriters>;
+  /**
+   * The first call also fetches the hosts' addresses, so make it while the servers are up. The calls work until the `beforeDrain` hooks
+   * that were added after this one have returned.
+   */
+  readonly peers: () => Promise<PeerCalls>;
+  readonly peerHandlers: ExtensionPoint<() => Promise<PeerHandlers>>;
 }
 
 /** A deploy does not wait longer for a host to look at its paths. */
@@ -39,6 +48,9 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
       );
   const pauseWriters = new ExtensionPoint<PauseWriters>();
   const open = lazy(() => load(context, (...request) => pauseWriters.get()(...request)));
+  const peerHandlers = new ExtensionPoint<() => Promise<PeerHandlers>>();
+  const peers = lazy(() => loadPeers(context, () => peerHandlers.get()()));
+  context.beforeDrain(async () => (await peers.opened?.catch(() => null))?.channel.close());
   const hosts = async (): Promise<RemoteVolumeHosts> => (await open()).hosts;
   const volumes = new VolumeAccess({ services, hosts, pass: leaderPass, tls, signal: scope.signal });
   context.volumeSearch.provide({
@@ -68,8 +80,35 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
         return serveOperation(request, reply, { machineId, hosts: await hosts() });
       },
     }),
+    serveRoutes(hostChannelRoutes, {
+      accept: async (...request) => (await peers()).channel.accept(...request),
+    }),
   );
-  return { volumes: volumes.leader, hostCalls: async () => (await open()).calls, pauseWriters };
+  const hostCalls = async (): Promise<HostCalls> => (await open()).calls;
+  return { volumes: volumes.leader, hostCalls, pauseWriters, peers, peerHandlers };
+}
+
+async function loadPeers(context: AppsContext, handlers: () => Promise<PeerHandlers>): Promise<Peers> {
+  const { Peers } = await import("./standby/channel/peers.ts");
+  const { machineId, security } = context;
+  const findHost = security?.findHost ?? (await loadAddresses(context));
+  // This fetches the list, which may be out of reach when the first call is made.
+  findHost(machineId).catch(() => {});
+  return new Peers({ machineId }, { findHost, handlers });
+}
+
+async function loadAddresses(context: AppsContext): Promise<(machine: string) => Promise<AgentHost | null>> {
+  const { Addresses } = await import("./standby/channel/addresses.ts");
+  const { runtime, tls, clock, logger } = context;
+  const addresses = new Addresses(`${runtime.runDirectory}.hosts`, {
+    list: context.hostAddresses,
+    clock,
+    logger,
+  });
+  return async (machine) => {
+    const address = await addresses.find(machine);
+    return address ? { ...address, tls } : null;
+  };
 }
 
 async function load(

@@ -15,6 +15,8 @@ import { RateLimit } from "../core/rate-limit.ts";
 import { checkedName, hostsMax, portsOf } from "../core/records.ts";
 import type { HostLink } from "../shell/host-link.ts";
 import type { Hosts } from "../shell/hosts.ts";
+import { hostListOf } from "../shell/known-hosts.ts";
+import type { RecordStore } from "../shell/record-store.ts";
 import type { Roster } from "../shell/roster.ts";
 import { bodyLimit, callerOf, send, trustErrors } from "./respond.ts";
 import * as schemas from "./schemas.ts";
@@ -22,6 +24,7 @@ import * as schemas from "./schemas.ts";
 interface Modules {
   readonly hosts: Hosts;
   readonly roster: Roster;
+  readonly records: RecordStore;
   /** As the leader sees them. */
   readonly listHosts: () => Promise<HostView[]>;
   readonly removeHost: (name: string, force: boolean) => Promise<void>;
@@ -102,6 +105,12 @@ export const hostRoutes = {
         await hosts.remove(await hosts.find(ownName(request), "linearizable"), { mayRetry: true });
         return {};
       },
+    }),
+    route("GET /argosy/v1/self/peers", {
+      summary: "List the hosts that the calling host may exchange calls with",
+      ...betweenHosts,
+      handle: async ({ query }, { records }) =>
+        hostListOf(await records.list("hosts", "local"), (query as { digest?: unknown }).digest),
     }),
     route("POST /argosy/v1/self/member", {
       summary: "Add the calling server as a Raft member",

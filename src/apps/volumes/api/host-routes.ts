@@ -1,7 +1,7 @@
-/** The route on which a server has a host work on its volume directories. See docs/internals/format-volumes.md. */
+/** The routes on which a server has a host work on its volume directories, and on which the hosts of a project call each other. See docs/internals/format-volumes.md. */
 import type { Readable } from "node:stream";
-import type { FastifyReply } from "fastify";
-import { admins, unlessFromHost } from "../../../api/core/access.ts";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import { admins, hosts, unlessFromHost } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
@@ -35,3 +35,29 @@ export const hostVolumeRoutes = {
     }),
   ],
 } satisfies RouteGroup<Modules>;
+
+interface ChannelModules {
+  readonly accept: (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
+}
+
+export const hostChannelRoutes = {
+  tag: "Volumes",
+  ...serviceErrors,
+  routes: [
+    routesWith<ChannelModules>()("GET /argosy/v1/host-channel", {
+      summary: "Open a WebSocket for the calls between a primary, its standby and the proxies",
+      internal: true,
+      roles: hosts,
+      onWorker: "host",
+      // An agent token cannot be stored or checked without a majority. Grants and rounds need the pair's key.
+      permission: "none",
+      response: null,
+      statuses: [101],
+      options: () => ({ exposeHeadRoute: false }),
+      async handle(request, { accept }, reply) {
+        await accept(request, reply);
+        return reply;
+      },
+    }),
+  ],
+} satisfies RouteGroup<ChannelModules>;

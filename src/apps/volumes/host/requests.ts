@@ -181,3 +181,26 @@ export function checkedResult<Name extends Operation>(name: Name, value: unknown
   if (operations[name][1](value)) return value as ResultOf<Name>;
   throw malformed();
 }
+
+const key = matching(/^[ -~]{1,256}$/);
+const duration = (value: unknown): value is number => typeof value === "number" && Math.abs(value) < 1e15;
+
+/** The same for the calls that any host may make (standby/channel/peers.ts). */
+const peerCalls = {
+  grant: [fields({ ...pool, key, isLong: flag, bypassMs: duration }), count],
+  "confirm-writes": [fields({ ...pool, subvolume: count, isBypass: flag }), oneOf(true)],
+} as const;
+
+export type PeerMethod = keyof typeof peerCalls;
+export type PeerRequestOf<Name extends PeerMethod> = ValueOf<(typeof peerCalls)[Name][0]>;
+export type PeerResultOf<Name extends PeerMethod> = ValueOf<(typeof peerCalls)[Name][1]>;
+
+export function checkedPeerRequest<Name extends PeerMethod>(name: Name, value: unknown): PeerRequestOf<Name> {
+  if (peerCalls[name][0](value)) return value as PeerRequestOf<Name>;
+  throw new ServiceError("services.invalid", `the ${name} request is malformed`);
+}
+
+export function checkedPeerResult<Name extends PeerMethod>(name: Name, value: unknown): PeerResultOf<Name> {
+  if (peerCalls[name][1](value)) return value as PeerResultOf<Name>;
+  throw malformed();
+}

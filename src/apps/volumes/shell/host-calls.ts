@@ -116,7 +116,7 @@ export function onHost(name: string, error: unknown): unknown {
   return new ServiceError(error.detail.code, `host ${name}: ${error.message}`);
 }
 
-function remoteError(value: unknown): ServiceError {
+export function remoteError(value: unknown): ServiceError {
   const { code, message } = (value ?? {}) as { code?: unknown; message?: unknown };
   if (typeof message !== "string") return malformed();
   const isKnown = typeof code === "string" && Object.hasOwn(statusOfServiceError, code);
