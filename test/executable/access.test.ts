@@ -80,7 +80,7 @@ const routes = [
   ["", "AO", "local", /^\/argosy\/v1\/(network\/check|leave)$/],
   ["AOV", "", "", /^\/argosy\/v1\/(hosts|units\/:name\/(explain|settled))$/],
   ["", "AO", "", /^\/argosy\/v1\/machines\/:id$/],
-  ["", "AW", "", /^\/argosy\/v1\/(machines\/:id\/report|self\/check-in)$/],
+  ["", "AW", "", /^\/argosy\/v1\/(machines\/:id\/(report|pairing)|self\/check-in)$/],
   ["AW", "", "", /^\/argosy\/v1\/engine\/machines$/],
   ["A", "", "", /^\/argosy\/v1\/engine\/(states|units|units\/:name\/(explanation|settled))$/],
   [

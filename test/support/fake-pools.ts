@@ -1,8 +1,10 @@
 /** The pools of several hosts in memory, over the directories of FakeDisks. They refuse what real hosts refuse. */
-import { standbyIn } from "../../src/apps/replicas/core/volume-gate.ts";
+
+import { recordsOf, standbyIn } from "../../src/apps/replicas/core/volume-gate.ts";
+import { namesUnder } from "../../src/apps/services/core/records.ts";
 import { ServiceError } from "../../src/apps/spec/errors.ts";
 import { projectOf } from "../../src/apps/spec/names.ts";
-import { isSameName, volumeId } from "../../src/apps/spec/volumes.ts";
+import { isSameName, volumeId, volumeKeyPrefix } from "../../src/apps/spec/volumes.ts";
 import { covers, newestOf } from "../../src/apps/volumes/standby/core/pool.ts";
 import type { FakeDisks } from "./fake-volume-hosts.ts";
 
@@ -26,12 +28,18 @@ export class FakePools {
   /** No transfer ends before this. */
   transfers: Promise<unknown> | undefined;
   spareBytes = 2 ** 36;
+  readonly #acknowledged = new Map<string, string>();
   readonly #disks: FakeDisks;
   readonly #ports;
 
   constructor(
     disks: FakeDisks,
-    ports: { now(): number; registryOf(machine: string): unknown; isInUse?(machine: string): boolean },
+    ports: {
+      now(): number;
+      registryOf(machine: string): unknown;
+      isInUse?(machine: string): boolean;
+      grantReport?(machine: string, project: string): unknown;
+    },
   ) {
     this.#disks = disks;
     this.#ports = ports;
@@ -127,6 +135,13 @@ export class FakePools {
       return found;
     },
     "pool-clone": (machine, { from, to }) => this.#stage(machine, from, to),
+    "pool-grants": (machine, { project }) =>
+      this.#ports.grantReport?.(machine, project) ?? {
+        promisedMs: 0,
+        silentMs: 0,
+        isAsked: false,
+        isCovered: false,
+      },
     "pool-drill": (machine, { project, isWanted }) =>
       isWanted ? this.#report(machine, project).directories : [],
     "pool-delete": (machine, { project }) => {
@@ -135,6 +150,32 @@ export class FakePools {
       return true;
     },
   };
+
+  /** A round of the gate. `send` calls `store` when the snapshot has arrived. */
+  async directRound(
+    { from, to, project, subvolume },
+    send: (store: () => void) => Promise<unknown>,
+  ): Promise<boolean> {
+    const registry = this.#ports.registryOf(from);
+    const volumes = namesUnder(volumeKeyPrefix, registry.records.keys())
+      .flatMap((owner) => (projectOf(owner) === project ? recordsOf(registry, owner) : []))
+      .filter((volume) => volume.subvolume === subvolume)
+      .map(({ owner, name, generation, hasData }) => ({ owner, name, generation, hasData }));
+    const report = this.#operations["pool-snapshot"](from, { project, subvolume, time: 0, volumes });
+    const snapshot = newestOf(report)?.name;
+    if (snapshot === undefined) throw failure("the pool has no data");
+    const directories = this.#open(from, project).snapshots.get(snapshot)!;
+    const key = `${from} ${to} ${project}`;
+    if (this.#acknowledged.get(key) === snapshot) return false;
+    await send(() => {
+      const { snapshots } = this.#open(to, project);
+      if (this.failing.has(to) || !report.snapshots.some((name) => snapshots.has(name)))
+        throw failure("the transfer failed");
+      snapshots.set(snapshot, directories);
+    });
+    this.#acknowledged.set(key, snapshot);
+    return true;
+  }
 
   /** Adds the pools to `hosts`, the result of `FakeDisks.hosts(on)`. */
   extend(hosts, on: <Result>(machine: string, work: () => Result) => Promise<Result>) {

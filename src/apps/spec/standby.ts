@@ -12,6 +12,15 @@ export interface FailoverObstacle {
   readonly needsCommand: boolean;
 }
 
+export interface StandbyPromise {
+  /** Every POST, PUT, PATCH and DELETE that a synchronous route has answered is on both hosts. */
+  readonly hasAnsweredWrites: boolean;
+  /** The ways past the gate, besides those that every project has. */
+  readonly notCovered: readonly string[];
+  /** Why an automatic failover would wait for the agent TTL. Null if it would take seconds. */
+  readonly slowBecause: string | null;
+}
+
 /** A host offers this feature if it has the programs for a pool. */
 export const poolFeature = "btrfs";
 

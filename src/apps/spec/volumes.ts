@@ -101,13 +101,16 @@ export interface Failover {
   readonly started?: "none" | "some" | undefined;
   /** That of the volumes after it. A restore, import or reset gives a volume another. */
   readonly generation?: number | undefined;
+  /** The new host has every write whose response had passed the gate. */
+  readonly hasAnsweredWrites?: true | undefined;
 }
 
-export function lossText({ time, from, to, lostSince, lostUntil }: Failover): string {
+export function lossText({ time, from, to, lostSince, lostUntil, hasAnsweredWrites }: Failover): string {
   const [since, until] = [lostSince, lostUntil ?? time].map(
     (ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`,
   );
-  return `failed over from ${from} to ${to}; any writes from ${since} to ${until} that ${from} accepted are only in the kept copy there`;
+  const writes = hasAnsweredWrites ? " with every answered write of its synchronous routes; any other writes" : "; any writes";
+  return `failed over from ${from} to ${to}${writes} from ${since} to ${until} that ${from} accepted are only in the kept copy there`;
 }
 
 /** What the primary has stated about its standby. The protocol is in apps/volumes/standby/FAILOVER.md. */

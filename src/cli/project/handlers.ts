@@ -7,6 +7,7 @@ import {
   lossOutcomeText,
   type ProjectStatus,
   type ProjectSummary,
+  promiseFacts,
 } from "../../apps/projects/core/status.ts";
 import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
 import { assertDeletesData } from "../../apps/spec/grant.ts";
@@ -117,6 +118,7 @@ function recordTexts(record: ProjectStatus): string[] {
     Standby:
       standby &&
       `${standby.state}; the volumes are on ${standby.primary}${standby.host ? `, and their copy on ${standby.host}` : ""}`,
+    ...(standby && promiseFacts(standby)),
     "Last drill": standby && drillText(standby),
     "Deleted with its data at":
       record.expiresAt && `${timeText(record.expiresAt)}, unless it is deployed again`,

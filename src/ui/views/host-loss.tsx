@@ -1,6 +1,11 @@
 /** What the loss of each host would do to a project. */
 import type { JSX } from "preact";
-import { drillText, type HostLoss, type ProjectStatus } from "../../apps/projects/core/status.ts";
+import {
+  drillText,
+  type HostLoss,
+  type ProjectStatus,
+  promiseFacts,
+} from "../../apps/projects/core/status.ts";
 import { Badge, Card, Empty, Name } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import type { State } from "../model/states.ts";
@@ -38,6 +43,11 @@ export function HostLossCard({ status }: { status: ProjectStatus | undefined }):
           { title: "What to change", kind: "optional", cell: ({ advice }) => visible(advice.join("; ")) },
         ]}
       />
+      {Object.entries(status.standby ? promiseFacts(status.standby) : {}).map(([title, text]) => (
+        <p key={title}>
+          {title}: {visible(text)}
+        </p>
+      ))}
       {status.standby && <p>Last drill: {drillText(status.standby)}</p>}
     </Card>
   );

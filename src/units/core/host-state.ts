@@ -28,6 +28,11 @@ export function isUnreachable(id: string, { table }: Pick<Hosts, "table">): bool
   return table.isUnreachable(id);
 }
 
+/** Whether any probe since its last report has failed. Unlike `isUnreachable`, it gives a host that keeps failing no more time. */
+export function hasFailedProbe(id: string, { table }: Pick<Hosts, "table">): boolean {
+  return table.isUnreachable(id) || table.hasFailedProbe(id);
+}
+
 /** Whether only its agent is silent, so that its replicas may still serve. */
 export function answersProbes(id: string, { table }: Pick<Hosts, "table">): boolean {
   return table.answering.has(id);
@@ -86,7 +91,7 @@ export function yieldsAddress(id: string, isHolder: boolean, hosts: Hosts): bool
 /** Moving the address is cheap, so any failed probe counts. */
 export function mayHoldAddress(id: string, { table, now }: Hosts): boolean {
   const hasLeft = !table.machines.has(id) && table.descriptionOf(id) !== undefined;
-  const isDown = table.conditionOf(id, now) === "gone" || table.isUnreachable(id) || table.hasFailedProbe(id);
+  const isDown = table.conditionOf(id, now) === "gone" || hasFailedProbe(id, { table });
   return !isDown && !hasLeft && !table.isRemoved(id);
 }
 

@@ -76,7 +76,7 @@ export class MachineTable {
   readonly #refused = new Map<string, { readonly incarnation: string; readonly isOtherHost: boolean }>();
   /** They outlast `forget`. */
   readonly #unreachable = new Set<string>();
-  /** Machines that have failed an early probe since their last report. Only the ingress address depends on it. */
+  /** Machines that have failed an early probe since their last report. */
   readonly #failedProbes = new Set<string>();
   /** Machines that are suspect together with many others, and have not failed a probe (silent-hosts.ts). */
   presumedUp: Set<string> = new Set();

@@ -224,7 +224,8 @@ export const ttlMsMax = 86_400_000;
  * a meaning when they are absent; and what an older engine would misunderstand needs a new format (base/format.ts).
  */
 export type ReportAnswer = (
-  | { readonly confirmed: true }
+  /** `revision`: of the leader's newest change to the registry. */
+  | { readonly confirmed: true; readonly revision?: number }
   | { readonly confirmed: false; readonly reason: ReportRefusal; readonly revision: number }
 ) & {
   /** The engine has taken the report, and the next one may build on it. */

@@ -220,7 +220,7 @@ export class EngineLoop {
     if (given.revision < required)
       return { confirmed: false, reason: "behind", revision: required, ...taken };
     if (!confirms) return { confirmed: false, reason: "skipped", revision: 0, ...taken };
-    return { confirmed: true, ...taken };
+    return { confirmed: true, revision: view.registry.changeRevision, ...taken };
   }
 
   /** What the machine has to act on before it is confirmed. A unit that is just being moved away from it is taken by a later change. */

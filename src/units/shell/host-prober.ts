@@ -46,7 +46,7 @@ export class HostProber {
   }
 
   /**
-   * For `mayHoldAddress`: probes a silent machine now, with or without replicas. `holderUrl` is given for the holder of the address,
+   * For `hasFailedProbe`: probes a silent machine now, with or without replicas. `holderUrl` is given for the holder of the address,
    * which may not have reported to this leader. True if the probe failed.
    */
   async probeEarly(machine: string, holderUrl?: string): Promise<boolean> {

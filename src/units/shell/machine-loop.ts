@@ -29,6 +29,7 @@ import {
 } from "../core/report.ts";
 import { ReportDelta } from "../core/report-delta.ts";
 import { hashOfUnitText } from "../core/unit-file.ts";
+import type { Confirmations } from "./confirmations.ts";
 import type { StartGuard } from "./ports.ts";
 import type { RegistryView } from "./registry-view.ts";
 
@@ -47,6 +48,7 @@ export interface MachineLoopModules {
   readonly logger: Logger;
   /** Brings a report to the engine, wherever it is. Rejects when there is none. */
   readonly send: (report: MachineReport) => Promise<ReportAnswer>;
+  readonly confirmations?: Confirmations;
   readonly guard?: StartGuard | null | undefined;
   /** The driver is of no further use, and this loop has closed itself. */
   readonly lost: () => void;
@@ -399,6 +401,8 @@ export class MachineLoop {
     else if (duplicate) this.#duplicate = true;
     // A slow answer is no proof of a working way to the engine; the next one will tell.
     if (!confirmed || this.#now() - sentAt > fenceStepMs(ttlMs)) return;
-    this.#step({ now: this.#now(), type: "confirmed", until: Instant(sentAt + fenceMs(ttlMs)) });
+    const until = Instant(sentAt + fenceMs(ttlMs));
+    this.#step({ now: this.#now(), type: "confirmed", until });
+    void this.#modules.confirmations?.add(until, answer.revision ?? 0);
   }
 }

@@ -27,6 +27,7 @@ import { EngineAccess } from "./engine-access.ts";
 import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { EngineLoop } from "./engine-loop.ts";
 import { type LeavingOptions, leaveMachine } from "./leaving.ts";
+import { Confirmations } from "./confirmations.ts";
 import { MachineLoop } from "./machine-loop.ts";
 import { NameOrder } from "./name-order.ts";
 import type { CheckIns, FindHost, LeaderLocator, PeerHttp, StartGuard, WatchedHosts } from "./ports.ts";
@@ -92,6 +93,7 @@ export class UnitsModule implements UnitsService {
   #options: UnitsOptions;
   readonly #modules: UnitsModules;
   readonly view: RegistryView;
+  readonly confirmations: Confirmations;
   readonly #store: UnitStore;
   readonly #order: NameOrder;
   readonly access: EngineAccess;
@@ -110,6 +112,7 @@ export class UnitsModule implements UnitsService {
     const { kv, clock, logger } = modules;
     this.#driver = modules.driver;
     this.view = new RegistryView({ kv, clock, logger });
+    this.confirmations = new Confirmations(this.view);
     this.#store = new UnitStore({ kv });
     this.#order = new NameOrder({ clock });
     this.access = new EngineAccess(options, {
@@ -365,6 +368,7 @@ export class UnitsModule implements UnitsService {
         clock,
         logger,
         send: (report) => this.access.report(report),
+        confirmations: this.confirmations,
         guard: this.#modules.guard,
         lost: () => this.#lostDriver(),
       },

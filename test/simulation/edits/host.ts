@@ -1,9 +1,10 @@
 /** A host that runs the units assigned to it behind the real volume gate. Its processes write the model's tokens. */
 
-import { gateVerdict } from "../../../src/apps/replicas/core/volume-gate.ts";
+import { gateVerdict, standbyIn } from "../../../src/apps/replicas/core/volume-gate.ts";
 import type { Version } from "../../../src/apps/services/core/records.ts";
 import { recordKeys } from "../../../src/apps/services/core/records.ts";
 import { openedVersion } from "../../../src/apps/services/core/sealed-values.ts";
+import { projectOf } from "../../../src/apps/spec/names.ts";
 import { privateValuesOf, withPrivateValues } from "../../../src/apps/spec/private-values.ts";
 import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/replica-unit.ts";
 import { nameOfMount } from "../../../src/apps/spec/volumes.ts";
@@ -16,6 +17,7 @@ import { openPorts, reachingIngress } from "../../support/route-checks.ts";
 import { probeResultsOf } from "../../support/route-probes.ts";
 import { fakeValuesKey } from "../../support/values-key.ts";
 import { ImageVolumes, isImageVolume, seedPrefix } from "./image-volumes.ts";
+import { PairAgent } from "./pair-agent.ts";
 import { imageVolumePath, isPath } from "./steps.ts";
 import { clusterView, features, slotOf } from "./wiring.ts";
 import type { World } from "./world.ts";
@@ -31,10 +33,11 @@ interface Replica {
 }
 
 export const ttlMs = 12_000;
-const fenceMs = (ttlMs * 2) / 3;
 const watchMs = 10;
 const stableMs = 200;
 const stopMs = { usual: 100, slow: 9000 } as const;
+
+const isLeased = ({ unit }: Replica) => unit.requirements.replica?.leased === true;
 
 export class Host {
   readonly id: string;
@@ -50,6 +53,11 @@ export class Host {
   stopsSlowly = false;
   /** The registry as it was when the host was cut off. */
   stale: Registry | null = null;
+  /** False while its link to the other host of a pair is cut. */
+  isLinked = true;
+  /** Only its way to the leader is cut, or only its agent is down. */
+  isPartlyCutOff = false;
+  readonly agent: PairAgent;
   readonly #world: World;
   readonly #replicas = new Map<string, Replica>();
   /** A job's unit never runs twice. Its result is on disk. */
@@ -62,6 +70,30 @@ export class Host {
     this.id = `${number}`.repeat(32);
     this.name = `h${number}`;
     this.#world = world;
+    this.agent = new PairAgent(this, world);
+  }
+
+  get fenceMs(): number {
+    return (this.#world.ttlMs * 2) / 3;
+  }
+
+  get reachesPeers(): boolean {
+    return this.isOn && this.isLinked && !this.agent.isPaused && (this.stale === null || this.isPartlyCutOff);
+  }
+
+  /** Whether the leader's probe gets an answer. */
+  get answersProbes(): boolean {
+    return this.isReachable || (this.isOn && !this.agent.isRunning);
+  }
+
+  hasLeasedReplicas(project: string): boolean {
+    return this.#replicas
+      .values()
+      .some((each) => isLeased(each) && projectOf(each.settings.service) === project);
+  }
+
+  #isFrozen(replica: Replica): boolean {
+    return isLeased(replica) && this.agent.isFrozen(projectOf(replica.settings.service));
   }
 
   get isReachable(): boolean {
@@ -94,10 +126,12 @@ export class Host {
     });
   }
 
-  /** The service, and the directory of each of its mounts, for every process. */
-  get writers(): { settings: ReplicaSettings; directories: readonly Files[] }[] {
-    return [...this.#replicas.values()].flatMap(({ settings, process }) =>
-      process ? { settings, ...process } : [],
+  /** The service, and the directory of each of its mounts, for every process that is not frozen. */
+  get writers(): { settings: ReplicaSettings; isLeased: boolean; directories: readonly Files[] }[] {
+    return [...this.#replicas.values()].flatMap((replica) =>
+      replica.process && !this.#isFrozen(replica)
+        ? { settings: replica.settings, isLeased: isLeased(replica), ...replica.process }
+        : [],
     );
   }
 
@@ -124,9 +158,9 @@ export class Host {
     if (this.stale) return;
     this.stale = registry;
     const { agenda } = this.#world.clock;
-    agenda.at(agenda.now + fenceMs, () => {
+    agenda.at(agenda.now + this.fenceMs, () => {
       for (const replica of this.stale === registry ? this.#replicas.values() : []) {
-        if (replica.unit.requirements.lost !== "stop") continue;
+        if (replica.unit.requirements.lost !== "stop" || isLeased(replica)) continue;
         if (replica.process) this.#exit(replica);
         this.#replicas.delete(replica.name);
       }
@@ -135,6 +169,7 @@ export class Host {
 
   powerOff(): void {
     this.isOn = false;
+    this.agent.powerOff();
     this.#world.pools.reboot(this.id);
     this.#hasRegistry = false;
     for (const { process } of this.#replicas.values())
@@ -147,6 +182,7 @@ export class Host {
     this.#isAwake = true;
     this.#world.work(ms, () => {
       this.#isAwake = false;
+      if (this.isOn && !this.#hasRegistry) this.agent.start();
       this.#hasRegistry ||= this.isReachable;
       if (this.#hasRegistry) this.#reconcile();
     });
@@ -172,6 +208,7 @@ export class Host {
       const replica = this.#replicas.get(name)!;
       if (unit.desired === "launched" && ["loaded", "waiting"].includes(replica.phase)) this.#launch(replica);
     }
+    if (this.isReachable) this.agent.follow();
     this.collectImageVolumes();
     this.#world.electPrimaries();
     if (this.isReachable) this.#report();
@@ -185,6 +222,8 @@ export class Host {
     const succeeded = { health: "succeeded", exitStatus: 0 };
     const result = settings.pullOnly ? succeeded : this.#jobResults.get(name);
     if (result) return set("ended", result);
+    if (this.#isFrozen(replica))
+      return set("waiting", { health: "starting", problem: "waiting for the lease" });
     const directories = this.#mount(replica);
     if (typeof directories === "string") return set("waiting", { health: "starting", problem: directories });
     const problem = this.imageVolumes.prepare(replica, directories);
@@ -228,6 +267,7 @@ export class Host {
     own?.push(id);
     replica.process = { id, directories };
     this.#write(replica, id);
+    this.#world.onRun?.();
     const exits = isJob || settings.container!.image.endsWith("once");
     set("running", { health: isJob ? "starting" : "healthy" });
     if (isJob) this.#jobResults.set(name, failed);
@@ -257,12 +297,22 @@ export class Host {
 
   #stop(replica: Replica): void {
     if (!replica.process) this.#replicas.delete(replica.name);
+    if (this.#isFrozen(replica) && replica.process) return this.#killIfReplaced(replica);
     if (replica.phase !== "running") return;
     replica.phase = "stopping";
     this.#later(replica, this.stopsSlowly ? stopMs.slow : stopMs.usual, () => {
+      // It is stopped again after the thaw.
+      if (this.#isFrozen(replica)) return void Object.assign(replica, { phase: "running" });
       this.#exit(replica);
       this.#replicas.delete(replica.name);
     });
+  }
+
+  #killIfReplaced({ name, process, settings }: Replica): void {
+    const record = standbyIn(this.registry, projectOf(settings.service));
+    if (record?.primary === this.id && !record.pairing?.revoked) return;
+    this.#world.events.push({ type: "kill", id: process!.id });
+    this.#replicas.delete(name);
   }
 
   #exit(replica: Replica): void {
@@ -340,7 +390,8 @@ export class Host {
       challenged: false,
       skipConfirmation: true,
       revision: this.registry.revision,
-      ttlMs,
+      ttlMs: this.#world.ttlMs,
+      periodMs: this.#world.reportPeriodMs,
       session: 0,
       sequence: 0,
       since: 0,

@@ -8,11 +8,13 @@ import type { OperationPorts } from "../../../src/apps/services/shell/deploys.ts
 import { Operations } from "../../../src/apps/services/shell/operations.ts";
 import { ServiceError } from "../../../src/apps/spec/errors.ts";
 import type { ReplicaSettings } from "../../../src/apps/spec/replica-unit.ts";
+import { standbyOwner } from "../../../src/apps/spec/standby.ts";
 import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
 import { highestFormat } from "../../../src/base/format.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
 import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
+import type { FindHost } from "../../../src/units/shell/ports.ts";
 import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { FakePools } from "../../support/fake-pools.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
@@ -56,6 +58,8 @@ export class World {
       )
         host.wake();
     for (const host of this.hosts) if (host.isReachable) host.collectImageVolumes();
+    if ([...delta.records].some((key) => key.includes(standbyOwner(""))))
+      for (const host of this.hosts) if (host.isReachable) host.agent.follow();
     if (--this.writesUntilElection === 0) this.#loseLeader();
   });
   readonly disks = new FakeDisks({
@@ -65,6 +69,7 @@ export class World {
   readonly pools = new FakePools(this.disks, {
     isInUse: (machine) => this.host(machine).writers.length > 0,
     now: () => this.clock.now(),
+    grantReport: (machine, project) => this.host(machine).agent.pairs?.grantReport(project),
     registryOf: (machine) => this.host(machine).registry,
   });
   readonly restic = new FakeRestic(this);
@@ -86,6 +91,15 @@ export class World {
   projects: ProjectCommands;
   volumes: VolumeOperations;
   backups: BackupOperations;
+  ttlMs = ttlMs;
+  reportPeriodMs: number | undefined;
+  /** Of one message between the hosts of a pair, or from one of them to the leader. */
+  delayMs = () => 5;
+  roundMs = 30;
+  /** As in a secured cluster, whose new leader can probe a host that has not reported to it. */
+  findHost: FindHost | undefined;
+  /** Called when a process starts or is thawed. */
+  onRun: (() => void) | undefined;
   writesUntilElection = 0;
   /** The number of requests that wait for their response. */
   requests = 0;
@@ -199,7 +213,7 @@ export class World {
   electLeader(): void {
     const { clock, store } = this;
     const modules = { kv: store, view: store, clock, logger: silent };
-    const http = { isUnreachable: (id, ms) => sleep(clock, ms).then(() => !this.host(id).isReachable) };
+    const http = { isUnreachable: (id, ms) => sleep(clock, ms).then(() => !this.host(id).answersProbes) };
     const allowedFormat = async () => highestFormat;
     const migrate = (context) => startMigrations(context, { ...modules, allowedFormat });
     const startController = (context) => {
@@ -209,8 +223,8 @@ export class World {
     };
     this.engine?.close();
     this.engine = new EngineLoop(
-      { machineId: this.hosts[0]!.id, ttlMs },
-      { ...modules, http, startController },
+      { machineId: this.hosts[0]!.id, ttlMs: this.ttlMs },
+      { ...modules, http, startController, findHost: this.findHost },
     );
     for (const host of this.hosts) host.wake();
   }

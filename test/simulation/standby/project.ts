@@ -56,10 +56,11 @@ export class Project {
     this.#root = root;
   }
 
-  static async start(root: string, images?: World["images"]): Promise<Project> {
+  static async start(root: string, images?: World["images"], prepare?: (world: World) => void): Promise<Project> {
     const project = new Project(root);
     const { world } = project;
     world.images = images;
+    prepare?.(world);
     world.electLeader();
     await null;
     await world.run(sleep(world.clock, 1000));

@@ -128,6 +128,18 @@ export const projectRoutes = {
                 problem: nullable(text("db.shop: exited with status 1")),
               }),
             ),
+            promise: optional(
+              object({
+                hasAnsweredWrites: flag(
+                  true,
+                  "Every write that a synchronous route has answered is on both hosts",
+                ),
+                notCovered: list(text("the published port 5432")),
+                slowBecause: nullable(
+                  text("the standby is behind", "Why a failover would wait for the agent TTL"),
+                ),
+              }),
+            ),
             drillEveryMs: optional(integer(604_800_000)),
             problems: list(text("the standby of shop is over a minute behind; run agent volume list")),
           }),

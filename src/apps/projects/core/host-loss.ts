@@ -3,6 +3,7 @@
 import { hostStatesIn } from "../../../units/core/host-record.ts";
 import { isUnreachable } from "../../../units/core/host-state.ts";
 import { belongsToHost, directoriesOf, directoryBackupsIn } from "../../services/core/directories.ts";
+import { lossesOf } from "../../services/core/fast-failover.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState, Version } from "../../services/core/records.ts";
 import { isUp, replicaSetOf } from "../../services/core/replica-set.ts";
@@ -141,7 +142,12 @@ function effectOn(
   const volumes = volumesOf(spec, cluster).filter((each) => each.machine === machine);
   const own = replicas.filter((each) => each.machine === machine && !each.isCompleted);
   const isServing = spec.mode === "service" && replicas.some(({ isCompleted }) => !isCompleted);
-  const isFenced = spec.standby?.failover === "automatic" || constraintsOf(spec).lost === "stop";
+  const { pairing } = cluster.catalog.standby(projectOf(spec.name)) ?? {};
+  const isLeased = replicas.every(({ unit }) => unit.requirements.replica!.leased) && pairing?.canFreeze;
+  // Such replicas need no leader while the standby grants their lease.
+  const keepsLease = isLeased && pairing.standby !== null && pairing.standby !== machine;
+  const isFenced =
+    (spec.standby?.failover === "automatic" && !keepsLease) || constraintsOf(spec).lost === "stop";
   if (volumes.length + own.length === 0)
     return majorityAdvice && isServing && (isFenced || spec.storeAccess)
       ? { outcome: "stops", advice: majorityAdvice }
@@ -203,12 +209,13 @@ function effectOnData(
       loses: ["the writes that the standby lacks"],
       advice: `wait for the standby, or repair it: ${obstacle.problem}`,
     };
+  const losses = lossesOf(project, cluster.catalog);
   if (record?.state === "current")
     return spec.standby!.failover === "automatic"
-      ? { outcome: "restarts", loses: ["the last seconds of writes"] }
+      ? { outcome: "restarts", loses: losses }
       : {
           outcome: "waits",
-          loses: ["the last seconds of writes"],
+          loses: losses,
           advice: "remove Failover: manual, or be ready to run agent volume promote ID",
         };
   const repair = "wait for the standby, or repair it; see agent status";

@@ -3,6 +3,7 @@ import { shortDurationText } from "../../../base/duration.ts";
 import type { LiveRelease, ReleaseList } from "../../releases/core/views.ts";
 import type { Drill, Source } from "../../services/core/project-record.ts";
 import type { ServiceSummary } from "../../services/core/views.ts";
+import type { StandbyPromise } from "../../spec/standby.ts";
 import type { StandbyRecord } from "../../spec/volumes.ts";
 
 export interface ProjectHealth {
@@ -38,6 +39,8 @@ export interface ProjectStandbyView {
   readonly primary: string;
   readonly host: string | null;
   readonly state: StandbyRecord["state"];
+  /** Absent if the leader runs an earlier release. */
+  readonly promise?: StandbyPromise | undefined;
   readonly lastDrill?: Drill | undefined;
   readonly drillEveryMs?: number | undefined;
   /** Each says what is wrong and what to do. */
@@ -75,6 +78,29 @@ export function drillText({ lastDrill, drillEveryMs }: ProjectStandbyView): stri
   const { time, durationMs, problem } = lastDrill;
   const when = `${new Date(time).toISOString().slice(0, 19)}Z`;
   return `${problem === null ? `passed in ${Math.ceil(durationMs / 1000)} s` : "failed"} at ${when}${schedule}`;
+}
+
+/** Titles and sentences, for the command and the dashboard. */
+export function promiseFacts({ promise }: ProjectStandbyView): Record<string, string> {
+  if (!promise) return {};
+  const { hasAnsweredWrites, notCovered, slowBecause } = promise;
+  const failover =
+    slowBecause === null
+      ? "within seconds, unless a WebSocket is open"
+      : `not within seconds, because ${slowBecause}`;
+  if (!hasAnsweredWrites)
+    return { "Answered writes": "those of the last seconds may be on one host only", Failover: failover };
+  return {
+    "Answered writes": "every POST, PUT, PATCH and DELETE that a route has answered is on both hosts",
+    "Not covered": [
+      "data in memory",
+      "background work",
+      "GET requests that write",
+      "WebSockets",
+      ...notCovered,
+    ].join(", "),
+    Failover: failover,
+  };
 }
 
 export const unprotectedText = "has data without a standby or backup";

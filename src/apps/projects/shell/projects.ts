@@ -24,6 +24,7 @@ import {
   assertUnprotected,
 } from "../../services/core/confinement.ts";
 import { summaryOf } from "../../services/core/describe.ts";
+import { promiseOf } from "../../services/core/fast-failover.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import {
   assertDeletable,
@@ -143,6 +144,7 @@ export class Projects {
             primary: hostName(record.primary, cluster),
             host: record.standby && hostName(record.standby, cluster),
             state: record.state,
+            promise: promiseOf(project, record, cluster.catalog),
             lastDrill,
             drillEveryMs,
             problems: standbyProblems(project, cluster).map(

@@ -135,6 +135,10 @@ export class Catalog {
     return isRedeclared ? undefined : recorded;
   }
 
+  membersOf(network: string): string[] {
+    return this.#networks.membersOf(network);
+  }
+
   /** True if all networks of the spec are internal. */
   isInternal({ name, networks }: ServiceSpec): boolean {
     return networks?.every((network) => network.internal || this.internalBy(name, network.name)) ?? false;

@@ -22,7 +22,7 @@ import { hostOfSlot, isTiedInVain, replacesImageData } from "./slots/image-data.
 import { slotsUpTo } from "./slots/placement.ts";
 import { originalOf } from "./spares.ts";
 import { misplacedVolumes } from "./standby.ts";
-import { forbidsOverlap, needsLease, runsAlone, stopsFirst } from "./template.ts";
+import { forbidsOverlap, isLeasedOn, runsAlone, stopsFirst } from "./template.ts";
 import { mayStillRun } from "./traffic.ts";
 import { lowestFree } from "./volume-records.ts";
 
@@ -141,10 +141,15 @@ function outlastsEligibility(replica: Replica, plan: Plan): boolean {
 /** Versions with and without a standby can share units. If no move of the volumes is left to replace a replica, it gets its Lost= and its lease here. */
 function hasOutdatedFence(
   { plan, version: { spec } }: Step,
-  { unit, condition, isCompleted }: Replica,
+  { unit, machine, condition, isCompleted }: Replica,
 ): boolean {
   const hasRightLost = (unit.requirements.lost === "stop") === (spec.standby?.failover === "automatic");
-  const hasRightLease = Boolean(unit.requirements.replica?.leased) === needsLease(spec);
+  const { catalog } = plan.cluster;
+  const { leased = false } = unit.requirements.replica!;
+  // The empty pool has got another host, so the replica would stay frozen.
+  if (leased && condition === "live" && catalog.standby(projectOf(spec.name))?.primary !== machine) return !isCompleted;
+  // A unit gets its lease when it is launched.
+  const hasRightLease = unit.desired !== "launched" || leased === isLeasedOn(machine, spec, catalog);
   if (hasRightLost && hasRightLease) return false;
   const hadStandby = keepsData(spec) && plan.state.versions.some((each) => plan.version(each)?.spec.standby);
   return (

@@ -3,12 +3,13 @@
  *
  *     hold ─► open requests finish ─► stop ─► start ─► a replica is listed ─► every host confirms ─► release
  */
+import { type Hosts, hasFailedProbe, isGone } from "../../../units/core/host-state.ts";
 import { type Endpoints, type Hold, listedIn } from "../../spec/endpoints.ts";
 import { projectOf } from "../../spec/names.ts";
 import { holdMs, routeId } from "../../spec/route.ts";
 import { dependentsOf, heldRoutesOf } from "./dependencies.ts";
 import { isCrashing } from "./moves.ts";
-import { isHealthy, type Replica } from "./observe.ts";
+import { failsOver, isHealthy, type Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { goalOf, isInProgress } from "./records.ts";
 import { allConfirm, isRoutable } from "./traffic.ts";
@@ -67,8 +68,12 @@ function serves({ routes = [], replicas }: Endpoints): boolean {
   return replicas.some(({ routePorts }) => routePorts ?? !routes.some(({ port }) => port));
 }
 
-/** A failed release is rolled back, and a replica that fails its checks without its database recovers with that. */
-function isExpectedBack({ state, cluster: { catalog } }: Plan): boolean {
+/** A failed release is rolled back, a lost primary fails over, and a replica that fails its checks without its database recovers with that. */
+function isExpectedBack({ state, replicas, cluster }: Plan): boolean {
+  const { catalog } = cluster;
+  const hasLostPrimary =
+    catalog.goalVersion(state)?.spec.standby !== undefined && replicas.some(({ condition }) => condition === "gone");
+  if (hasLostPrimary && failsOver(state.name, cluster)) return true;
   const isAwaited = (name: string): boolean =>
     catalog.endpoints(name)?.hold !== undefined && dependentsOf(name, catalog).includes(state);
   return (
@@ -84,7 +89,11 @@ function isConfirmed(plan: Plan, step: string): boolean {
   );
   const isOverdue = plan.hasLasted(`${step} confirmation`, "", confirmationMsMax);
   plan.wakeIn(pollMs);
-  return isOverdue || allConfirm(Number(revision), true, plan.cluster);
+  return isOverdue || allConfirm(Number(revision), true, plan.cluster, isDown);
+}
+
+function isDown(machine: string, hosts: Hosts): boolean {
+  return isGone(machine, hosts) || hasFailedProbe(machine, hosts);
 }
 
 /** Undefined if no route would wait, or the service is not meant to return. */

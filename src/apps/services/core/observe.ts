@@ -32,6 +32,22 @@ export interface Cluster {
   readonly wallMs: number;
   /** By project, a time before which its standby has every write. Only what this leader has seen. */
   readonly copiedAt?: ReadonlyMap<string, number>;
+  /** By project. */
+  readonly contacts?: ReadonlyMap<string, PrimaryContact>;
+}
+
+/**
+ * What the standby has said about a primary that does not report. `in touch`: it still asks for grants. `lost`: it does not, has failed a
+ * probe, and had no connection past the gate.
+ */
+export interface PrimaryContact {
+  readonly machine: string;
+  readonly state: "in touch" | "lost";
+}
+
+export function contactWith(machine: string, project: string, cluster: Cluster): PrimaryContact["state"] | undefined {
+  const contact = cluster.contacts?.get(project);
+  return contact?.machine === machine && !isReporting(machine, cluster) ? contact.state : undefined;
 }
 
 export interface Replica {
@@ -207,7 +223,7 @@ export function remedyFor(volume: Volume, cluster: Cluster): string {
     : `bring the host back or, if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`;
 }
 
-function failsOver(service: string, { catalog }: Cluster): boolean {
+export function failsOver(service: string, { catalog }: Cluster): boolean {
   const record = catalog.standby(projectOf(service));
   return record?.mode === "automatic" && record.standby !== null && record.state === "current";
 }
@@ -288,18 +304,27 @@ export function isExiting(service: string, cluster: Cluster): boolean {
     .some((unit) => isReporting(catalog.registry.releases.get(unit)!.machine, cluster));
 }
 
+export function hasHungDisk(machine: string, { table }: Cluster): boolean {
+  const fault = table.storedHost(machine)?.fault;
+  return fault?.kind === "hung" && fault.isEvicted === true;
+}
+
 /**
- * Whether a removed replica may still write to the service's volumes. A process on a hung disk cannot exit, so it does not count once a
- * failover takes the volumes from its host.
+ * Whether a removed replica may still write to the service's volumes. It does not count once a failover has taken them from its host. Nor
+ * does one wait for a process on a hung disk, which cannot exit, or for a host whose lease ends in seconds.
  */
-export function hasStoppingWriter(service: string, { catalog, table }: Cluster, machine?: string): boolean {
+export function hasStoppingWriter(service: string, cluster: Cluster, machine?: string): boolean {
+  const { catalog } = cluster;
   return catalog.stopping(service, machine).some((unit) => {
     const host = catalog.registry.releases.get(unit)!.machine;
-    const fault = table.storedHost(host)?.fault;
-    if (fault?.kind !== "hung" || !fault.isEvicted) return true;
     const volumes = catalog.allVolumes().filter(({ services }) => services.includes(service));
-    const stays = ({ subvolume, machine: own, task }: Volume): boolean =>
-      !subvolume || (own === host && !(isRunning(task) && task?.kind === "failover"));
-    return volumes.length === 0 || volumes.some(stays);
+    return volumes.length === 0 || !volumes.every((volume) => leavesBehind(volume, host, cluster));
   });
+}
+
+function leavesBehind({ subvolume, machine, task, copies, owner }: Volume, host: string, cluster: Cluster): boolean {
+  if (!subvolume) return false;
+  if (machine !== host) return copies.some((copy) => copy.machine === host && copy.cause === "failover");
+  if (!isRunning(task) || task.kind !== "failover") return false;
+  return hasHungDisk(host, cluster) || cluster.catalog.standby(projectOf(owner))?.pairing?.revoked === "fast";
 }

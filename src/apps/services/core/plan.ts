@@ -7,7 +7,7 @@ import { replicaName } from "../../spec/replica-unit.ts";
 import { type Cluster, hasStoppingWriter, hostName, observe, type Replica, replicasOf } from "./observe.ts";
 import type { Rollout, ServiceState, Version } from "./records.ts";
 import { Placement } from "./slots/placement.ts";
-import { drainMsOf, isTiedOncePlaced, type Position, replicaText } from "./template.ts";
+import { drainMsOf, isLeasedOn, isTiedOncePlaced, type Position, replicaText } from "./template.ts";
 import type { Timeline } from "./timeline.ts";
 import { VolumeRecords } from "./volume-records.ts";
 
@@ -180,8 +180,9 @@ export class Plan {
 
   #textOf(version: Version, position: Position): string {
     const { mayComplete: _mayComplete, ...spec } = version.spec;
-    const { format } = this.cluster.catalog.registry;
-    const text = replicaText(this.state.keepsRunning ? { ...version, spec } : version, position, format);
+    const { catalog } = this.cluster;
+    const isLeased = isLeasedOn(position.machine, spec, catalog);
+    const text = replicaText(this.state.keepsRunning ? { ...version, spec } : version, { ...position, isLeased }, catalog.registry.format);
     this.#textLength += text.length;
     return text;
   }

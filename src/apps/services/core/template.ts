@@ -8,6 +8,7 @@ import type { LostMode } from "../../../units/core/state.ts";
 import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-file.ts";
 import { architectureFeature } from "../../spec/image.ts";
 import { keepsData, plainPathsOf, podMountPoint, sharesVolume, writtenPathsOf } from "../../spec/mounts.ts";
+import { projectOf } from "../../spec/names.ts";
 import { withoutPrivateValues } from "../../spec/private-values.ts";
 import { replicaName, settingsOptions } from "../../spec/replica-unit.ts";
 import { defaultDrainForMs, defaultSpec, type ServiceSpec } from "../../spec/spec.ts";
@@ -27,6 +28,8 @@ export interface Position {
   readonly oneOff?: NonNullable<ReplicaNeeds["oneOff"]>;
   /** The replica that this one is a spare for (spares.ts). */
   readonly spareFor?: string;
+  /** See `isLeasedOn`. */
+  readonly isLeased?: boolean;
 }
 
 export const stopFirstAdvice = "if the old replicas hold the room, set Order=stop-first";
@@ -67,7 +70,7 @@ export function trialUnit(version: Version, index: number, position: Position = 
 
 function replicaOptions(
   version: Version,
-  { slot, machine, avoid, prefer, pullOnly, oneOff, spareFor }: Position,
+  { slot, machine, avoid, prefer, pullOnly, oneOff, spareFor, isLeased }: Position,
 ): UnitOption[] {
   const { spec, network, secretVersions } = version;
   const { name: service, mode, container, health, cpuMillis, memoryBytes, volumes, publish } = spec;
@@ -92,6 +95,7 @@ function replicaOptions(
       ...(slot && { slot }),
       ...(prefer && { prefer }),
       ...(spareFor && { spareFor }),
+      ...(isLeased && !pullOnly && { leased: true }),
       ...(oneOff && { oneOff, once: false }),
       ...(oneOff && container && { uses: [...needs.uses, "init"] }),
     }),
@@ -151,13 +155,17 @@ export function needsOf(version: Version): ReplicaNeeds {
     avoid: [],
     pullOnly: false,
     once: spec.mode === "job",
-    ...(needsLease(spec) && { leased: true }),
   };
 }
 
 /** A one-off replica without the volumes has the setting too, but may run on any host. */
 export function needsLease(spec: ServiceSpec): boolean {
   return isLeased(spec.standby) && keepsData(spec);
+}
+
+/** Only the primary has a lease. A replica whose volumes have yet to move there stays behind its host's fence. */
+export function isLeasedOn(machine: string | null | undefined, spec: ServiceSpec, catalog: Catalog): boolean {
+  return Boolean(machine) && needsLease(spec) && catalog.standby(projectOf(spec.name))?.primary === machine;
 }
 
 function usesOf({ spec, network }: Version): string[] {

@@ -20,10 +20,11 @@ import {
   virtualRange,
 } from "../../spec/endpoints.ts";
 import { hasMembership } from "../../spec/membership.ts";
+import { projectOf } from "../../spec/names.ts";
 import type { PublishedPort } from "../../spec/spec.ts";
 import { withFirewallFlags } from "./host-firewalls.ts";
 import type { Cluster, Replica } from "./observe.ts";
-import { hostName, workloadOf } from "./observe.ts";
+import { contactWith, hostName, workloadOf } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { choosePrimary, listedPrimary } from "./primary.ts";
 import { goalOf, recordKeys, type Version } from "./records.ts";
@@ -50,7 +51,8 @@ const lostAddressesMax = 32;
 export function mayStillRun({ name, unit, machine, condition, version }: Replica, plan: Plan): boolean {
   if (condition !== "gone") return condition === "suspect";
   const { table, catalog } = plan.cluster;
-  if (catalog.registry.lostOf(unit) === "stop" || table.isRemoved(machine!)) return false;
+  const hasLease = unit.requirements.replica!.leased && contactWith(machine!, projectOf(plan.state.name), plan.cluster) === "in touch";
+  if ((catalog.registry.lostOf(unit) === "stop" && !hasLease) || table.isRemoved(machine!)) return false;
   if (plan.version(version)?.network === "host") return true;
   // Once its lease has ended, the subnet may be given to another host.
   return table.joined?.ids
@@ -97,17 +99,15 @@ function routedDrainMs(replica: Replica, version: Version, isConfirmed: boolean,
   return isUnknown || mayBeConnected ? drainMsOf(version) : 0;
 }
 
-/** A silent host counts: its kernel still routes by the old endpoints while its agent restarts. */
-export function allConfirm(revision: number, isRouted: boolean, { table, catalog, now }: Cluster): boolean {
+/** A silent host counts unless `isLost`: its kernel still routes by the old endpoints while its agent restarts. */
+export function allConfirm(revision: number, isRouted: boolean, cluster: Cluster, isLost = isGone): boolean {
+  const { table, catalog } = cluster;
   for (const [id, { report }] of table.machines) {
     const { balancer, ingress } = report.machine;
     const proxyLags = isRouted && (ingress?.revision ?? 0) < revision;
-    if ((proxyLags || (balancer?.revision ?? revision) < revision) && !isGone(id, { table, now }))
-      return false;
+    if ((proxyLags || (balancer?.revision ?? revision) < revision) && !isLost(id, cluster)) return false;
   }
-  return [...catalog.registry.machinesWithUnits].every(
-    (id) => table.machines.has(id) || isGone(id, { table, now }),
-  );
+  return [...catalog.registry.machinesWithUnits].every((id) => table.machines.has(id) || isLost(id, cluster));
 }
 
 /** Call it last: it takes account of what the plan removes. */
@@ -199,13 +199,14 @@ function lostAddresses(
   before: Endpoints | undefined,
   members: readonly Endpoint[],
   starting: readonly string[],
-  { cluster }: Plan,
+  { cluster, state }: Plan,
 ): string[] {
+  const { primary, pairing } = cluster.catalog.standby(projectOf(state.name)) ?? {};
   const inUse = new Set([...members.flatMap(({ addresses }) => addresses), ...starting]);
-  const ofGoneHosts = listedIn(before)
-    .filter(({ machine }) => isGone(machine, cluster))
+  const ofLostHosts = listedIn(before)
+    .filter(({ machine }) => isGone(machine, cluster) || (machine === primary && pairing?.revoked))
     .flatMap(({ addresses }) => addresses.slice(0, 1));
-  return [...new Set([...ofGoneHosts, ...(before?.lost ?? [])])]
+  return [...new Set([...ofLostHosts, ...(before?.lost ?? [])])]
     .filter((address) => !inUse.has(address))
     .slice(0, lostAddressesMax);
 }

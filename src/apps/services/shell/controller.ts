@@ -26,7 +26,7 @@ import { standbyOwner } from "../../spec/standby.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { Catalog } from "../core/catalog.ts";
 import { nextEventSlot } from "../core/events.ts";
-import { type Cluster, hostName } from "../core/observe.ts";
+import { type Cluster, hostName, type PrimaryContact } from "../core/observe.ts";
 import { eventSlots, namesUnder, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
 import type { ValuesCipher } from "../core/sealed-values.ts";
@@ -108,6 +108,7 @@ export class Controller implements EngineCompanion {
   readonly deploys = new SerialQueue();
   /** See Cluster.copiedAt. The standbys keep it. */
   readonly copiedAt: Map<string, number> = new Map();
+  readonly #contacts = new Map<string, PrimaryContact>();
   /** By project, what starts the next round of its standby early. */
   readonly copiers: Map<string, () => void> = new Map();
 
@@ -160,7 +161,15 @@ export class Controller implements EngineCompanion {
     const { clock } = this.#modules;
     const { engine, table } = this.#context;
     const times = { now: clock.now(), wallMs: Math.floor(clock.wallMs()) };
-    return { catalog: this.#catalog, engine, table, copiedAt: this.copiedAt, ...times };
+    return { catalog: this.#catalog, engine, table, copiedAt: this.copiedAt, contacts: this.#contacts, ...times };
+  }
+
+  /** See Cluster.contacts. */
+  noteContact(project: string, contact: PrimaryContact | undefined): void {
+    if (JSON.stringify(contact) === JSON.stringify(this.#contacts.get(project))) return;
+    if (contact) this.#contacts.set(project, contact);
+    else this.#contacts.delete(project);
+    for (const service of this.#catalog.inProject(project)) this.#touch(service);
   }
 
   /** Waits for hosts that have only just fallen silent, or have not found this leader yet. Call it before deciding without their data. */

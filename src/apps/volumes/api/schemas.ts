@@ -75,6 +75,7 @@ export const volume = view<views.VolumeView>("Volume", {
           lostUntil: optional(nullable(time)),
           started: optional(choice("none", "some")),
           generation: optional(taskId),
+          hasAnsweredWrites: optional(choice(true)),
         }),
       ),
     }),

@@ -39,6 +39,7 @@ export interface HostVolumesModules extends ExportModules {
   readonly hasExternalEtcd?: boolean;
   /** Resolves when `cluster` has this revision. */
   readonly reached: (revision: number) => Promise<void>;
+  readonly grantReport: (project: string) => Promise<ResultOf<"pool-grants">>;
   /** For the age of each standby copy. It must be emptied by a reboot. */
   readonly standbyDirectory?: string;
   /** Aborted when the agent stops. */
@@ -109,6 +110,10 @@ export class HostVolumes {
       this.#write(request.to, call, (own) => this.#snapshots.clone(request, own)),
     "pool-measure": (request, call) => this.#snapshots.measure(request, call),
     "pool-drill": (request) => this.#snapshots.drill(request),
+    "pool-grants": async ({ project, revision }, { signal }, { reached, grantReport }) => {
+      await unlessAborted(reached(revision), signal);
+      return grantReport(project);
+    },
     "pool-delete": async ({ project, revision }, { signal }, { reached }) => {
       await unlessAborted(reached(revision), signal);
       return this.#snapshots.delete(project);

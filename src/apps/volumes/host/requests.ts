@@ -5,6 +5,7 @@ import { ServiceError } from "../../spec/errors.ts";
 import { isProjectName } from "../../spec/names.ts";
 import type { VolumeName } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../core/survey.ts";
+import type { PairingRequest } from "../standby/core/pairing.ts";
 import { type PooledDirectory, type PoolReport, poolLimits } from "../standby/core/pool.ts";
 import { malformed } from "./frames.ts";
 
@@ -86,6 +87,16 @@ const poolReport: Check<PoolReport> = fields({
   uptimeMs: count,
 });
 
+export const isPairingRequest: Check<PairingRequest> = fields({
+  ...pool,
+  subvolume: count,
+  turn: count,
+  standby: orNull(machine),
+  keyHash: matching(/^[\da-f]{64}$/),
+  isPaired: flag,
+  canFreeze: flag,
+});
+
 /** The check of each operation's request, and of its result. */
 const operations = {
   survey: [
@@ -154,6 +165,11 @@ const operations = {
   "pool-measure": [fields({ ...pool, ...readable }), fields({ sizeBytes: count, ownBytes: count })],
   /** Deletes the copy for a drill, and makes a new one if it `isWanted`. */
   "pool-drill": [fields({ ...pool, isWanted: flag }), isManifest],
+  /** What the host has promised to the project's primary, once it has seen `revision`. */
+  "pool-grants": [
+    fields({ ...pool, revision: count }),
+    fields({ promisedMs: (value): value is number => count(value) && value <= 60_000, silentMs: count, isAsked: flag, isCovered: flag }),
+  ],
   /** False if the pool is still needed. */
   "pool-delete": [fields({ ...pool, revision: count }), flag],
   /** As `copy`, for a snapshot. */

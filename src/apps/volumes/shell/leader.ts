@@ -47,6 +47,7 @@ import {
   volumeLimits,
 } from "../core/tasks.ts";
 import { leaderChangedProblem, progressOn, type TaskStart } from "../core/views.ts";
+import { endLease } from "../standby/shell/revocation.ts";
 import type { Directory, Transfer, VolumeHosts } from "./ports.ts";
 
 export interface VolumeModules {
@@ -386,6 +387,7 @@ export class VolumeLeader {
         throw conflict(`its replicas on ${host} did not stop; see agent service status ${volumes[0]!.owner}`);
       await sleep(clock, pollMs);
     }
+    await endLease(held, this, signal);
     // A failover leaves the old directories alone, and their host may hang.
     for (const volume of task!.kind === "failover" ? [] : volumes)
       if (isLive(volume.machine, this.cluster) && followsRecords(volume.machine, this.cluster))

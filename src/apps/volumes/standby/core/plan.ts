@@ -1,7 +1,7 @@
 /**
  * What the leader does next about a project's standby.
  *
- * 1. A lost primary is replaced only if its replicas are fenced and the standby's copy is recent. Otherwise the project waits.
+ * 1. A lost primary is replaced only if its replicas have a lease or a fence, and the standby's copy is recent. Otherwise the project waits.
  * 2. While the primary is lost, nothing else changes.
  * 3. A project that cannot start after a failover returns to its old host, once.
  * 4. A pool or a copy is deleted only while the standby is current, or when no volume is left in the pools.
@@ -9,6 +9,8 @@
 
 import { shortDurationText } from "../../../../base/duration.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
+import { wantsGate } from "../../../services/core/fast-failover.ts";
+import { allConfirm } from "../../../services/core/traffic.ts";
 import { isBusy } from "../../../services/core/job.ts";
 import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { isCrashing } from "../../../services/core/moves.ts";
@@ -39,6 +41,8 @@ export const standbyTimings = {
   replacement: 600_000,
   /** A host that has just booted, or whose agent restarts, fails its admission for a moment. */
   unfit: 30_000,
+  /** A primary that has only just started, or whose standby has, gets this long to pair before that is a problem. */
+  alone: 15_000,
   /** The replicas get this long after a failover before they count as unable to start. */
   start: 20_000,
 } as const;
@@ -131,6 +135,15 @@ export function failoverNow(project: string, { failover }: StandbyRecord, cluste
   };
 }
 
+/** The primary may pair only when every proxy holds the project's responses. */
+export function isGatedNow(project: string, { isGated }: StandbyRecord, cluster: Cluster): true | undefined {
+  const { catalog } = cluster;
+  if (!wantsGate(project, catalog)) return undefined;
+  if (isGated) return true;
+  const revision = Math.max(...catalog.inProject(project).map((name) => catalog.endpointsRevision(name)));
+  return (isIdle(project, cluster) && allConfirm(revision, true, cluster)) || undefined;
+}
+
 /** One task takes the volumes of all hosts, so that the project stops only once. */
 export function poolMove(project: string, cluster: Cluster): Change | null {
   const { catalog } = cluster;
@@ -150,7 +163,7 @@ export function poolMove(project: string, cluster: Cluster): Change | null {
 
 export function failoverObstacle(
   project: string,
-  { primary, standby }: StandbyRecord,
+  { primary, standby, pairing }: StandbyRecord,
   volumes: readonly Volume[],
   cluster: Cluster,
 ): string | null {
@@ -170,6 +183,8 @@ export function failoverObstacle(
       ? "the project has Failover: manual"
       : "a deploy was changing the standby, so its replicas may still be running";
   if (standby === null) return "there is no standby";
+  if (pairing?.standby && pairing.standby !== standby && !isLive(pairing.standby, cluster))
+    return `the former standby ${hostName(pairing.standby, cluster)} is down, and may still grant the lease`;
   return isLive(standby, cluster) && !isLost(standby, project, cluster)
     ? null
     : `the standby ${hostName(standby, cluster)} is down or faulty too`;

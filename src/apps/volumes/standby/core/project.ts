@@ -1,7 +1,8 @@
 /** One project's standby as the records and the hosts' states show it. */
 import { isEvicted, isGone } from "../../../../units/core/host-state.ts";
 import type { Catalog } from "../../../services/core/catalog.ts";
-import type { Cluster } from "../../../services/core/observe.ts";
+import { fastFailoverObstacle } from "../../../services/core/fast-failover.ts";
+import { type Cluster, contactWith } from "../../../services/core/observe.ts";
 import type { ServiceState } from "../../../services/core/records.ts";
 import { latestSpec } from "../../../services/core/slots/placement.ts";
 import type { Volume } from "../../../spec/volumes.ts";
@@ -17,15 +18,15 @@ export function standbyServices(project: string, catalog: Catalog): ServiceState
     .flatMap((name) => (latestSpec(name, catalog)?.standby && catalog.state(name)) || []);
 }
 
-/** A failover needs the host's fence to have expired, or the host to stop the replicas itself. */
+/** A failover needs the host's lease to end, or the host to stop the replicas itself. */
 export function isLost(machine: string, project: string, cluster: Cluster): boolean {
-  return (
-    isGone(machine, cluster) ||
-    isEvicted(machine, cluster, {
-      project,
-      services: standbyServices(project, cluster.catalog).map(({ name }) => name),
-    })
-  );
+  const { catalog } = cluster;
+  const contact = contactWith(machine, project, cluster);
+  if (contact === "in touch") return false;
+  const { pairing } = catalog.standby(project) ?? {};
+  if (contact === "lost" && (pairing?.revoked === "fast" || fastFailoverObstacle(project, catalog) === null)) return true;
+  const services = standbyServices(project, catalog).map(({ name }) => name);
+  return isGone(machine, cluster) || isEvicted(machine, cluster, { project, services });
 }
 
 export function isDraining(machine: string, { table }: Cluster): boolean {

@@ -65,6 +65,7 @@ export function withRoles(
     former: [...former].filter((machine) => !hasRole(machine)),
     state: next.standby === null ? "missing" : "copying",
     problem: null,
+    pairing: next.subvolume === record.subvolume ? record.pairing : undefined,
     obstacle: next.standby === record.standby ? record.obstacle : undefined,
     lowSpace: record.lowSpace.filter(hasRole),
   };

@@ -20,6 +20,7 @@ import { type Change, commit, idsOf } from "../../core/tasks.ts";
 import type { TaskStart } from "../../core/views.ts";
 import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
 import { copyObstacle, failoverObstacle, isSound, urgentStep } from "../core/plan.ts";
+import { revoke } from "../core/pairing.ts";
 import { newestOf, outdatedIn, type PoolReport } from "../core/pool.ts";
 import { pooledVolumes } from "../core/project.ts";
 import type { Rounds } from "./rounds.ts";
@@ -87,12 +88,15 @@ export class Handover {
       if (obstacle !== null) throw conflict(obstacle);
     };
     const report = await this.#inspect(standby!);
-    const choose = ({ cluster, records }: Change): Volume[] => {
+    const choose = (change: Change): Volume[] => {
+      const { cluster, records } = change;
       const record = records.standby(this.#project);
       const isStillDue = urgentStep(this.#project, cluster)?.type === "failover";
       if (!isStillDue || record?.subvolume !== subvolume || record.standby !== standby)
         throw conflict("the hosts have changed meanwhile");
       check(report);
+      // In this transaction, because the primary may go alone before the next.
+      if (!isLive(record.primary, cluster)) revoke(change, this.#project);
       return pooledVolumes(this.#project, cluster.catalog);
     };
     return this.#start(standby!, choose, {}, recorder);
@@ -190,6 +194,7 @@ export class Handover {
     await task.stopReplicas();
     const last = await this.#lastRound(task, force);
     const report = await this.#rounds.inspect(to, signal);
+    const isComplete = outdatedIn(report, volumes).length === 0;
     const lostSince = this.#timeOf(report);
     const snapshot = last ?? newestOf(report)?.name;
     if (snapshot === undefined) throw conflict(`${hostName(to, leader.cluster)} has no complete copy`);
@@ -197,6 +202,7 @@ export class Handover {
     signal.throwIfAborted();
     await leader.step((change) => {
       const { cluster, records, write } = change;
+      const { isGated, pairing } = records.standby(this.#project)!;
       commit(change, volumes, {
         filled,
         missing: new Set(),
@@ -211,6 +217,7 @@ export class Handover {
         lostUntil: null,
         started: "none",
         generation: volumes[0]!.task!.id,
+        ...(isGated && pairing?.isPaired && pairing.standby === to && isComplete && { hasAnsweredWrites: true }),
       };
       records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
       write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`, "failover");

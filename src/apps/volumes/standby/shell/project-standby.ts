@@ -17,6 +17,7 @@ import {
   type Change,
   candidatesFor,
   failoverNow,
+  isGatedNow,
   isSound,
   type RoutineStep,
   routineSteps,
@@ -28,6 +29,7 @@ import { pooledVolumes, standbyServices } from "../core/project.ts";
 import { withRoles } from "../core/roles.ts";
 import { obstacleToStart } from "./admission.ts";
 import { Changes, type Move } from "./changes.ts";
+import { checkContact, silentPair } from "./contact.ts";
 import { Copier } from "./copier.ts";
 import { Handover } from "./handover.ts";
 import { problemOf, suitableHosts } from "./hosts.ts";
@@ -60,6 +62,7 @@ export class ProjectStandby {
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
   readonly #routine: TaskLoop;
+  readonly #contact: TaskLoop;
   readonly #copier: Copier;
   /** By type, the steps that are still due after an attempt. */
   readonly #attempts = new Map<string, { count: number; notBefore: number; problem: string | null }>();
@@ -67,6 +70,8 @@ export class ProjectStandby {
   #admission: { readonly key: string; readonly obstacle: string | null; readonly dueAt: number } | null =
     null;
   #unfitSince: number | undefined;
+  #aloneSince: number | undefined;
+  #wasSilent = false;
   #recordedAt = Number.NEGATIVE_INFINITY;
 
   constructor(project: string, leader: VolumeLeader, move: Move) {
@@ -78,7 +83,13 @@ export class ProjectStandby {
     this.#signal = AbortSignal.any([leader.signal, this.#closed.signal]);
     const modules = { ...leader.modules, signal: this.#signal };
     const action = `maintain the standby of ${project}`;
-    new TaskLoop({ action, retryMs: { first: watchMs, max: 1000 }, step: () => this.#watch() }, modules);
+    const watch = new TaskLoop({ action, retryMs: { first: watchMs, max: 1000 }, step: () => this.#watch() }, modules);
+    const step = async (): Promise<number> => {
+      const waitMs = await checkContact(project, leader);
+      if (leader.cluster.contacts?.get(project)?.state === "lost") watch.wake();
+      return waitMs;
+    };
+    this.#contact = new TaskLoop({ action, step }, modules);
     this.#routine = new TaskLoop({ action, step: () => this.#maintain() }, modules);
     new TaskLoop({ action, step: () => this.#admit() }, modules);
     this.#copier = new Copier(project, leader, this.rounds, this.#signal);
@@ -111,6 +122,7 @@ export class ProjectStandby {
     this.#closed.abort();
     this.#leader.controller.copiers.delete(this.#project);
     this.#leader.controller.copiedAt.delete(this.#project);
+    this.#leader.controller.noteContact(this.#project, undefined);
   }
 
   get #record(): StandbyRecord | undefined {
@@ -119,6 +131,9 @@ export class ProjectStandby {
 
   async #watch(): Promise<number> {
     const { cluster } = this.#leader;
+    const isSilent = silentPair(this.#project, cluster) !== null;
+    if (isSilent && !this.#wasSilent) this.#contact.wake();
+    this.#wasSilent = isSilent;
     this.#copier.observe();
     await this.changes.begin();
     const step = urgentStep(this.#project, cluster);
@@ -198,14 +213,16 @@ export class ProjectStandby {
     // A new leader keeps the recorded state until it knows better.
     if (confirmedAt === null && record.state !== "current")
       return { state: record.state === "stale" ? "stale" : "copying", problem, lowSpace };
-    return now - (confirmedAt ?? since) > standbyTimings.stale
-      ? { state: "stale", problem, lowSpace }
-      : { state: "current", problem: null, lowSpace };
+    if (now - (confirmedAt ?? since) > standbyTimings.stale) return { state: "stale", problem, lowSpace };
+    const isBehind = now - (this.#aloneSince ?? now) > standbyTimings.alone;
+    return { state: "current", problem: isBehind ? "responses do not wait for it, because it is slow or unreachable" : null, lowSpace };
   }
 
   async #recordHealth(waitsFor: string | null): Promise<void> {
     const [record, { now }] = [this.#record, this.#leader.cluster];
     if (!record) return;
+    const isAlone = record.isGated && record.state === "current" && !record.pairing?.isPaired;
+    this.#aloneSince = isAlone ? (this.#aloneSince ?? now) : undefined;
     const health = this.#healthOf(record, waitsFor);
     const shortened = (text: string | null | undefined): string | undefined =>
       text?.slice(0, problemLengthMax);
@@ -223,6 +240,7 @@ export class ProjectStandby {
       ...health,
       ...texts,
       failover: failoverNow(this.#project, record, this.#leader.cluster),
+      isGated: isGatedNow(this.#project, record, this.#leader.cluster),
     };
     const isRecent = now < this.#recordedAt + problemUpdateMs;
     const essence = (each: StandbyRecord): string =>

@@ -1,0 +1,61 @@
+/** Ends the lease of a primary that has not stopped its replicas, by the three steps of ../FAILOVER.md. */
+import { formats } from "../../../../base/format.ts";
+import { sleep } from "../../../../base/sleep.ts";
+import { isGone } from "../../../../units/core/host-state.ts";
+import { type Cluster, hasHungDisk } from "../../../services/core/observe.ts";
+import { projectOf } from "../../../spec/names.ts";
+import { serviceOfName } from "../../../spec/replica-unit.ts";
+import type { Volume } from "../../../spec/volumes.ts";
+import { isLive } from "../../core/groups.ts";
+import type { Change } from "../../core/tasks.ts";
+import type { VolumeHosts } from "../../shell/ports.ts";
+import type { Clock } from "../../../../base/ports.ts";
+import { revoke } from "../core/pairing.ts";
+
+/** The part of VolumeLeader, which imports this file. */
+interface Leader {
+  readonly cluster: Cluster;
+  readonly modules: { readonly clock: Clock; readonly hosts: VolumeHosts };
+  step(decide: (change: Change) => void): Promise<void>;
+}
+
+const pollMs = 20;
+
+/** Call it when the controller has removed the replicas of a task's volumes. Rejects with ServiceError, or with the signal's reason. */
+export async function endLease(volumes: readonly Volume[], leader: Leader, signal: AbortSignal): Promise<void> {
+  const pooled = volumes.filter(({ subvolume }) => subvolume);
+  const [first] = pooled;
+  const { clock, hosts } = leader.modules;
+  const { catalog } = leader.cluster;
+  if (!first || catalog.registry.format < formats.pairs) return;
+  const { machine, owner, task } = first;
+  const project = projectOf(owner);
+  if (hasStopped(pooled, leader.cluster)) return;
+  await leader.step((change) => revoke(change, project));
+  const { standby = null, revoked } = catalog.standby(project)?.pairing ?? {};
+  const revision = catalog.registry.changeRevision;
+  while (revoked !== "fast" && !ignoresConfirmations(machine, revision, leader.cluster)) {
+    signal.throwIfAborted();
+    await sleep(clock, pollMs);
+  }
+  // Only a command gets here without both hosts, and its user has been told to turn them off.
+  if (standby === null || (isGone(standby, leader.cluster) && standby !== task!.to)) return;
+  const { promisedMs } = await hosts.pool(standby, "pool-grants", { project, revision }, signal);
+  await sleep(clock, promisedMs, signal);
+  signal.throwIfAborted();
+}
+
+/** The host reports, and has none of the replicas that were removed. */
+function hasStopped(volumes: readonly Volume[], cluster: Cluster): boolean {
+  const { machine } = volumes[0]!;
+  const services = new Set(volumes.flatMap(({ owner, services }) => [owner, ...services]));
+  const isRemoved = (unit: string): boolean =>
+    services.has(serviceOfName(unit) ?? "") && !cluster.catalog.registry.units.has(unit);
+  return isLive(machine, cluster) && !cluster.table.machines.get(machine)!.units.keys().some(isRemoved);
+}
+
+/** A host with a hung disk may never learn of the revocation, but cannot write either. */
+function ignoresConfirmations(machine: string, revision: number, cluster: Cluster): boolean {
+  const reported = cluster.table.machines.get(machine)?.report.revision ?? 0;
+  return isGone(machine, cluster) || reported >= revision || hasHungDisk(machine, cluster);
+}
