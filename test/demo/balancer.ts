@@ -6,20 +6,18 @@ import type { Host } from "../lab/hosts.ts";
 
 export class Balancer {
   readonly #hosts: readonly Host[];
-  readonly #port: number;
   readonly #upstreams = new Set<Socket>();
 
-  constructor(hosts: readonly Host[], port: number) {
+  constructor(hosts: readonly Host[]) {
     this.#hosts = hosts;
-    this.#port = port;
   }
 
-  /** Listens on the hosts' port if that is free, or else on any. Returns the URL. */
-  async listen(): Promise<string> {
+  /** Listens on that port if it is free, or else on any. Returns the URL, whose host name is that of the guest book's route. */
+  async listen(wanted: number): Promise<string> {
     const server = createServer({ allowHalfOpen: true }, (client) => this.#forward(client));
     const listenOn = (port: number) => once(server.listen(port, "127.0.0.1"), "listening");
-    await listenOn(this.#port).catch(() => listenOn(0));
-    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    await listenOn(wanted).catch(() => listenOn(0));
+    return `http://localhost:${(server.address() as AddressInfo).port}`;
   }
 
   /** A host without power closes no connection, so its clients would wait for minutes. */
@@ -36,7 +34,7 @@ export class Balancer {
     // With several addresses for a name, Node tries one after the other.
     const upstream = connect({
       host: "hosts",
-      port: this.#port,
+      port: 80,
       allowHalfOpen: true,
       lookup: (_name, _options, done) => process.nextTick(done, null, addresses),
     });

@@ -21,7 +21,7 @@ const inherited = [
   "/var/lib/argosy*",
 ];
 
-const applets = "sh cat date head httpd ls sed sleep sync touch tr".split(" ");
+const applets = "sh cat date head httpd ls sed sleep touch tr".split(" ");
 
 /** Runs `agent init` on the first host, and `agent join` on the others. */
 export async function formCluster(lab: Lab): Promise<void> {

@@ -4,11 +4,21 @@ import process from "node:process";
 import { setTimeout } from "node:timers/promises";
 import { until } from "../support/until.ts";
 import { DemoError, type DemoState, send } from "./control.ts";
-import { isLive, readEntries, readVolume, standbyHasWritesOf } from "./observe.ts";
+import {
+  deleteKeptCopies,
+  hasNoProblems,
+  isLive,
+  isProtected,
+  readEntries,
+  readVolume,
+  sign,
+} from "./observe.ts";
 import { programDirectories } from "./requirements.ts";
 
-/** Cuts the power of `name`, or of the host that has the volume. Unless `now` is set, the standby first gets the latest writes. */
-export async function powerOff(name: string | undefined, now: boolean): Promise<void> {
+const signEveryMs = 200;
+
+/** Cuts the power of `name`, or of the host that has the volume, while a client signs the guest book. */
+export async function powerOff(name: string | undefined): Promise<void> {
   const { url, hosts } = await runningDemo(name);
   const off = hosts.filter(({ on }) => !on).map((host) => host.name);
   if (name !== undefined && off.includes(name)) throw new DemoError(`${name} is already off`);
@@ -19,39 +29,45 @@ export async function powerOff(name: string | undefined, now: boolean): Promise<
       );
     await send({ type: "power", host: name, on: false });
     console.log(
-      `Cut the power of ${name}. The cluster has no quorum, so the guest book stops within about 20 s. To bring it back: npm run demo -- on`,
+      `Cut the power of ${name}. The cluster has no quorum, and the guest book has no standby, so it stops. To bring it back: npm run demo -- on`,
     );
     return;
   }
 
-  const before = await until("the guest book responds", () => readEntries(url));
-  const { host: primary } = await until("the cluster lists the volume", readVolume);
+  const primary = await isProtected();
   const target = name ?? primary;
-  console.log(`The guest book has ${count(before)}, in a volume on ${primary}.`);
-  if (target === primary && !now) {
-    console.log(
-      "A power cut can lose the last seconds of writes. Waiting until the standby has them (--now skips this) ...",
-    );
-    await standbyHasWritesOf(Date.now());
-  }
-  const cutAt = performance.now();
+  console.log(`The guest book's volume is on ${primary}. Signing it in a loop ...`);
+  const confirmed: string[] = [];
+  let backAt: number | undefined;
+  let cutAt = Number.POSITIVE_INFINITY;
+  const signing = (async () => {
+    for (let serial = 1; backAt === undefined; serial++) {
+      const [text, sentAt] = [`visitor ${process.pid}-${serial}`, performance.now()];
+      if (await sign(url, text)) {
+        confirmed.push(text);
+        if (sentAt > cutAt) backAt = performance.now();
+      }
+      await setTimeout(signEveryMs);
+    }
+  })();
+  await until("the guest book is signed", () => confirmed.length >= 10);
+  const switchedAt = performance.now();
   await send({ type: "power", host: target, on: false });
-  console.log(`Cut the power of ${target}.${target === primary ? " The failover takes about 40 s ..." : ""}`);
+  cutAt = performance.now();
+  console.log(`Cut the power of ${target}, after ${count(confirmed)}.`);
+  await signing;
 
-  const after = await until("the guest book responds", () => readEntries(url), { everyMs: 500 });
-  const seconds = Math.round((performance.now() - cutAt) / 1000);
+  const entries = await until("the guest book responds", () => readEntries(url));
   const { host } = await until("the cluster lists the volume", readVolume);
-  const lost = before.filter((entry, at) => after[at] !== entry);
-  const outcome =
-    lost.length === 0
-      ? `No entry was lost.`
-      : `${count(lost)} had not reached the standby; only the disk of ${target} has that data.`;
+  const lost = confirmed.filter((text) => !entries.some((entry) => entry.endsWith(` ${text}`)));
+  const seconds = Math.round((backAt! - switchedAt) / 1000);
   console.log(
     target === primary
-      ? `The guest book is back after ${seconds} s, on ${host}. ${outcome}`
-      : `The guest book still runs on ${host}. ${outcome}`,
+      ? `The guest book is back after ${seconds} s, on ${host}.`
+      : `The guest book still runs on ${host}.`,
   );
-  printEntries(after);
+  console.log(`It has confirmed ${count(confirmed)}, and has lost ${lost.length} of them.`);
+  printEntries(entries);
   console.log(`To switch ${target} on again: npm run demo -- on`);
 }
 
@@ -71,6 +87,10 @@ export async function powerOn(name: string | undefined): Promise<void> {
     await until(`${host.name} has rejoined`, () => isLive(host.name));
     console.log(`${host.name} has booted, and has rejoined the cluster.`);
   }
+  if (state.hosts.some(({ on }) => !on)) return;
+  await until("the kept copies are deleted", deleteKeptCopies);
+  await until("the cluster has no problems", hasNoProblems);
+  console.log("agent status reports no problems.");
 }
 
 /** Returns the shell's exit code. */
@@ -115,5 +135,5 @@ function count({ length }: readonly string[]): string {
 }
 
 function printEntries(entries: readonly string[]): void {
-  for (const entry of entries.slice(-10)) console.log(`  ${entry.replaceAll(/\p{Cc}/gu, "")}`);
+  for (const entry of entries.slice(-5)) console.log(`  ${entry.replaceAll(/\p{Cc}/gu, "")}`);
 }

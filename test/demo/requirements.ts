@@ -21,6 +21,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
   crun: ["crun"],
   dbus: ["dbus-daemon"],
   e2fsprogs: ["mkfs.ext4"],
+  haproxy: ["haproxy"],
   iproute2: ["ip"],
   mount: ["mount", "losetup"],
   nftables: ["nft"],

@@ -20,7 +20,7 @@ import {
   socketPath,
   stateDirectory,
 } from "./control.ts";
-import { readEntries, standbyHasWritesOf } from "./observe.ts";
+import { isProtected, readVolume, sign } from "./observe.ts";
 import { programDirectories } from "./requirements.ts";
 
 const usesProxy = Boolean(process.env.http_proxy || process.env.all_proxy || process.env.ALL_PROXY);
@@ -113,15 +113,15 @@ class Demo {
       throw new DemoError(
         `cannot reach the hosts, because ${ip} is routed through ${device ?? "no device"}; disconnect the VPN, and try again`,
       );
-    this.#balancer = new Balancer(lab.hosts, guestbookPort);
-    const url = await this.#balancer.listen();
+    this.#balancer = new Balancer(lab.hosts);
+    const url = await this.#balancer.listen(guestbookPort);
     writeFileSync(credentialsPath, await createCredentials(lab.host(1)), { mode: 0o600 });
     giveToUser(credentialsPath);
 
-    await until("the guest book responds", () => readEntries(url));
-    await (await fetch(url, { method: "POST", body: "text=The demo has started" })).text();
+    await until("the guest book responds", () => sign(url, "The demo has started"));
     console.log("Waiting for the standby's first copy ...");
-    const { host, standby } = await standbyHasWritesOf(Date.now());
+    await isProtected();
+    const { host, standby } = await until("the cluster lists the volume", readVolume);
     this.#nextLink = startDashboard();
     const dashboard = await this.#nextLink();
     this.#url = url;

@@ -87,7 +87,7 @@ test("the demo", { skip }, async (t) => {
   const url = /Guest book +(\S+)/.exec(running.output())[1];
   const dashboard = /Dashboard +(\S+)/.exec(running.output())[1];
   const curl = (words) => run(`curl --silent --show-error --fail --noproxy '*' ${words}`);
-  t.equal(url, "http://127.0.0.1:8080");
+  t.equal(url, "http://localhost:8080");
   t.match(await curl(dashboard), "<title>Argosy");
   t.equal(await run("nft list ruleset"), rulesBefore, "the machine's firewall is unchanged");
   t.match(await run("dist/agent status --check-all"), /HOST.*MEMBER.*MACHINE.*UNIT.*web\.guestbook.*SUBNET/s);
@@ -98,25 +98,19 @@ test("the demo", { skip }, async (t) => {
   t.match(await curl(`-H 'Accept: text/html' ${url}`), "&lt;b>hello");
   const report = await demo("off");
   const [, primary, successor] =
-    /Cut the power of (h\d).*is back after \d+ s, on (h\d)\. No entry was lost/s.exec(report) ?? [];
+    /Cut the power of (h\d).*is back after \d+ s, on (h\d)\.\nIt has confirmed \d\d+ entries, and has lost 0 /s.exec(
+      report,
+    ) ?? [];
   t.not(primary, successor, report);
-  t.match(await curl(`-d text=later ${url}`), /started\n.* <b>hello\n.* later\n$/);
+  t.match(await curl(`-d text=later ${url}`), /started\n.* <b>hello\n(.* visitor .*\n)+.* later\n$/);
   t.equal(await run("dist/agent get --print-value-only greeting"), "hello\n");
   await t.rejects(demo("off"), /cannot lose another server/);
   await t.rejects(demo("off h4"), /there is no host "h4"/);
 
-  t.match(await demo("on"), `${primary} has booted`);
-  const [removeCopy] = /^dist\/agent volume remove .*/m.exec(
-    readFileSync(`${root}docs/guide/demo.md`, "utf8"),
-  );
-  await run(removeCopy);
-  await until(
-    "no problem is left",
-    async () => (await attempt(onMachine("dist/agent status --check-all"))).code === 0,
-  );
+  t.match(await demo("on"), new RegExp(`${primary} has booted.*--copy 1 .*reports no problems`, "s"));
 
   t.match(await demo("dashboard"), /^http:.*login=/);
-  const interrupted = t.rejects(demo("off --now"), /the demo has stopped/);
+  const interrupted = t.rejects(demo("off"), /the demo has stopped/);
   await until("the power is cut again", () => running.output().match(/ is off\./g).length === 2);
   killGroup(running.child, "SIGINT");
   await interrupted;

@@ -10,12 +10,11 @@ npm run demo
     Start a cluster of three hosts on this machine, with a guest book whose volume has a standby. Requires root.
     It replaces a demo that is running. Ctrl-C removes it.
 
-npm run demo -- off [HOST] [--now]
-    Cut the power of HOST, or of the host with the guest book's volume, and wait until the guest book responds.
-    --now        Do not wait until the standby has the latest writes
+npm run demo -- off [HOST]
+    Sign the guest book in a loop, and cut the power of HOST, or of the host with its volume. Then count the confirmed entries.
 
 npm run demo -- on [HOST]
-    Boot HOST, or every host that is off.
+    Boot HOST, or every host that is off, and delete the kept copy that a failover has left.
 
 npm run demo -- shell [HOST]
     Open a root shell on HOST (default: h1), or run the script on standard input there. Requires root.
@@ -46,13 +45,10 @@ function requireRoot(words: string): void {
 }
 
 async function main(): Promise<void> {
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: { now: { type: "boolean" } },
-  });
+  const { positionals } = parseArgs({ allowPositionals: true });
   const [command, host, ...more] = positionals;
   const takesHost = command === "off" || command === "on" || command === "shell";
-  if ((takesHost ? more.length > 0 : host !== undefined) || (values.now && command !== "off"))
+  if (takesHost ? more.length > 0 : host !== undefined)
     throw new DemoError("too many arguments; see npm run demo -- --help");
   switch (command) {
     case undefined:
@@ -60,10 +56,7 @@ async function main(): Promise<void> {
     case "off":
     case "on": {
       const { demoEnds, powerOff, powerOn } = await import("../demo/commands.ts");
-      return Promise.race([
-        command === "on" ? powerOn(host) : powerOff(host, values.now === true),
-        demoEnds(),
-      ]);
+      return Promise.race([command === "on" ? powerOn(host) : powerOff(host), demoEnds()]);
     }
     case "shell":
       requireRoot(` -- shell ${host ?? ""}`.trimEnd());

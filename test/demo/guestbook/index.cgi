@@ -7,7 +7,6 @@ if [ "$REQUEST_METHOD" = POST ]; then
   form=$(head -c "${CONTENT_LENGTH:-0}" | head -c 1000)
   text=$(httpd -d "${form#text=}" | tr -d '\000-\037')
   echo "$(date -u +%T) $text" >>$entries
-  sync $entries /data
 fi
 
 case $HTTP_ACCEPT in
