@@ -1,23 +1,35 @@
-/** `npm run bench -- standby`: failovers, a drain and the write rate of PostgreSQL with a standby. Needs root and pgbench. */
+/** `npm run bench -- standby`: the parts of standby/gated.ts, and a drain and the write rate of PostgreSQL with a standby. Needs root and pgbench. */
 import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { type Host, Lab, until } from "../lab/hosts.ts";
-import { imagesSkipReason, installImages } from "../lab/images.ts";
-import { attempt, hostsAre, run } from "../lab/secured-hosts.ts";
+import { type Host, until } from "../lab/hosts.ts";
+import { imagesSkipReason } from "../lab/images.ts";
+import { attempt, run } from "../lab/secured-hosts.ts";
 import { poolSkipReason } from "../support/pools.ts";
+import { formCluster } from "./standby/cluster.ts";
+import * as gated from "./standby/gated.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     runs: { type: "string", default: "20" },
     seconds: { type: "string", default: "120" },
+    minutes: { type: "string", default: "10" },
     scale: { type: "string" },
   },
 });
-const parts = { failover, rate, drain };
+const parts = {
+  failover: () => gated.failover(Number(values.runs)),
+  latency: gated.latency,
+  wear: () => gated.wear(Number(values.seconds)),
+  idle: () => gated.idle(Number(values.seconds)),
+  majority: () => gated.majority(Number(values.minutes)),
+  saturation: () => gated.saturation(Number(values.minutes)),
+  rate,
+  drain,
+};
 const chosen = positionals.length > 1 ? positionals.slice(1) : Object.keys(parts);
 const [pgbench] = globSync("/usr/lib/postgresql/*/bin/pgbench");
 const skip =
@@ -27,22 +39,9 @@ const slowly = { withinMs: 1_800_000, everyMs: 1000 };
 const seconds = (ms: number) => (ms / 1000).toFixed(1);
 
 /** Three servers with PostgreSQL, and a client outside the cluster. */
-async function start(drives: number[] = []) {
-  const lab = await Lab.up(4, { drives });
-  const [h1, h2, h3, client] = lab.hosts;
-  const servers = [h1, h2, h3];
-  await installImages(servers, ["postgres"]);
-  for (const host of servers) {
-    await host.must("rm -f /etc/resolv.conf; echo nameserver 127.0.0.53 >/etc/resolv.conf");
-    host.write(
-      "/etc/containers/registries.conf.d/lab.conf",
-      '[[registry]]\nlocation = "docker.io"\nblocked = true\n',
-    );
-    await host.must("sync --file-system /mnt/disk");
-  }
-  await run(h1, "agent init");
-  for (const host of [h2, h3])
-    await run(host, `agent join ${await run(h1, "agent token create --role server")}`);
+async function start() {
+  const { lab, servers, client } = await formCluster(["postgres"]);
+  const [h1] = servers;
   const volume = async (desk: Host) => JSON.parse(await run(desk, "agent volume list -o json"))[0];
   return {
     servers,
@@ -86,69 +85,6 @@ services:
         `PGCONNECT_TIMEOUT=2 ${join(pgbench, "../psql")} -h ${host.ip} -U postgres -Atc "${query}"`,
       ),
   };
-}
-
-/** Cuts the power of the primary at a random moment of a round, at 100 transactions per second. */
-async function failover(): Promise<void> {
-  await using cluster = await start([1, 2, 3]);
-  await cluster.deploy("2G");
-  await cluster.bench(cluster.servers[0], `-i -s ${values.scale ?? 5}`);
-  const results: { backMs: number; lostMs: number }[] = [];
-  for (let count = 1; count <= Number(values.runs); count++) {
-    const [primary, other] = await cluster.settled();
-    const leader = JSON.parse(await run(other, "agent status -o json || true")).cluster.leader;
-    const words = [
-      pgbench,
-      "-h",
-      other.ip,
-      "-U",
-      "postgres",
-      "-n",
-      "-R",
-      "100",
-      "-c",
-      "4",
-      "-T",
-      "60",
-      "postgres",
-    ];
-    const load = cluster.client.spawn(words, cluster.client.consolePath);
-    await pause(6000 + 5000 * Math.random());
-    const cutAt = Date.now();
-    const off = primary.cutPower();
-    await pause(25_000);
-    load.kill();
-    const write =
-      "update pgbench_branches set filler = null where bid = 1; select extract(epoch from max(mtime)) * 1000 from pgbench_history";
-    const probe = async () => {
-      const result = await cluster.sql(other, write);
-      return result.code === 0 && result;
-    };
-    const { stdout } = await until("the database takes writes", probe, { ...slowly, everyMs: 250 });
-    const lastAt = Number(stdout.trim().split("\n").at(-1));
-    if (!lastAt) throw new Error(`the copy has none of the transactions after run ${count}`);
-    results.push({ backMs: Date.now() - cutAt, lostMs: cutAt - lastAt });
-    const sums = await cluster.sql(
-      other,
-      "select sum(abalance) = (select sum(delta) from pgbench_history) from pgbench_accounts",
-    );
-    if (sums.stdout.trim() !== "t") throw new Error(`the balances differ after run ${count}: ${sums.stderr}`);
-    console.log(
-      `  ${count}: back after ${seconds(results.at(-1)!.backMs)} s, lost ${seconds(cutAt - lastAt)} s; ${primary.name}, led by ${JSON.stringify(leader)}`,
-    );
-    await off;
-    await primary.boot();
-    await hostsAre(other, { h1: "up", h2: "up", h3: "up" });
-    const { copies } = await cluster.volume(other);
-    for (const { id } of copies)
-      await attempt(other, `agent volume remove db.bench/data --copy ${id} --confirm db.bench/data`);
-  }
-  for (const field of ["backMs", "lostMs"] as const) {
-    const sorted = results.map((each) => each[field]).sort((a, b) => a - b);
-    console.log(
-      `${field}: ${seconds(sorted[0])} to ${seconds(sorted.at(-1)!)} s, median ${seconds(sorted[sorted.length >> 1])} s`,
-    );
-  }
 }
 
 /** pgbench at full speed, in a plain directory and then in a pool. */

@@ -22,6 +22,12 @@ export class Drive {
     this.#image = `${path}.img`;
   }
 
+  /** As the device counts them. */
+  get writtenBytes(): number {
+    const sectors = fs.readFileSync(`${this.#device()}/stat`, "utf8").trim().split(/\s+/)[6];
+    return Number(sectors) * 512;
+  }
+
   /** Mounts the drive unless it is mounted. The first call creates the file system. */
   async mount(): Promise<void> {
     if (this.#isMounted()) return;

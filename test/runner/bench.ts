@@ -43,8 +43,8 @@ npm run bench -- ssh
     Benchmark repeated commands through ssh against direct ones. Requires root and sshd.
 npm run bench -- volumes [--mib 1024]
     Benchmark moves of PostgreSQL against rsync, and the pause of a backup. Requires root, rsync, restic and xfsprogs.
-npm run bench -- standby [failover] [rate] [drain] [--runs 20] [--seconds 120] [--scale N]
-    Measure PostgreSQL with a standby: power cuts, its write rate against a plain directory, and drains. Requires root, btrfs and pgbench.
+npm run bench -- standby [failover latency wear idle majority saturation rate drain] [--runs 20] [--seconds 120] [--minutes 10] [--scale N]
+    Measure an application with PostgreSQL and a standby: power cuts, the cost of waiting for the copy, and drains. Requires root, btrfs and pgbench.
 npm run bench -- planned
     Measure how long requests to examples/wordpress wait during releases, a drain and reboots. Requires root and btrfs.
 npm run bench -- availability [faults] [saturation] [power] [--faults ...] [--roles ...] [--seconds 65] [--minutes 10] [--runs 3]
