@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
-import { lazy } from "../../base/lazy.ts";
+import { type Lazy, lazy } from "../../base/lazy.ts";
 import type { AgentHost } from "../../host/agent-client.ts";
 import { Commands } from "../../host/command/commands.ts";
 import type { AppsContext } from "../runtime/open.ts";
@@ -17,6 +17,8 @@ import type { HostCalls } from "./shell/host-calls.ts";
 import type { VolumeOperations } from "./shell/operations.ts";
 import type { RemoteVolumeHosts } from "./shell/remote-hosts.ts";
 import type { Peers } from "./standby/channel/peers.ts";
+import { openPairs } from "./standby/open.ts";
+import type { Pairs } from "./standby/shell/pairs.ts";
 import type { PeerCalls, PeerHandlers } from "./standby/shell/peer-ports.ts";
 
 export interface OpenVolumes {
@@ -30,7 +32,6 @@ export interface OpenVolumes {
    * that were added after this one have returned.
    */
   readonly peers: () => Promise<PeerCalls>;
-  readonly peerHandlers: ExtensionPoint<() => Promise<PeerHandlers>>;
 }
 
 /** A deploy does not wait longer for a host to look at its paths. */
@@ -47,10 +48,10 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
         context.logger.warn({ problem: messageOf(error) }, "failed to delete an unfinished volume transfer"),
       );
   const pauseWriters = new ExtensionPoint<PauseWriters>();
-  const open = lazy(() => load(context, (...request) => pauseWriters.get()(...request)));
-  const peerHandlers = new ExtensionPoint<() => Promise<PeerHandlers>>();
-  const peers = lazy(() => loadPeers(context, () => peerHandlers.get()()));
+  const open = lazy(() => load(context, (...request) => pauseWriters.get()(...request), pairs));
+  const peers: Lazy<Peers> = lazy(() => loadPeers(context, () => pairs()));
   context.beforeDrain(async () => (await peers.opened?.catch(() => null))?.channel.close());
+  const pairs = openPairs(context, peers);
   const hosts = async (): Promise<RemoteVolumeHosts> => (await open()).hosts;
   const volumes = new VolumeAccess({ services, hosts, pass: leaderPass, tls, signal: scope.signal });
   context.volumeSearch.provide({
@@ -85,7 +86,7 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
     }),
   );
   const hostCalls = async (): Promise<HostCalls> => (await open()).calls;
-  return { volumes: volumes.leader, hostCalls, pauseWriters, peers, peerHandlers };
+  return { volumes: volumes.leader, hostCalls, pauseWriters, peers };
 }
 
 async function loadPeers(context: AppsContext, handlers: () => Promise<PeerHandlers>): Promise<Peers> {
@@ -114,6 +115,7 @@ async function loadAddresses(context: AppsContext): Promise<(machine: string) =>
 async function load(
   context: AppsContext,
   pauseWriters: PauseWriters,
+  pairs: () => Promise<Pairs>,
 ): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls }> {
   const { HostCalls } = await import("./shell/host-calls.ts");
   const { hostName } = await import("../services/core/observe.ts");
@@ -131,6 +133,7 @@ async function load(
     cluster,
     clock,
     pauseWriters,
+    grantReport: async (project) => (await pairs()).grantReport(project),
     signal: scope.signal,
     directories: await replicas.directories(),
     images: images.get(),

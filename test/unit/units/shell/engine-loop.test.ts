@@ -358,7 +358,7 @@ test("a claim on a unit that the machine was never given does not block it", asy
   const claim = reportOf({ id: "m2", revision: 1, units: ["a.service"], draining: true });
   t.strictSame(
     await engine.report(claim),
-    { confirmed: true, machines: 2 },
+    { confirmed: true, revision: 0, machines: 2 },
     "the next report must be a full one",
   );
   await create("a.service");

@@ -79,7 +79,7 @@ export class Grantor {
     this.#isStopping = true;
     const isDue = ({ askedAt }: Promised): boolean =>
       askedAt <= since && clock.now() < askedAt + leaseTimings.renewal * 1.25;
-    while (this.#promises.values().some(isDue)) await sleep(clock, lastRequestPollMs);
+    while ([...this.#promises.values()].some(isDue)) await sleep(clock, lastRequestPollMs);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Ends the lease of a primary that has not stopped its replicas, by the three steps of ../FAILOVER.md. */
 import { formats } from "../../../../base/format.ts";
+import type { Clock } from "../../../../base/ports.ts";
 import { sleep } from "../../../../base/sleep.ts";
 import { isGone } from "../../../../units/core/host-state.ts";
 import { type Cluster, hasHungDisk } from "../../../services/core/observe.ts";
@@ -9,7 +10,6 @@ import type { Volume } from "../../../spec/volumes.ts";
 import { isLive } from "../../core/groups.ts";
 import type { Change } from "../../core/tasks.ts";
 import type { VolumeHosts } from "../../shell/ports.ts";
-import type { Clock } from "../../../../base/ports.ts";
 import { revoke } from "../core/pairing.ts";
 
 /** The part of VolumeLeader, which imports this file. */
@@ -22,7 +22,11 @@ interface Leader {
 const pollMs = 20;
 
 /** Call it when the controller has removed the replicas of a task's volumes. Rejects with ServiceError, or with the signal's reason. */
-export async function endLease(volumes: readonly Volume[], leader: Leader, signal: AbortSignal): Promise<void> {
+export async function endLease(
+  volumes: readonly Volume[],
+  leader: Leader,
+  signal: AbortSignal,
+): Promise<void> {
   const pooled = volumes.filter(({ subvolume }) => subvolume);
   const [first] = pooled;
   const { clock, hosts } = leader.modules;
@@ -51,7 +55,7 @@ function hasStopped(volumes: readonly Volume[], cluster: Cluster): boolean {
   const services = new Set(volumes.flatMap(({ owner, services }) => [owner, ...services]));
   const isRemoved = (unit: string): boolean =>
     services.has(serviceOfName(unit) ?? "") && !cluster.catalog.registry.units.has(unit);
-  return isLive(machine, cluster) && !cluster.table.machines.get(machine)!.units.keys().some(isRemoved);
+  return isLive(machine, cluster) && ![...cluster.table.machines.get(machine)!.units.keys()].some(isRemoved);
 }
 
 /** A host with a hung disk may never learn of the revocation, but cannot write either. */
