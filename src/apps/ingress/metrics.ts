@@ -1,11 +1,37 @@
 /** The metrics of routes (docs/reference/metrics.md). */
 
+import { exponentialBounds } from "../../api/ops/histogram.ts";
 import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
 import { optional, type Sample } from "../../api/ops/metric-text.ts";
+import type { GateOutcome } from "./core/gate.ts";
 import type { RouteCounts } from "./core/state.ts";
 import type { HostStatus } from "./core/views.ts";
 
 const routesMax = 1000;
+
+export type ObserveWait = (project: string, outcome: GateOutcome, waitedMs: number) => void;
+
+export function gateMetrics(registry: MetricRegistry): ObserveWait {
+  const waits = registry.histograms(
+    "argosy_gate_wait_seconds",
+    "Time that a response on this host waited for its project's standby.",
+    ["project"],
+    exponentialBounds(0.004, 2, 14),
+  );
+  const rejections = new Map<string, Sample>();
+  registry.counter(
+    "argosy_gate_rejections_total",
+    "Responses on this host that were replaced by status 504, because the standby may lack their writes.",
+    () => [...rejections.values()],
+  );
+  return (project, outcome, waitedMs) => {
+    waits.with(project).observe(waitedMs / 1000);
+    if (outcome === "confirmed") return;
+    const key = `${project} ${outcome}`;
+    const value = (rejections.get(key)?.value ?? 0) + 1;
+    rejections.set(key, { labels: { project, reason: outcome }, value });
+  };
+}
 
 /** `status` is undefined until the cluster has a route. */
 export function routeMetrics(registry: MetricRegistry, status: () => Promise<HostStatus | undefined>): void {

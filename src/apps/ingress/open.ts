@@ -14,13 +14,14 @@ import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
 import { ServiceError } from "../spec/errors.ts";
 import { defaultProxyImage, ingressSettingsIn, unicastAddress } from "../spec/ingress.ts";
+import type { OpenVolumes } from "../volumes/open.ts";
 import { openAddress } from "./address/open.ts";
 import { ingressRoutes } from "./api/routes.ts";
 import { connectTimeoutMs } from "./core/reachability.ts";
 import type { SecretRef } from "./core/state.ts";
 import type { HostStatus } from "./core/views.ts";
 import { IngressUnit } from "./host/ingress-unit.ts";
-import { routeMetrics } from "./metrics.ts";
+import { gateMetrics, type ObserveWait, routeMetrics } from "./metrics.ts";
 import type { HostIngress } from "./shell/host-ingress.ts";
 import type { IngressOperationModules } from "./shell/operations.ts";
 
@@ -29,6 +30,14 @@ interface Context extends AppsContext {
   readonly images: OpenImages;
   readonly balancer: BalancerOfAgent;
   readonly ingressUnit: IngressUnit;
+  readonly peers: OpenVolumes["peers"];
+}
+
+interface HostOptions {
+  readonly runDirectory: string;
+  readonly fetchImage: FetchTool;
+  readonly attacher: OverlayAttacher | null;
+  readonly observeWait: ObserveWait;
 }
 
 export interface OpenIngress {
@@ -51,9 +60,13 @@ export function openIngress(context: Context): OpenIngress {
     ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage,
   ]);
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
+  const observeWait = gateMetrics(context.metrics);
   let opened: HostIngress | undefined;
   const host = lazy(async () => {
-    opened = await openHost({ runDirectory, fetchImage, attacher: await overlay.promise }, context);
+    opened = await openHost(
+      { runDirectory, fetchImage, observeWait, attacher: await overlay.promise },
+      context,
+    );
     return opened;
   });
   openAddress({
@@ -124,17 +137,14 @@ export function openIngress(context: Context): OpenIngress {
 }
 
 async function openHost(
-  {
-    runDirectory,
-    fetchImage,
-    attacher,
-  }: { runDirectory: string; fetchImage: FetchTool; attacher: OverlayAttacher | null },
+  { runDirectory, fetchImage, attacher, observeWait }: HostOptions,
   context: Context,
 ): Promise<HostIngress> {
   const { security, secrets, units, directory, balancer, scope, clock } = context;
   const { view } = units;
   const { Proxy: HostProxy } = await import("./host/proxy.ts");
   const { HostIngress } = await import("./shell/host-ingress.ts");
+  const { HostGate } = await import("./shell/host-gate.ts");
   const { sendProbe } = await import("./host/send-probe.ts");
   const { connectedAmong } = await import("./shell/connections.ts");
   const { fetchFromLeader, readProxySecrets } = await import("./shell/delivery.ts");
@@ -158,8 +168,19 @@ async function openHost(
       logger: context.logger.child({ module: "ingress" }),
     },
   );
+  const gate = new HostGate(runDirectory, {
+    view,
+    clock,
+    peers: context.peers,
+    proxyUpdated: () => ingress.updated(),
+    observe: observeWait,
+    logger: context.logger.child({ module: "ingress" }),
+  });
+  // It goes on after `ingress` exists, and before that can stop it.
+  void gate.resume();
   const ingress: HostIngress = new HostIngress(context.machineId, {
     proxy,
+    gate,
     view,
     directory,
     clock,

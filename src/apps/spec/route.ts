@@ -2,7 +2,7 @@
 import { addressBytes, prefixParts } from "../../network/core/address.ts";
 import { unlessInvalid } from "./errors.ts";
 import { choice, duration, type Field, flag, integer, list, object, text, type ValueOf } from "./field.ts";
-import { fullName, labelPattern, localName, projectOf, secretName } from "./names.ts";
+import { fullName, isProjectName, labelPattern, localName, projectOf, secretName } from "./names.ts";
 
 export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
 
@@ -187,8 +187,8 @@ export function routeProblem(given: Route): string | undefined {
 export interface ServedRoute extends Route {
   /** The version of the secret `basicAuth`. */
   readonly usersVersion?: number;
-  /** The proxy holds the response to a write until the standby of the service's project has it. */
-  readonly gated?: true;
+  /** The proxy holds the response to a write until the standby of this project has it. */
+  readonly gate?: string;
 }
 
 /** The key of a route in a replica's `routePorts`. */
@@ -198,9 +198,9 @@ export function upstreamOf({ port, h2c }: Route): string {
 
 /** False for a record that was edited by hand, and for a later release's setting, which might be a protection. */
 export function isServedRoute(value: unknown): value is ServedRoute {
-  const { usersVersion, gated, ...rest } = (value ?? {}) as ServedRoute;
+  const { usersVersion, gate, ...rest } = (value ?? {}) as ServedRoute;
   const read = unlessInvalid(() => route.parse(rest));
-  if (!read || (gated !== undefined && gated !== true)) return false;
+  if (!read || (gate !== undefined && !(typeof gate === "string" && isProjectName(gate)))) return false;
   const hasUsers = read.basicAuth ? Number.isSafeInteger(usersVersion) : usersVersion === undefined;
   return hasUsers && read.path === rest.path && routeProblem(read) === undefined;
 }

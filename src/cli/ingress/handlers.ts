@@ -20,7 +20,8 @@ export const handleList: Handler = async (given, terminal) => {
   return show(given, terminal, list, () => {
     const table = columns(list.routes, {
       URL: ({ url, route }) => (route.exact ? `${url} (exact)` : url),
-      TARGET: ({ service, route }) => route.redirect ?? `${service}:${route.port}`,
+      TARGET: ({ service, route }) =>
+        route.redirect ?? `${service}:${route.port}${route.replication ? " (async)" : ""}`,
       STATE: ({ state }) => state,
       CERTIFICATE: ({ certificate }) => certificateText(certificate),
       REQUESTS: ({ requests }) => requests,

@@ -160,6 +160,7 @@ function Address(view: RouteView): JSX.Element {
     <div class="address">
       <RouteLink {...view} />
       {route.exact && " (exact)"}
+      {route.replication && " (async)"}
       {[...details].map((text) => text && <p key={text}>{visible(sentence(text))}</p>)}
       <p class="phone-only">
         Certificate: {certificateText(certificate)}. {plural(requests, "request")},{" "}

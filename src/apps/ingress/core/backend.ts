@@ -1,11 +1,12 @@
 /** The configuration of one route: its backend without servers, and its users. */
 
 import { utf8 } from "../../../base/bytes.ts";
-import type { Route } from "../../spec/route.ts";
+import type { Route, ServedRoute } from "../../spec/route.ts";
 import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
 import { compressionLines } from "./compression.ts";
 import { checkerRule, forwardAuthRules, identityRules, type LoginPlan } from "./forward-auth.ts";
+import { gateMarkRule, isGateRejection } from "./gate.ts";
 import { watchRules } from "./hangs.ts";
 import { streamRule } from "./hold.ts";
 import { exactTimeRule } from "./latency.ts";
@@ -16,7 +17,7 @@ import { rateLimitRules } from "./rate-limit.ts";
 import { noResponseRules } from "./repeats.ts";
 
 export interface PlannedRoute {
-  readonly route: Route;
+  readonly route: ServedRoute;
   readonly users?: readonly User[];
   readonly login?: LoginPlan;
   /** The route responds with 503. */
@@ -102,6 +103,7 @@ export function renderBackend(planned: PlannedRoute, context: BackendContext): s
           ...failureRules(route, context.client),
           ...noResponseRules,
         ]),
+    route.gate && gateMarkRule(route.gate),
     ...(route.compress ? compressionLines : []),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),
@@ -132,10 +134,11 @@ export function renderBackend(planned: PlannedRoute, context: BackendContext): s
  *
  * HAProxy 2.6 searches all process variables for each mention of one, so several per route would make large configurations slow to load.
  */
-function failureRules(route: Route, client: string): string[] {
+function failureRules(route: ServedRoute, client: string): string[] {
   const variable = failureVariable(backendName(route));
+  const failed = route.gate ? `failed !${isGateRejection}` : "failed";
   const set = (action: string, condition = ""): string =>
-    `http-after-response ${action} if failed ${condition}`.trimEnd();
+    `http-after-response ${action} if ${failed} ${condition}`.trimEnd();
   const fields = ["var(txn.distinct)", "var(txn.definite)", client, "var(txn.paths)"];
   return [
     `http-request set-var(txn.front) bool(1) if { pathq -m len ${route.path.length} }`,
@@ -153,7 +156,10 @@ function failureRules(route: Route, client: string): string[] {
       `{ ${client},strcmp(txn.last_client) eq 0 }`,
     ),
     set("set-var-fmt(txn.checksum) %[var(txn.path),crc32]"),
-    set("set-var(txn.distinct) var(txn.distinct),add(1)", "!repeated || failed { var(txn.front) -m found }"),
+    set(
+      "set-var(txn.distinct) var(txn.distinct),add(1)",
+      `!repeated || ${failed} { var(txn.front) -m found }`,
+    ),
     set("set-var(txn.definite) var(txn.definite),add(1)", "!{ status 502:504 }"),
     set("set-var-fmt(txn.paths) %[var(txn.checksum)]/%[var(txn.paths)]", "!repeated"),
     set(`set-var-fmt(${variable}) ${fields.map((field) => `%[${field}]`).join("/")}`),

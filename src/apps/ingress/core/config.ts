@@ -17,6 +17,7 @@ import {
 import { bodyFilter, headSizeRules } from "./body.ts";
 import { streamScript } from "./compression.ts";
 import { cookieBytesMax, forwardAuthScript, type LoginPlan, loginFrontendLines } from "./forward-auth.ts";
+import { gateGlobalLines, gateRules, gateScript } from "./gate.ts";
 import { hangRules, pathTable } from "./hangs.ts";
 import {
   holdRules,
@@ -76,6 +77,10 @@ function capacityOf(input: ConfigInput): { connections: number; buffers: number 
 /** A response that fills its buffer must still have room for the cookies of a login. */
 function loginBytes({ routes }: ConfigInput): number {
   return routes.some(({ route }) => route.forwardAuth) ? cookieBytesMax : 0;
+}
+
+function hasGate({ routes }: ConfigInput): boolean {
+  return routes.some(({ route }) => route.gate);
 }
 
 /** `users` is the content of the route's `basicAuth` secret. */
@@ -144,6 +149,7 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
     ...(routes.some(({ streamBody }) => streamBody) ? [bodyFilter] : []),
     ...(routes.some(({ compress }) => compress) ? [streamScript] : []),
     ...(hasLogins ? [forwardAuthScript(input.directory)] : []),
+    ...(hasGate(input) ? [gateScript(input.directory)] : []),
   ];
   const text = [
     commonSections(
@@ -212,6 +218,7 @@ function commonSections(input: ConfigInput, scripts: readonly string[]): string 
       ...tlsLines,
       `ssl-default-bind-ciphers ${ciphers}`,
       ...scriptLines(scripts),
+      ...(hasGate(input) ? gateGlobalLines : []),
     ]),
     section("peers Next", [`peer self unix@${directory}/${proxyFiles.sockets}/Next`]),
     section("defaults", [
@@ -329,6 +336,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     ...(input.routes.some(({ route }) => route.maxBodyBytes) ? headSizeRules : []),
     ...latencyRules(directory),
     ...hangRules(),
+    ...(hasGate(input) ? gateRules : []),
     ...hopByHopRules,
     ...forwardingRules(name.toLowerCase(), client, hasProxies),
     name === "Http" &&

@@ -13,6 +13,8 @@ export const proxyFiles = {
   maps: "maps",
   secrets: "secrets",
   check: "check",
+  gateSocket: "gate.socket",
+  gateState: "gate.json",
   sockets: "sockets",
   masterSocket: "sockets/master",
   probeSocket: "sockets/Probe",

@@ -46,6 +46,7 @@ const column = {
   server: 1,
   sessions: 4,
   started: 7,
+  deniedResponses: 11,
   errors: 13,
   backendId: 27,
   responses: 39,
@@ -157,11 +158,13 @@ export function parseTallies(output: string): Map<string, StatCounts> {
     // Failed connections and responses, retries and redispatches. A server's row has no status for them.
     const errors = isServer ? total(row.slice(column.errors, column.errors + 4).map(countIn)) : 0;
     const responseErrors = isServer ? countIn(row[column.errors + 1] ?? "") : 0;
+    // Only the gate denies responses, which says nothing about the replicas or their release.
+    const denied = isServer ? 0 : countIn(row[column.deniedResponses] ?? "");
     const counts = {
       backendId: row[column.backendId] ?? "",
       started: countIn(row[column.started] ?? ""),
       requests: total(responses) + errors,
-      failures: (responses[4] ?? 0) + errors,
+      failures: Math.max(0, (responses[4] ?? 0) - denied) + errors,
       connectErrors: errors - responseErrors,
       responseErrors,
     };

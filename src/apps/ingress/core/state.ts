@@ -98,6 +98,8 @@ export interface ProxyStatus extends ImageStatus {
   readonly problem: string | null;
   /** By `routeId`, why a route responds with 503 instead. Viewers see both, so they never quote a secret. */
   readonly routeProblems: ReadonlyMap<string, string>;
+  /** It has gated routes, and no Lua to hold their responses with. */
+  readonly lacksGate?: true;
   /** The proxy's image is being pulled. */
   readonly isFetching?: boolean;
   /** The IDs of the new and changed routes that it has not loaded yet. */

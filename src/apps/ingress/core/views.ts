@@ -66,6 +66,8 @@ export interface HostStatus extends ImageStatus {
   readonly problem: string | null;
   readonly routeProblems: readonly (readonly [id: string, problem: string])[];
   readonly pendingRoutes?: readonly string[];
+  /** Why it cannot hold responses for a standby. Its routes are current, so it can hold the ingress address. */
+  readonly gateProblem?: string;
   readonly addressCheck?: AddressCheck;
   /** Without the routes that have had no request. */
   readonly counts: readonly (readonly [id: string, RouteCounts])[];
@@ -112,6 +114,7 @@ export function readHostStatus(json: unknown): HostStatus {
     ...(typeof given.version === "string" && { version: line(given.version) }),
     ...(typeof given.refreshedAt === "number" && { refreshedAt: amount(given.refreshedAt) }),
     ...(typeof given.imageProblem === "string" && { imageProblem: line(given.imageProblem)! }),
+    ...(typeof given.gateProblem === "string" && { gateProblem: line(given.gateProblem)! }),
     routeProblems: entries(given.routeProblems).map(([id, problem]) => [id, line(problem) ?? ""]),
     ...(Array.isArray(given.pendingRoutes) && {
       pendingRoutes: given.pendingRoutes
@@ -138,26 +141,28 @@ export function routeListOf(
     for (const id of (status.program && status.pendingRoutes) || [])
       if (!problems.has(id)) problems.set(id, ["pending", `the proxy on ${name} has not loaded it yet`]);
   }
-  const views = routes.map(({ service, route: { usersVersion: _version, ...route }, targets }): RouteView => {
-    const id = routeId(route);
-    const certificate = route.http === "only" ? null : certificateOf(route.host);
-    const view = { id, url: routeUrl(route), service, route, healthyReplicas: targets.length, certificate };
-    const [state, problem] = stateOf(view, problems.get(id), proxies, health);
-    return { ...view, state, problem, ...(counts.get(id) ?? noCounts) };
-  });
+  const views = routes.map(
+    ({ service, route: { usersVersion: _version, gate: _gate, ...route }, targets }): RouteView => {
+      const id = routeId(route);
+      const certificate = route.http === "only" ? null : certificateOf(route.host);
+      const view = { id, url: routeUrl(route), service, route, healthyReplicas: targets.length, certificate };
+      const [state, problem] = stateOf(view, problems.get(id), proxies, health);
+      return { ...view, state, problem, ...(counts.get(id) ?? noCounts) };
+    },
+  );
   return { routes: views, proxies };
 }
 
 function proxyViewOf({ name: host, status }: ProxyHost): ProxyView {
   if (typeof status === "string") return { host, state: "unknown", program: null, problem: status };
-  const { program, version, refreshedAt, problem, imageProblem = null } = status;
+  const { program, version, refreshedAt, problem, gateProblem, imageProblem = null } = status;
   return {
     host,
     state: problem ? "failed" : program ? "serving" : "starting",
     program,
     ...(version && { version }),
     ...(refreshedAt !== undefined && { refreshedAt }),
-    problem: problem ?? imageProblem,
+    problem: problem ?? gateProblem ?? imageProblem,
   };
 }
 

@@ -10,6 +10,7 @@ import {
   type Presented,
 } from "../core/certificates.ts";
 import type { ProxyConfig } from "../core/config.ts";
+import { lacksGateVariable } from "../core/gate.ts";
 import { holdChanges, holdsFile } from "../core/hold.ts";
 import { timesMap } from "../core/latency.ts";
 import { proxyFiles } from "../core/names.ts";
@@ -151,6 +152,12 @@ export class Haproxy {
       if (isDown(error)) return null;
       throw error;
     }
+  }
+
+  /** Whether the current worker has gated routes whose responses it cannot hold. It may overlap other calls. */
+  async lacksGate(): Promise<boolean> {
+    if (!this.#config?.includes(lacksGateVariable)) return false;
+    return (await this.#api.worker(`get var ${lacksGateVariable}`)).includes("value=<1>");
   }
 
   /** The requests that have succeeded or failed since the previous call. It may overlap calls of other methods. */

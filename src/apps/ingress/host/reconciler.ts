@@ -109,6 +109,7 @@ export class Reconciler {
   #routeProblems: ReadonlyMap<string, string> = new Map();
   #pendingRoutes: readonly string[] = [];
   #needsRestart = false;
+  #lacksGate = false;
   /** What HAProxy has, apart from its targets. Null until the first attempt has succeeded. */
   #loaded: ProxyState | null = null;
   readonly #busy: Record<"current" | "old" | "replaced", ServerUse[]> = {
@@ -305,6 +306,7 @@ export class Reconciler {
     this.#loaded = state;
     this.#findPending();
     this.#version = await haproxy.version();
+    this.#lacksGate = await haproxy.lacksGate();
     this.#routeProblems = new Map(
       state.routes.flatMap(({ route }) => {
         const problem = problems.get(routeId(route)) ?? served.problems.get(route.host);
@@ -446,6 +448,7 @@ export class Reconciler {
       problem: this.#problems.routes ?? this.#problems.targets,
       routeProblems: this.#routeProblems,
       pendingRoutes: this.#pendingRoutes,
+      ...(this.#lacksGate && { lacksGate: true }),
       ...(this.#isFetching && { isFetching: true }),
     });
   }

@@ -14,15 +14,18 @@ import { defaultProxyImage, ingressSettingsIn, ingressSettingsKey } from "../../
 import { type Route, routeId } from "../../spec/route.ts";
 import { ofRollout, routesToReach } from "../../spec/route-check.ts";
 import { type ActiveWatch, activeWatchIn } from "../../spec/route-watch.ts";
+import { bypassedProjects, lacksGateProblem } from "../core/gate.ts";
 import { checkRoutes } from "../core/route-check.ts";
 import type { ProxyPort, ProxyState, ResponseTimes, Target } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import { hasNewFailure, TrafficLog } from "../core/traffic.ts";
 import type { HostStatus } from "../core/views.ts";
+import type { HostGate } from "./host-gate.ts";
 import { RouteProber, type RouteProberModules } from "./route-prober.ts";
 
 export interface HostIngressModules {
   readonly proxy: ProxyPort;
+  readonly gate: Pick<HostGate, "start" | "stop" | "setBypassed" | "problem">;
   readonly view: Pick<RegistryView, "registry" | "onChange">;
   readonly directory: Directory;
   /** The host's own metadata, without that in the registry. */
@@ -85,6 +88,7 @@ export class HostIngress {
     directory.onChange((changes) => this.#take(changes));
     modules.proxy.onProblemChange(() => this.#report && this.#send(this.#report));
     modules.proxy.onRequests((added) => {
+      modules.gate.setBypassed(bypassedProjects(this.table.routes, modules.proxy.status));
       this.#traffic = this.#trafficLog.update(added, this.table.routes, modules.clock.now());
       const isAwaited = [...this.#watches.values()].some(({ step }) => step === "after");
       if (this.#report)
@@ -108,6 +112,16 @@ export class HostIngress {
     this.#noteRollouts([]);
   }
 
+  /** Resolves when the proxy has the replicas that this host knows now. */
+  updated(): Promise<void> {
+    return this.#applies.run();
+  }
+
+  get #gateProblem(): string | null {
+    const { gate, proxy } = this.#modules;
+    return gate.problem ?? (proxy.status.lacksGate ? lacksGateProblem : null);
+  }
+
   get proxyStatus(): ProxyPort["status"] {
     return this.#modules.proxy.status;
   }
@@ -122,6 +136,7 @@ export class HostIngress {
     return {
       ...proxy.status,
       problem: unreadable ?? problem,
+      ...(this.#gateProblem && { gateProblem: this.#gateProblem }),
       routeProblems: [...routeProblems],
       counts,
     };
@@ -146,6 +161,7 @@ export class HostIngress {
     this.#isClosed = true;
     this.#prober.update([], []);
     for (const timer of this.#timers.values()) timer.cancel();
+    await this.#modules.gate.stop();
     await this.#modules.proxy.close();
   }
 
@@ -168,13 +184,15 @@ export class HostIngress {
   }
 
   async #apply(): Promise<void> {
-    const { directory, proxy } = this.#modules;
+    const { directory, proxy, gate } = this.#modules;
     const { revision } = directory;
     // Until the registry has been read, the proxy of the previous agent goes on with what it has.
     if (revision === 0 || this.#isClosed) return;
     if (this.#routesChanged) {
       this.#routesChanged = false;
       const state = this.#desired();
+      if (state === null) await gate.stop();
+      else if (state?.routes.some(({ route }) => route.gate)) await gate.start();
       if (state !== undefined) await proxy.apply(state);
       if (state === null) [this.#trafficLog, this.#traffic] = [new TrafficLog(), undefined];
       if (this.table.routes.length > 0) this.#after("apply", refreshMs, () => this.refresh());
@@ -276,7 +294,9 @@ export class HostIngress {
   }
 
   #send({ revision, requests, connections }: IngressReport, isUrgent = true): void {
-    const { program, problem, routeProblems } = this.#modules.proxy.status;
+    const { status } = this.#modules.proxy;
+    const { program, routeProblems } = status;
+    const problem = status.problem ?? this.#gateProblem;
     const rejectedRoutes = [...routeProblems.keys()].slice(0, reportLimits.trafficEntries);
     const next = {
       revision,

@@ -40,7 +40,7 @@ export function wantedRoutes(state: ServiceState, catalog: Catalog): ServedRoute
         ...(earlier?.partial && isProtected(earlier) && { partial: true }),
         ...withoutHold(route),
         ...(route.basicAuth && { usersVersion: version!.secretVersions[route.basicAuth] ?? 0 }),
-        ...(isGatedRoute(route, projectOf(name), catalog) && { gated: true }),
+        ...(isGatedRoute(route, projectOf(name), catalog) && { gate: projectOf(name) }),
       });
     }
   }

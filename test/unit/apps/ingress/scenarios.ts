@@ -3,7 +3,13 @@ import { spawnSync } from "node:child_process";
 import tap from "tap";
 
 const namespaces = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
-const files = ["proxy-scenarios.ts", "guard-scenarios.ts", "option-scenarios.ts", "hold-scenarios.ts"];
+const files = [
+  "proxy-scenarios.ts",
+  "guard-scenarios.ts",
+  "option-scenarios.ts",
+  "hold-scenarios.ts",
+  "gate-scenarios.ts",
+];
 
 /** `directory` has a `haproxy` to use instead of the machine's. */
 export function runScenarios(missing: string | false, directory = ""): void {
