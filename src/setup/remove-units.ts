@@ -2,6 +2,8 @@
 import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { Freezer, freezerHostOf } from "../apps/replicas/host/freezer.ts";
+import { LocalReplicas } from "../apps/replicas/host/local-replicas.ts";
 import {
   type DriverProbe,
   embeddedOptions,
@@ -9,6 +11,7 @@ import {
   replicaOptions,
 } from "../apps/replicas/host/open-driver.ts";
 import { ReplicaDriver } from "../apps/replicas/host/replica-driver.ts";
+import { volumesDirectory } from "../apps/spec/volumes.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { machineIdOf } from "../server/identity.ts";
 import { probeEmbedded } from "../supervisor/host/probe.ts";
@@ -28,8 +31,11 @@ export async function removeUnits(
   const unloadAll = async (probe: DriverProbe, type: "systemd" | "embedded"): Promise<string | null> => {
     if (probe.driver === null) return probe.reason;
     const options = replicaOptions(dataDir, type);
+    const freezer = new Freezer(freezerHostOf(options, modules.clock));
+    freezer.isLeaving = true;
     const driver = new ReplicaDriver(options, {
       ...modules,
+      local: new LocalReplicas(volumesDirectory, undefined, freezer),
       overlay: Promise.resolve(null),
       inner: probe.driver,
     });

@@ -27,6 +27,7 @@ import type { FindHost, WatchedHosts } from "../../units/shell/ports.ts";
 import { UnitsModule } from "../../units/shell/units.ts";
 import { writeNeedrestartConfig } from "../../units/systemd/needrestart.ts";
 import type { ClusterView } from "../replicas/core/volume-gate.ts";
+import { Freezer, freezerHostOf } from "../replicas/host/freezer.ts";
 import { LocalReplicas } from "../replicas/host/local-replicas.ts";
 import { watchOffer } from "../replicas/host/offer.ts";
 import {
@@ -123,7 +124,8 @@ export async function openRuntime(context: Context): Promise<Opened> {
     },
     isSoleWriter: (service, version, path) => isSoleWriter(units.view.registry, service, version, path),
   };
-  const local = new LocalReplicas(volumesDirectory, cluster);
+  const freezer = new Freezer(freezerHostOf(replicas, clock));
+  const local = new LocalReplicas(volumesDirectory, cluster, freezer);
   const imageChecker = lazy(async () => {
     const { ImageIntegrity } = await import("../replicas/host/image-integrity.ts");
     return new ImageIntegrity({ clock, logger });
@@ -204,6 +206,7 @@ export async function openRuntime(context: Context): Promise<Opened> {
   const fleetRoutes = [fleetApi({ version: fleetVersion }, { units }), serveRoutes(unitRoutes, { units })];
   let leaving: Promise<void> | null = null;
   const leave = (): Promise<void> => {
+    freezer.isLeaving = true;
     leaving ??= units
       .leave(leaveMs, () => switchoverOf(units.view.registry, machineId))
       .finally(() => ingressUnit.leave());

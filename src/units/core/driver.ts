@@ -31,6 +31,8 @@ export type DriverEvent =
  * `units.driver-failed` and may then be repeated: every step is idempotent.
  */
 export interface UnitDriver {
+  /** It freezes a leased replica when its lease ends, so that needs no fence. */
+  readonly canFreeze?: boolean;
   /** Units of ours that an earlier process left here, running or not. */
   inventory(): Promise<FoundUnit[]>;
   /**

@@ -98,6 +98,8 @@ const retryMs = { first: 250, max: 30_000 } as const;
 export interface MachineOptions {
   /** The fence is moved when that gains at least this much. */
   readonly fenceStepMs: number;
+  /** See UnitDriver. */
+  readonly canFreeze?: boolean | undefined;
 }
 
 export class Machine {
@@ -290,7 +292,8 @@ export class Machine {
   }
 
   #given({ content: { hash, text }, requirements }: Unit): Given {
-    const fenced = (requirements.lost ?? this.#defaultLost) === "stop";
+    const isLeased = requirements.replica?.leased && this.#options.canFreeze;
+    const fenced = !isLeased && (requirements.lost ?? this.#defaultLost) === "stop";
     if (fenced) this.#usesFence = true;
     return { hash, text, fenced };
   }

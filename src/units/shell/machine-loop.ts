@@ -90,7 +90,10 @@ export class MachineLoop {
   constructor(options: MachineLoopOptions, modules: MachineLoopModules) {
     this.#options = options;
     this.#modules = modules;
-    this.#machine = new Machine({ fenceStepMs: fenceStepMs(options.ttlMs) });
+    this.#machine = new Machine({
+      fenceStepMs: fenceStepMs(options.ttlMs),
+      canFreeze: modules.driver.canFreeze,
+    });
     // 0 would mean that no report can build on another.
     this.#session = Math.max(1, Math.floor(modules.clock.wallMs()));
   }

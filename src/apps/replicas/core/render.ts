@@ -4,6 +4,7 @@ import { serializeUnitFile, type UnitOption } from "../../../units/core/unit-fil
 import { isEnvironmentOption } from "../../spec/private-values.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { defaultRollout } from "../../spec/spec.ts";
+import { awaitLeaseCommand, watchdogOptions } from "./lease-units.ts";
 import { containerLines, limitsContainer } from "./podman-command.ts";
 import { quoted, quotedPath, withoutSpecifiers } from "./quoting.ts";
 import {
@@ -32,19 +33,22 @@ export function renderUnit(unit: ReplicaUnit, host: RenderHost): string {
   const own = unit.options.filter(({ section }) => !["X-Fleet", replicaSection, "Install"].includes(section));
   return serializeUnitFile([
     { section: "Unit", name: "StartLimitIntervalSec", value: "0" },
+    ...(host.lease ? watchdogOptions(host.lease) : []),
     ...inService(defaultLines(settings, host)),
     ...withEnvironmentFile(own, unit.files).map((option) => withCredentialsPath(option, unit, host.driver)),
     ...inService([
       ...lifeCycleLines(unit),
+      ...(host.lease ? [["Slice", host.lease.slice] as const] : []),
       ...(limitsContainer(settings, host) ? [] : limitLines(settings)),
       ...(settings.container ? containerLines(unit, settings.container, host) : programLines(unit, host)),
     ]),
   ]);
 }
 
-function defaultLines(settings: ReplicaSettings, { driver }: RenderHost): Line[] {
+function defaultLines(settings: ReplicaSettings, { driver, lease }: RenderHost): Line[] {
   const { mode, health, container, memoryBytes, deadlineMs = defaultRollout.deadlineMs } = settings;
   const lines: Line[] = [];
+  if (lease) lines.push(["ExecStartPre", awaitLeaseCommand(lease)]);
   // The controller enforces a job's deadline.
   if (mode === "job") lines.push(["TimeoutStartSec", "infinity"]);
   else {

@@ -6,6 +6,7 @@ import { localName } from "../../spec/names.ts";
 import type { ReplicaSettings } from "../../spec/replica-unit.ts";
 import { type HealthCheck, isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";
 import { nameOfMount, volumesDirectory } from "../../spec/volumes.ts";
+import type { LeasePlace } from "./lease-units.ts";
 import { activePath } from "./volume-layout.ts";
 
 /** A replica's files that last until the host reboots. */
@@ -78,6 +79,8 @@ export interface NodeNames {
 
 export interface RenderHost extends LaunchFacts {
   readonly node?: NodeNames;
+  /** Set if the replica is leased, and the host can freeze it. */
+  readonly lease?: LeasePlace | undefined;
   readonly driver: "systemd" | "embedded";
   /** The host has a DNS server, which replicas with Network=host use too. */
   readonly hasDns: boolean;

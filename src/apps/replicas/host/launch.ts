@@ -8,6 +8,7 @@
  */
 
 import { utf8 } from "../../../base/bytes.ts";
+import { unavailable } from "../../spec/errors.ts";
 import { hasMembership } from "../../spec/membership.ts";
 import { valuesSecret } from "../../spec/names.ts";
 import { isSameSlot } from "../core/image-data.ts";
@@ -97,6 +98,7 @@ export class Launch {
       await host.admission?.admit({ service, unit: unit.name, address, isIsolated: networks !== undefined });
     }
     this.#enter("mark");
+    if (resources.lease?.isFrozen) throw unavailable(resources.lease.problem);
     if (mode === "job") await resources.markJob(order, this.#signal);
     this.#enter("start");
     const refusal = await resources.startUnit(order);
@@ -126,7 +128,7 @@ export class Launch {
   }
 
   #verdict(): GateVerdict {
-    const { unit, host } = this.#context;
+    const { unit, host, resources } = this.#context;
     // A one-off replica can delete the files.
     const fullDisk = !unit.settings.oneOff && host.fullDiskStops.get(unit.settings.service);
     if (fullDisk) return { type: "wait", problem: fullDisk };
@@ -139,7 +141,9 @@ export class Launch {
     const running = host.local
       .all()
       .flatMap((other) => (other.unit !== unit && other.mayRun ? other.unit : []));
-    return gateVerdict(unit, running, host.cluster);
+    const verdict = gateVerdict(unit, running, host.cluster);
+    const { lease } = resources;
+    return verdict.type === "launch" && lease?.isFrozen ? { type: "wait", problem: lease.problem } : verdict;
   }
 }
 

@@ -7,7 +7,7 @@ import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../.
 import type { ImageData } from "../core/image-data.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import type { ClusterView } from "../core/volume-gate.ts";
-import type { ProjectFreezer } from "./freezer-port.ts";
+import { Freezer } from "./freezer.ts";
 import type { VolumeDirectories } from "./volume-directories.ts";
 
 export interface LocalReplica {
@@ -16,6 +16,8 @@ export interface LocalReplica {
   readonly imageData: ImageData | null;
   /** True from the start of a launch until the service manager confirms that the unit's last process has ended. */
   readonly mayRun: boolean;
+  /** Its systemd slice, unless that is the default. */
+  readonly slice?: string | undefined;
   /** Whether the other replicas of its pod may start. */
   readonly isReady: boolean;
   /** Stops and launches it again, unless it is stopped or has finished. */
@@ -32,7 +34,7 @@ type Replicas = ReadonlyMap<string, LocalReplica>;
 
 export class LocalReplicas {
   readonly root: string;
-  readonly freezer: ProjectFreezer = { canFreeze: false, allow: async () => {}, release: async () => {} };
+  readonly freezer: Freezer;
   /** The one-off replicas that have a session. */
   readonly attached = new Set<LocalReplica>();
   /** The driver sets it. Saves the data in an image's VOLUME that no replica can inherit. */
@@ -46,7 +48,8 @@ export class LocalReplicas {
     return new VolumeDirectories(this.root, this.#cluster);
   });
 
-  constructor(root: string = volumesDirectory, cluster?: ClusterView) {
+  constructor(root: string = volumesDirectory, cluster?: ClusterView, freezer: Freezer = new Freezer()) {
+    this.freezer = freezer;
     this.root = root;
     this.#cluster = cluster;
   }

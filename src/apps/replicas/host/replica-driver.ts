@@ -74,6 +74,10 @@ export class ReplicaDriver implements UnitDriver {
     this.#inner.listen((event) => this.#take(event));
   }
 
+  get canFreeze(): boolean {
+    return this.#host.local.freezer.canFreeze;
+  }
+
   listen(listener: (event: DriverEvent) => void): void {
     this.#listener = listener;
   }

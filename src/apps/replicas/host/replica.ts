@@ -25,6 +25,7 @@ import { hasLink } from "./network.ts";
 import { kill } from "./programs.ts";
 import type { ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
+import { leaseOf } from "./replica-lease.ts";
 import { FailureLog, failureOf, oneLine } from "./replica-log.ts";
 import { ReplicaResources } from "./resources.ts";
 import { RouteProbe } from "./route-probe.ts";
@@ -59,7 +60,11 @@ export class Replica implements LocalReplica {
   constructor(unit: ReplicaUnit, host: ReplicaHost) {
     this.unit = unit;
     this.#host = host;
-    this.#resources = new ReplicaResources(unit, host);
+    this.#resources = new ReplicaResources(
+      unit,
+      host,
+      leaseOf(unit, host, () => this.#leaseChanged()),
+    );
     this.#primary = unit.settings.primary && new PrimaryCheck(unit.settings.primary);
     this.#routeProbe = new RouteProbe(unit, host, () => this.#report());
     this.#listeners = new ListenerWatch(unit, host, () => this.#report());
@@ -94,6 +99,26 @@ export class Replica implements LocalReplica {
   get mayRun(): boolean {
     const isLaunching = [...this.#launches].some(({ holdsVolumes }) => holdsVolumes);
     return isLaunching || this.#resources.isStarted || this.#monitor.isUnitActive;
+  }
+
+  get slice(): string | undefined {
+    return this.#resources.lease?.place.slice ?? serviceOption(this.unit, "Slice");
+  }
+
+  get #isFrozen(): boolean {
+    return this.#resources.isStarted && this.#resources.lease?.isFrozen === true;
+  }
+
+  get #isSuspended(): boolean {
+    return this.#suspensions.size > 0 || this.#isFrozen;
+  }
+
+  #leaseChanged(): void {
+    if (this.#isFrozen) {
+      this.#wasCheckSuspended = true;
+      this.#host.logger.warn({ unit: this.unit.name }, "replica is frozen, because its lease has ended");
+    }
+    this.#advance();
   }
 
   /** Without a check, only time shows that a tunnel is up. */
@@ -210,7 +235,7 @@ export class Replica implements LocalReplica {
   }
 
   async stop(): Promise<void> {
-    if (this.#resources.fenced && this.#isReplaced) this.#killContainer();
+    if ((this.#resources.fenced || this.#resources.lease) && this.#isReplaced) this.#killContainer();
     this.#monitor.stop();
     this.#advance();
     await this.#resources.step(() => this.#resources.stop());
@@ -265,7 +290,7 @@ export class Replica implements LocalReplica {
 
   probeRoutes(): void {
     if (!this.#resources.isClosed)
-      this.#routeProbe.update(this.#monitor.isRunning, this.#resources.addresses[0]);
+      this.#routeProbe.update(this.#monitor.isRunning && !this.#isFrozen, this.#resources.addresses[0]);
   }
 
   close(): void {
@@ -315,6 +340,7 @@ export class Replica implements LocalReplica {
       ...state,
       ...(this.#writeWindow.isClosing && { health: "healthy" }),
       ...(problem && { problem }),
+      ...(this.#isFrozen && { problem: `frozen; ${this.#resources.lease!.problem}` }),
       ...(primary !== undefined && { primary }),
       ...(primaryFailure && { primaryFailure }),
       ...this.#routeProbe.state,
@@ -330,7 +356,7 @@ export class Replica implements LocalReplica {
   #advance(): void {
     if (this.#resources.isClosed) return;
     const { clock } = this.#host;
-    const isSuspended = this.#suspensions.size > 0;
+    const isSuspended = this.#isSuspended;
     const action = isSuspended ? null : this.#monitor.next(clock.now());
     this.#timer?.cancel();
     const { signal, result } = this.#monitor;
@@ -400,7 +426,7 @@ export class Replica implements LocalReplica {
     )
       .then((failed) => failed ?? checkRoutePorts(this.unit, address, needed))
       .catch((error) => failureOf("failed to run the health check", error));
-    if (failure !== null && this.#wasCheckSuspended) {
+    if (failure !== null && (this.#wasCheckSuspended || this.#isFrozen)) {
       if (!signal.aborted) this.#monitor.repeatCheck(this.#host.clock.now());
       return this.#advance();
     }
@@ -419,7 +445,7 @@ export class Replica implements LocalReplica {
       () => unknown,
     );
     if (signal.aborted) return;
-    this.#primary!.checked(this.#suspensions.size > 0 ? unknown : failure, this.#host.clock.now());
+    this.#primary!.checked(this.#isSuspended ? unknown : failure, this.#host.clock.now());
     this.#advance();
   }
 

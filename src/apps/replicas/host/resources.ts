@@ -31,6 +31,7 @@ import { readPrivateValues, removePodmanSecrets, writePrivateFiles } from "./pri
 import { podman, podmanDisablesCgroups } from "./programs.ts";
 import type { JobRecord, ReplicaRecord } from "./records.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";
+import type { ReplicaLease } from "./replica-lease.ts";
 import { failureOf } from "./replica-log.ts";
 import { removeRunFiles } from "./run-files.ts";
 
@@ -40,6 +41,7 @@ const removalTimeoutMs = 60_000;
 export class ReplicaResources {
   readonly #unit: ReplicaUnit;
   readonly #host: ReplicaHost;
+  readonly lease: ReplicaLease | null;
   readonly #steps = new SerialQueue();
   /** The text that the service manager has. */
   #rendered = "";
@@ -52,7 +54,8 @@ export class ReplicaResources {
   isStarted = false;
   isClosed = false;
 
-  constructor(unit: ReplicaUnit, host: ReplicaHost) {
+  constructor(unit: ReplicaUnit, host: ReplicaHost, lease: ReplicaLease | null = null) {
+    this.lease = lease;
     this.#unit = unit;
     this.#host = host;
   }
@@ -74,6 +77,7 @@ export class ReplicaResources {
 
   close(): void {
     this.isClosed = true;
+    this.lease?.close();
   }
 
   readonly warn = (error: unknown): void => {
@@ -192,6 +196,7 @@ export class ReplicaResources {
       instance,
       node: { name: hostname(), id: this.#host.cluster.machine },
       driver: this.#host.driver,
+      lease: this.lease?.place,
       hasDns: this.#host.dns?.isExpected ?? false,
       resolverServices: resolverServices(),
       disablesCgroups: await podmanDisablesCgroups(),
@@ -205,6 +210,7 @@ export class ReplicaResources {
   }
 
   async #loadUnit(rendered: string): Promise<void> {
+    this.lease?.install();
     await this.#host.inner.load(this.#unit.name, rendered, this.fenced);
     this.#rendered = rendered;
   }
@@ -241,9 +247,25 @@ export class ReplicaResources {
   }
 
   async stopUnit(): Promise<void> {
-    await this.#host.inner.stop(this.#unit.name);
+    const wasFrozen = await this.#endUnit(() => this.#host.inner.stop(this.#unit.name));
     this.isStarted = false;
     this.#host.local.changed();
+    if (wasFrozen) await this.#removeContainer();
+  }
+
+  /** True if a freeze may have kept the unit from removing its container. */
+  async #endUnit(end: () => Promise<void>): Promise<boolean> {
+    if (this.lease) return this.lease.stop(end);
+    await end();
+    return false;
+  }
+
+  async #removeContainer(): Promise<void> {
+    if (!this.#unit.settings.container) return;
+    const removal = ["rm", "--force", "--ignore", "--volumes", containerNameOf(this.#unit.name)];
+    const remove = () => podman(this.#host.commands, removal, removalTimeoutMs).catch(this.warn);
+    // If conmon was killed, the first attempt only records that the container has ended.
+    if ((await remove())?.status === 125) await remove();
   }
 
   fenceFired(): void {
@@ -256,13 +278,13 @@ export class ReplicaResources {
   }
 
   async unload(mayHaveContainer: boolean): Promise<void> {
-    await this.#host.inner.unload(this.#unit.name);
-    const removal = ["rm", "--force", "--ignore", "--volumes", containerNameOf(this.#unit.name)];
-    if (mayHaveContainer) await podman(this.#host.commands, removal, removalTimeoutMs).catch(this.warn);
+    const wasFrozen = await this.#endUnit(() => this.#host.inner.unload(this.#unit.name));
+    if (mayHaveContainer || wasFrozen) await this.#removeContainer();
     await this.#release();
     await removePodmanSecrets(this.record.podmanSecrets ?? [], this.#host).catch(this.warn);
     // An earlier release has not done this at the launch.
     if (this.imageData) await saveImageData(this.imageData, this.#host).catch(this.warn);
+    this.lease?.uninstall();
     await this.#host.records.remove(this.#unit.name);
   }
 

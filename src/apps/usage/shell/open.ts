@@ -2,7 +2,7 @@
 import { join, resolve } from "node:path";
 import { fixedLinkName } from "../../../network/host/netns/link-name.ts";
 import { reportedDiskPercent } from "../../../units/core/report.ts";
-import { containerNameOf, podIdOf, serviceOption } from "../../replicas/core/unit.ts";
+import { containerNameOf, podIdOf } from "../../replicas/core/unit.ts";
 import type { AppsContext, Runtime } from "../../runtime/open.ts";
 import { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
@@ -74,13 +74,13 @@ export function openCollector(context: UsageContext): OpenedUsage {
 function measuredReplicas(runtime: Runtime): MeasuredReplica[] {
   try {
     const running = runtime.replicas.all().filter(({ mayRun, unit }) => mayRun && !unit.settings.pullOnly);
-    return running.map(({ unit }) => {
+    return running.map(({ unit, slice }) => {
       const { name, settings } = unit;
       const shims = runtime.shimsOf(name);
       return {
         unit: name,
         service: settings.service,
-        place: shims ? { shims } : { slice: serviceOption(unit, "Slice") },
+        place: shims ? { shims } : { slice },
         link:
           settings.network === "overlay" ? fixedLinkName(podIdOf(settings) ?? containerNameOf(name)) : null,
         cpuLimitMillis: settings.cpuMillis || null,

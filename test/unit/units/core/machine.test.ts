@@ -13,13 +13,16 @@ type Given = MachineEvent extends infer Event
   : never;
 
 /** A machine, its time, and what it did, in words. */
-function bench(defaultLost: LostMode = "stop"): {
+function bench(
+  defaultLost: LostMode = "stop",
+  canFreeze = false,
+): {
   at(ms: number): void;
   step(event: Given): string[];
   wants(...units: UnitInWords[]): string[];
   machine: Machine;
 } {
-  const machine = new Machine({ fenceStepMs: 5_000 });
+  const machine = new Machine({ fenceStepMs: 5_000, canFreeze });
   let now = 0;
   const step = (event: Given): string[] =>
     machine.step({ now: Instant(now), ...event } as MachineEvent).map(inWords);
@@ -379,4 +382,14 @@ test("a unit that is found without its file is loaded", async (t) => {
   const found = { name: "a.service", text, hash: hashOfUnitText(text), ...marks, state: notFound };
   b.step({ type: "found", units: [found] });
   t.match(b.wants({ name: "a.service" }), ["load a.service (desired state is launched)"]);
+});
+
+test("a leased replica starts without a confirmation, unless its host cannot freeze it", async (t) => {
+  for (const canFreeze of [true, false]) {
+    const b = bench("stop", canFreeze);
+    b.wants({ name: "a.service", exec: "/bin/a\n[X-Replica]\nService=a\nLeased=true" });
+    const starts = b.step({ type: "done", unit: "a.service", task: "load" });
+    t.equal(starts.includes("start a.service (desired state is launched)"), canFreeze);
+    t.same(b.step({ type: "confirmed", until: Instant(20_000) }), canFreeze ? [] : ["arm 20000"]);
+  }
 });
