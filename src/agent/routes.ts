@@ -25,6 +25,7 @@ import { storeAccessRoutes } from "../apps/store-access/routes.ts";
 import { usageRoutes } from "../apps/usage/api/routes.ts";
 import { hostChannelRoutes, hostVolumeRoutes } from "../apps/volumes/api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "../apps/volumes/api/routes.ts";
+import { pairingRoutes } from "../apps/volumes/standby/api/pairing-routes.ts";
 import { networkRoutes } from "../network/api/routes.ts";
 import { statusRoutes } from "../status/routes.ts";
 import { announceRoutes, hostRoutes, joinRoutes } from "../trust/api/host-routes.ts";
@@ -43,6 +44,7 @@ export const routeGroups = [
   volumeRoutes,
   hostVolumeRoutes,
   hostChannelRoutes,
+  pairingRoutes,
   uploadRoutes,
   backupRoutes,
   backupHostRoutes,
