@@ -11,15 +11,16 @@ import type { DeployExtensions } from "../services/open.ts";
 import type { LeaderCommands } from "../services/shell/leader-commands.ts";
 import { hostChannelRoutes, hostVolumeRoutes } from "./api/host-routes.ts";
 import { uploadRoutes, volumeRoutes } from "./api/routes.ts";
+import type { HostVolumes } from "./host/host-volumes.ts";
 import type { PauseWriters } from "./host/instant-export.ts";
 import { VolumeAccess } from "./shell/access.ts";
 import type { HostCalls } from "./shell/host-calls.ts";
 import type { VolumeOperations } from "./shell/operations.ts";
 import type { RemoteVolumeHosts } from "./shell/remote-hosts.ts";
-import type { Peers } from "./standby/channel/peers.ts";
+import type { Peers, PeersModules } from "./standby/channel/peers.ts";
 import { openPairs } from "./standby/open.ts";
 import type { Pairs } from "./standby/shell/pairs.ts";
-import type { PeerCalls, PeerHandlers } from "./standby/shell/peer-ports.ts";
+import type { PeerCalls } from "./standby/shell/peer-ports.ts";
 
 export interface OpenVolumes {
   readonly volumes: LeaderCommands<VolumeOperations>;
@@ -49,7 +50,9 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
       );
   const pauseWriters = new ExtensionPoint<PauseWriters>();
   const open = lazy(() => load(context, (...request) => pauseWriters.get()(...request), pairs));
-  const peers: Lazy<Peers> = lazy(() => loadPeers(context, () => pairs()));
+  const peers: Lazy<Peers> = lazy(() =>
+    loadPeers(context, { handlers: () => pairs(), rounds: async () => (await open()).own.directRounds }),
+  );
   context.beforeDrain(async () => (await peers.opened?.catch(() => null))?.channel.close());
   const pairs = openPairs(context, peers);
   const hosts = async (): Promise<RemoteVolumeHosts> => (await open()).hosts;
@@ -89,13 +92,19 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
   return { volumes: volumes.leader, hostCalls, pauseWriters, peers };
 }
 
-async function loadPeers(context: AppsContext, handlers: () => Promise<PeerHandlers>): Promise<Peers> {
+async function loadPeers(
+  context: AppsContext,
+  modules: Pick<PeersModules, "handlers" | "rounds">,
+): Promise<Peers> {
   const { Peers } = await import("./standby/channel/peers.ts");
   const { machineId, security } = context;
   const findHost = security?.findHost ?? (await loadAddresses(context));
   // This fetches the list, which may be out of reach when the first call is made.
   findHost(machineId).catch(() => {});
-  return new Peers({ machineId }, { findHost, handlers });
+  return new Peers(
+    { machineId },
+    { ...modules, findHost, logger: context.logger.child({ module: "volumes" }) },
+  );
 }
 
 async function loadAddresses(context: AppsContext): Promise<(machine: string) => Promise<AgentHost | null>> {
@@ -116,7 +125,7 @@ async function load(
   context: AppsContext,
   pauseWriters: PauseWriters,
   pairs: () => Promise<Pairs>,
-): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls }> {
+): Promise<{ hosts: RemoteVolumeHosts; calls: HostCalls; own: HostVolumes }> {
   const { HostCalls } = await import("./shell/host-calls.ts");
   const { hostName } = await import("../services/core/observe.ts");
   const { HostVolumes } = await import("./host/host-volumes.ts");
@@ -144,5 +153,9 @@ async function load(
   });
   const servers = async (): Promise<string[]> =>
     (await units.machines().catch(() => [])).flatMap(({ id, memberId }) => (memberId ? [id] : []));
-  return { calls, hosts: new RemoteVolumeHosts({ name: config.name, machineId }, { own, calls, servers }) };
+  return {
+    calls,
+    own,
+    hosts: new RemoteVolumeHosts({ name: config.name, machineId }, { own, calls, servers }),
+  };
 }

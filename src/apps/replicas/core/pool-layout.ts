@@ -3,6 +3,7 @@
  * subvolume, G that of a directory, and T a time:
  *
  *     PROJECT.img                     the file system
+ *     PROJECT.journal                 on a standby, the last stream that it has acknowledged before applying it
  *     PROJECT.last/                   a second mount, for a hypervisor's freeze (host/pools.ts)
  *     PROJECT/                        its mount point
  *       data-S/G/OWNER/NAME           a directory of a volume; its entry in ROOT/OWNER (volume-layout.ts) is a link to it
@@ -43,13 +44,16 @@ export function pooledPath(root: string, volume: VolumeName, subvolume: number, 
 }
 
 /** Null unless `path` is the directory of a volume in a pool. */
-export function parsePooledPath(root: string, path: string): { project: string; subvolume: number } | null {
+export function parsePooledPath(
+  root: string,
+  path: string,
+): { project: string; subvolume: number; generation: number } | null {
   const prefix = `${poolsPath(root)}/`;
-  const [, project, subvolume] =
+  const [, project, subvolume, generation] =
     (path.startsWith(prefix) &&
-      /^([\w-]+)\/data-(\d{1,15})\/\d{1,15}\/\w[^/]*\/\w[^/]*$/.exec(path.slice(prefix.length))) ||
+      /^([\w-]+)\/data-(\d{1,15})\/(\d{1,15})\/\w[^/]*\/\w[^/]*$/.exec(path.slice(prefix.length))) ||
     [];
-  return project ? { project, subvolume: Number(subvolume) } : null;
+  return project ? { project, subvolume: Number(subvolume), generation: Number(generation) } : null;
 }
 
 /** The subvolume in which `machine` must create this generation of a volume, according to its owner's records. */

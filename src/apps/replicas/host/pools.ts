@@ -27,6 +27,7 @@ import { conflict, unavailable } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import { parsePooledPath, poolsPath, subvolumePath } from "../core/pool-layout.ts";
 import { isDirectoryName } from "../core/volume-layout.ts";
+import { deleteSubvolume, hasNestedSubvolume, syncFileSystem } from "./btrfs.ts";
 import { isMountPoint, mustRun, runToEnd } from "./programs.ts";
 
 /**
@@ -163,11 +164,7 @@ export class Pools {
   }
 
   async hasNestedSubvolume(path: string): Promise<boolean> {
-    if (!existsSync(path)) return false;
-    const list = await mustRun(this.#commands, "btrfs", ["subvolume", "list", "-o", path]).catch(
-      (error: unknown) => Promise.reject(unavailable(messageOf(error))),
-    );
-    return list !== "";
+    return existsSync(path) && hasNestedSubvolume(path);
   }
 
   async #hasLinks(project: string): Promise<boolean> {
@@ -192,6 +189,7 @@ export class Pools {
       if (await this.#hasLinks(project)) return false;
       const path = this.pathOf(project);
       await this.#unmount(`${path}.last`, path);
+      await rm(this.journalOf(project), { force: true });
       for (const suffix of ["", ".new"]) await rm(this.imageOf(project) + suffix, { force: true });
       for (const suffix of ["", ".last"]) await unlessMissing(rmdir(path + suffix));
       return true;
@@ -199,12 +197,11 @@ export class Pools {
   }
 
   async deleteSubvolumes(paths: readonly string[]): Promise<void> {
-    const present = paths.filter((path) => existsSync(path));
-    if (present.length > 0) await this.run("btrfs", "subvolume", "delete", ...present);
+    for (const path of paths) if (existsSync(path)) await deleteSubvolume(path);
   }
 
   sync(project: string): Promise<void> {
-    return this.run("sync", "--file-system", this.pathOf(project));
+    return syncFileSystem(this.pathOf(project));
   }
 
   /** Rejects with ServiceError. None of these programs prints the names of a volume's files. */
@@ -220,6 +217,10 @@ export class Pools {
 
   imageOf(project: string): string {
     return `${this.pathOf(project)}.img`;
+  }
+
+  journalOf(project: string): string {
+    return `${this.pathOf(project)}.journal`;
   }
 
   async #format(image: string, sizeBytes: number): Promise<void> {

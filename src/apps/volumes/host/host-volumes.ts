@@ -15,6 +15,7 @@ import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts"
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
+import type { DirectRounds } from "../standby/host/direct-rounds.ts";
 import { Snapshots } from "../standby/host/snapshots.ts";
 import { type ExportModules, exportInstant } from "./instant-export.ts";
 import { digestStaged, importArchive, receiveChanged, receiveRemoved } from "./receiver.ts";
@@ -101,8 +102,8 @@ export class HostVolumes {
       return this.#snapshots.prepare(request);
     },
     "pool-snapshot": (request) => this.#snapshots.take(request),
-    "pool-send": (request, call) => this.#snapshots.send(request, call),
-    "pool-receive": (request, call) => this.#snapshots.receive(request, call),
+    "pool-send": (request, call) => this.#snapshots.source.send(request, call),
+    "pool-receive": (request, call) => this.#snapshots.target.receive(request, call),
     "pool-confirm": (request) => this.#snapshots.confirm(request),
     "pool-prune": (request) => this.#snapshots.prune(request),
     "pool-promote": (request) => this.#snapshots.promote(request),
@@ -123,6 +124,10 @@ export class HostVolumes {
   constructor(modules: HostVolumesModules) {
     this.#modules = modules;
     this.#snapshots = new Snapshots(modules, modules.standbyDirectory ?? "/run/argosy-standby");
+  }
+
+  get directRounds(): DirectRounds {
+    return this.#snapshots.direct;
   }
 
   /** Rejects with ServiceError. */

@@ -168,7 +168,12 @@ const operations = {
   /** What the host has promised to the project's primary, once it has seen `revision`. */
   "pool-grants": [
     fields({ ...pool, revision: count }),
-    fields({ promisedMs: (value): value is number => count(value) && value <= 60_000, silentMs: count, isAsked: flag, isCovered: flag }),
+    fields({
+      promisedMs: (value): value is number => count(value) && value <= 60_000,
+      silentMs: count,
+      isAsked: flag,
+      isCovered: flag,
+    }),
   ],
   /** False if the pool is still needed. */
   "pool-delete": [fields({ ...pool, revision: count }), flag],
@@ -205,6 +210,12 @@ const duration = (value: unknown): value is number => typeof value === "number" 
 const peerCalls = {
   grant: [fields({ ...pool, key, isLong: flag, bypassMs: duration }), count],
   "confirm-writes": [fields({ ...pool, subvolume: count, isBypass: flag }), oneOf(true)],
+  "round-begin": [
+    fields({ ...pool, key }),
+    fields({ snapshots: listOf(isSnapshotName, poolLimits.snapshots), uptimeMs: count }),
+  ],
+  "round-send": [fields({ ...inPool, key, uptimeMs: count, skewMs: duration }), oneOf(true)],
+  "round-confirm": [fields({ ...inPool, key, uptimeMs: count }), oneOf(true)],
 } as const;
 
 export type PeerMethod = keyof typeof peerCalls;

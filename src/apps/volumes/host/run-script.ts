@@ -41,21 +41,32 @@ const explanations: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** `isStrict`: any message is a failure. Otherwise only a lost attribute is, about which tar merely warns. */
-export async function runScript(
+type ScriptCall = Call & { readonly isStrict?: boolean };
+
+export function runScript(
   script: string,
   args: readonly string[],
-  { signal, input, write, isStrict = true }: Call & { readonly isStrict?: boolean },
+  call: ScriptCall,
+  modules: ScriptModules,
+): Promise<void> {
+  // The kernel kills all processes of the PID namespace with the first, which dies with the agent.
+  const words = ["--mount", "--pid", "--fork", "--kill-child", "sh", "-c", script, "sh", ...args];
+  return runProgram(["unshare", ...words], call, modules);
+}
+
+/** For a program that starts no other, and mounts nothing. */
+export async function runProgram(
+  [program, ...args]: readonly [string, ...string[]],
+  { signal, input, write, isStrict = true }: ScriptCall,
   { commands, logger }: ScriptModules,
 ): Promise<void> {
   const broken = new AbortController();
   const either = AbortSignal.any([signal, broken.signal]);
-  // The kernel kills all processes of the PID namespace with the first, which dies with the agent.
-  const words = ["--mount", "--pid", "--fork", "--kill-child", "sh", "-c", script, "sh", ...args];
   const { stdin, stdout, ended } = await commands
-    .start("unshare", words, { signal: either })
+    .start(program, args, { signal: either })
     .catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
-      throw unavailable(`${error.message}; ${installAdvice}`);
+      throw unavailable(`${error.message}; ${program === "btrfs" ? "install btrfs-progs" : installAdvice}`);
     });
   // The abort precedes the end of the input, so the script never takes a part for the whole.
   async function* guarded(): AsyncGenerator<Buffer> {

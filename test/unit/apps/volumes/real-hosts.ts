@@ -5,12 +5,14 @@ import { tmpdir } from "node:os";
 import { fastify } from "fastify";
 import type { Test } from "tap";
 import { serveRoutes } from "../../../../src/api/serve-routes.ts";
+import { routeUpgrades } from "../../../../src/api/upgrades.ts";
 import { LocalReplicas } from "../../../../src/apps/replicas/host/local-replicas.ts";
-import { hostVolumeRoutes } from "../../../../src/apps/volumes/api/host-routes.ts";
+import { hostChannelRoutes, hostVolumeRoutes } from "../../../../src/apps/volumes/api/host-routes.ts";
 import { HostVolumes } from "../../../../src/apps/volumes/host/host-volumes.ts";
 import { serveOperation } from "../../../../src/apps/volumes/host/serve.ts";
 import { HostCalls } from "../../../../src/apps/volumes/shell/host-calls.ts";
 import { RemoteVolumeHosts } from "../../../../src/apps/volumes/shell/remote-hosts.ts";
+import { Peers } from "../../../../src/apps/volumes/standby/channel/peers.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { Commands } from "../../../../src/host/command/commands.ts";
@@ -35,18 +37,33 @@ export async function realHosts(t: Test, { servers = [], aheadMs = 60_000, pause
     const cluster = { machine: name, registry: { revision: 1, records } };
     const replicas = new LocalReplicas(`${base}/${name}`, cluster);
     replicas.follow(running);
-    const own = new HostVolumes({
-      replicas,
-      directories: await replicas.directories(),
-      cluster,
-      standbyDirectory: `${base}/${name}.run`,
-      commands: new Commands(),
-      logger: { ...silent, warn: ({ problem }) => t.comment(problem) },
-      clock: { ...systemClock, wallMs: () => Date.now() + aheadMs },
-      pauseWriters,
-      reached: async () => {},
-      signal: new AbortController().signal,
-    });
+    const directories = await replicas.directories();
+    const logger = { ...silent, warn: ({ problem }) => t.comment(problem) };
+    /** What a new agent process has. */
+    const start = ({ commands = new Commands(), signal = new AbortController().signal } = {}) =>
+      new HostVolumes({
+        replicas,
+        directories,
+        cluster,
+        standbyDirectory: `${base}/${name}.run`,
+        commands,
+        logger,
+        clock: { ...systemClock, wallMs: () => Date.now() + aheadMs },
+        pauseWriters,
+        reached: async () => {},
+        signal,
+      });
+    const agent = { own: start(), start, accepts: () => true };
+    const own = { run: (...request) => agent.own.run(...request) };
+    const peers = new Peers(
+      { machineId: name },
+      {
+        findHost: async (machine) => addresses.find(({ machineId }) => machineId === machine),
+        handlers: async () => ({ accepts: (...request) => agent.accepts(...request) }),
+        rounds: async () => agent.own.directRounds,
+        logger,
+      },
+    );
     const pass = { header: () => undefined, renew: async () => false };
     const calls = new HostCalls({ hosts: async () => addresses, pass, timing });
     const hosts = new RemoteVolumeHosts(
@@ -57,10 +74,15 @@ export async function realHosts(t: Test, { servers = [], aheadMs = 60_000, pause
     const serve = async (request, reply) =>
       serveOperation(request, reply, { machineId: name, hosts, timing });
     await app.register(serveRoutes(hostVolumeRoutes, { serve }));
+    routeUpgrades(app, { hasGateway: false });
+    await app.register(
+      serveRoutes(hostChannelRoutes, { accept: async (...all) => peers.channel.accept(...all) }),
+    );
     addresses.push({ name, machineId: name, url: await app.listen({ host: "127.0.0.1", port: 0 }) });
     t.teardown(() => app.close());
+    t.teardown(() => peers.channel.close());
     sh(base, `mkdir -p ${name}/db`);
-    return { hosts, replicas, running, records, directory: `${base}/${name}/db` };
+    return { hosts, peers, agent, cluster, replicas, running, records, directory: `${base}/${name}/db` };
   };
   t.teardown(() => void sh("/", `rm -rf --one-file-system ${base}`));
   return { base, addresses, a: await open("a"), b: await open("b"), leader: await open("leader") };

@@ -1,12 +1,24 @@
 /** The calls of ../shell/peer-ports.ts: both their ends, and the validation in between. */
+import { messageOf } from "../../../../base/errors.ts";
+import type { Logger } from "../../../../base/ports.ts";
 import { unlessAborted } from "../../../../base/unless-aborted.ts";
-import { unavailable } from "../../../spec/errors.ts";
-import { checkedPeerRequest, checkedPeerResult } from "../../host/requests.ts";
-import type { GateRequest, GrantRequest, PeerCalls, PeerHandlers } from "../shell/peer-ports.ts";
+import { conflict, ServiceError, unavailable } from "../../../spec/errors.ts";
+import { checkedPeerRequest, checkedPeerResult, type PeerRequestOf } from "../../host/requests.ts";
+import { asServiceError, type Call } from "../../host/respond.ts";
+import type { CallStandby, DirectRounds, RoundMethod } from "../host/direct-rounds.ts";
+import type {
+  GateRequest,
+  GrantRequest,
+  PeerCalls,
+  PeerHandlers,
+  RoundRequest,
+} from "../shell/peer-ports.ts";
 import { Channel, type ChannelModules } from "./channel.ts";
 
 export interface PeersModules extends Pick<ChannelModules, "findHost"> {
   readonly handlers: () => Promise<PeerHandlers>;
+  readonly rounds: () => Promise<DirectRounds>;
+  readonly logger: Logger;
 }
 
 export class Peers implements PeerCalls {
@@ -19,7 +31,7 @@ export class Peers implements PeerCalls {
     this.#modules = modules;
     this.channel = new Channel(options, {
       findHost: modules.findHost,
-      serve: (method, request) => this.#serve(method, request),
+      serve: (...call) => this.#serve(...call),
     });
   }
 
@@ -31,18 +43,53 @@ export class Peers implements PeerCalls {
     checkedPeerResult("confirm-writes", await this.#call(primary, "confirm-writes", request, signal));
   }
 
-  async copy(): Promise<boolean> {
-    throw unavailable("this release has no direct rounds");
+  async copy(standby: string, request: RoundRequest, signal: AbortSignal): Promise<boolean> {
+    const callStandby: CallStandby = async (method, each, upload) => {
+      const outgoing = { method, request: each, signal, upload };
+      return checkedPeerResult(
+        method,
+        await this.channel.call(standby, `round ${request.project}`, outgoing),
+      );
+    };
+    try {
+      if (standby === this.#machineId) throw conflict("a host cannot be its own standby");
+      return await (await this.#modules.rounds()).copy(request, callStandby);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw this.#logged(error);
+    }
   }
 
   #call(machine: string, method: string, request: object, signal: AbortSignal): Promise<unknown> {
-    if (machine === this.#machineId) return unlessAborted(this.#serve(method, request), signal);
+    if (machine === this.#machineId) return unlessAborted(this.#serve(method, request, { signal }), signal);
     return this.channel.call(machine, method, { method, request, signal });
   }
 
-  async #serve(method: string, request: unknown): Promise<unknown> {
+  async #serve(method: string, request: unknown, call: Call): Promise<unknown> {
     const handlers = await this.#modules.handlers();
+    const inRound = async <Name extends RoundMethod>(
+      name: Name,
+      work: (rounds: DirectRounds, checked: PeerRequestOf<Name>) => Promise<unknown>,
+    ): Promise<unknown> => {
+      const checked = checkedPeerRequest(name, request);
+      const assertAccepted = (): void => {
+        if (!handlers.accepts(checked.project, checked.key))
+          throw conflict(`it takes no rounds of ${checked.project} from this host`);
+      };
+      assertAccepted();
+      const result = await work(await this.#modules.rounds(), checked).catch((error: unknown) => {
+        throw call.signal.aborted ? error : this.#logged(error);
+      });
+      assertAccepted();
+      return result ?? true;
+    };
     switch (method) {
+      case "round-begin":
+        return inRound(method, (rounds, { project }) => rounds.begin(project));
+      case "round-send":
+        return inRound(method, (rounds, checked) => rounds.receive(checked, call));
+      case "round-confirm":
+        return inRound(method, (rounds, checked) => rounds.confirm(checked));
       case "grant":
         return Math.floor(await handlers.grant(checkedPeerRequest(method, request)));
       case "confirm-writes":
@@ -50,5 +97,12 @@ export class Peers implements PeerCalls {
       default:
         throw unavailable("unknown call; upgrade this host");
     }
+  }
+
+  /** Only the text of a ServiceError may leave this host. */
+  #logged(error: unknown): ServiceError {
+    if (!(error instanceof ServiceError))
+      this.#modules.logger.warn({ problem: messageOf(error) }, "direct round failed");
+    return asServiceError(error);
   }
 }

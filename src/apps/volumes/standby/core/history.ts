@@ -83,7 +83,10 @@ export interface Pruning {
 }
 
 /** An idle project takes no snapshots, so one may stand for many times. The newest always stays. */
-export function pruningOf(report: PoolReport, retention: Retention): Pruning {
+export function pruningOf(
+  report: Pick<PoolReport, "snapshots" | "freeBytes" | "sizeBytes">,
+  retention: Retention,
+): Pruning {
   const { wallMs, skewMs, since, deploys, marks, needed } = retention;
   const byTime = sortedSnapshots(report.snapshots).sort((a, b) => a.time - b.time);
   const statesAt = (times: readonly number[]): Set<Snapshot | undefined> =>

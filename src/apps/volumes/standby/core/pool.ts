@@ -56,7 +56,7 @@ export function wantedSize(
     : setting;
 }
 
-export function isLowOnSpace({ freeBytes, sizeBytes }: PoolReport): boolean {
+export function isLowOnSpace({ freeBytes, sizeBytes }: Pick<PoolReport, "freeBytes" | "sizeBytes">): boolean {
   return freeBytes < sizeBytes * freeShare.warning;
 }
 

@@ -1,64 +1,63 @@
-/** Takes, sends, receives and promotes the snapshots in this host's pools (replicas/core/pool-layout.ts). */
+/** Performs the leader's operations on the snapshots in this host's pools (replicas/core/pool-layout.ts). */
 
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { uptime } from "node:os";
+import { mkdir, mkdtemp, readdir, readFile, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { messageOf, unlessMissing } from "../../../../base/errors.ts";
+import { messageOf } from "../../../../base/errors.ts";
 import { assertSpace, DiskReserveError, spaceOf } from "../../../../host/disk-reserve.ts";
-import { replaceFile } from "../../../../host/replace-file.ts";
-import {
-  drillPath,
-  isSnapshotName,
-  pathIn,
-  pooledPath,
-  subvolumePath,
-} from "../../../replicas/core/pool-layout.ts";
-import type { ClusterView } from "../../../replicas/core/volume-gate.ts";
+import { drillPath, pathIn, pooledPath, subvolumePath } from "../../../replicas/core/pool-layout.ts";
 import { standbyIn } from "../../../replicas/core/volume-gate.ts";
+import { reclaimSpace } from "../../../replicas/host/btrfs.ts";
 import type { Pools } from "../../../replicas/host/pools.ts";
-import { mustRun } from "../../../replicas/host/programs.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
-import { isSameName, type VolumeName, volumeId } from "../../../spec/volumes.ts";
+import { isSameName, type VolumeName } from "../../../spec/volumes.ts";
 import type { RequestOf, ResultOf } from "../../host/requests.ts";
 import type { Call } from "../../host/respond.ts";
 import { runScript } from "../../host/run-script.ts";
-import { type DiskModules, sourcePath } from "../../host/sender.ts";
-import { Writers } from "../../host/writers.ts";
+import { sourcePath } from "../../host/sender.ts";
 import { covers, newestOf, type PooledDirectory, type PoolReport } from "../core/pool.ts";
-import { directoryInSnapshot, manifestName, manifestOf } from "./manifest.ts";
-
-interface Modules extends DiskModules {
-  readonly cluster: ClusterView;
-}
+import { DirectRounds } from "./direct-rounds.ts";
+import { directoryInSnapshot, manifestOf } from "./manifest.ts";
+import { RunFiles, uptimeMs } from "./run-files.ts";
+import { SnapshotList } from "./snapshot-list.ts";
+import { SnapshotSource } from "./snapshot-source.ts";
+import { SnapshotTarget, type TargetModules } from "./snapshot-target.ts";
 
 /** What a promoted snapshot had besides the volumes. */
 const trashName = ".trash";
-const superseded = "another transfer has started";
 
 export class Snapshots {
-  readonly #modules: Modules;
+  readonly source: SnapshotSource;
+  readonly target: SnapshotTarget;
+  readonly direct: DirectRounds;
+  readonly #modules: TargetModules;
   readonly #pools: Pools;
-  /** It does not outlast a reboot, and neither does the meaning of an uptime. */
-  readonly #runDirectory: string;
-  /** Aborts the transfer into each pool. */
-  readonly #receivers = new Writers();
+  readonly #list: SnapshotList;
+  readonly #runFiles: RunFiles;
 
-  constructor(modules: Modules, runDirectory: string) {
+  constructor(modules: TargetModules, runDirectory: string) {
     this.#modules = modules;
     this.#pools = modules.directories.pools;
-    this.#runDirectory = runDirectory;
+    this.#list = new SnapshotList(this.#pools, modules.clock);
+    this.#runFiles = new RunFiles(runDirectory);
+    this.source = new SnapshotSource(modules, this.#list);
+    this.target = new SnapshotTarget(modules, this.#list);
+    this.direct = new DirectRounds(modules, {
+      list: this.#list,
+      source: this.source,
+      target: this.target,
+      runFiles: this.#runFiles,
+    });
   }
 
   async inspect(project: string): Promise<PoolReport> {
     const pools = this.#pools;
-    const uptimeMs = Math.floor(uptime() * 1000);
     const sizeBytes = await pools.sizeOf(project);
     const spare = await assertSpace(pools.imageOf(project)).catch((error: unknown) =>
       error instanceof DiskReserveError ? 0 : Promise.reject(error),
     );
-    const base = { problem: null, spareBytes: Math.min(spare, 2 ** 48), sizeBytes, uptimeMs };
+    const base = { problem: null, spareBytes: Math.min(spare, 2 ** 48), sizeBytes, uptimeMs: uptimeMs() };
     if (sizeBytes === 0)
       return {
         ...base,
@@ -70,11 +69,15 @@ export class Snapshots {
       };
     const path = await pools.open(project);
     await pools.mountLast(project);
-    const snapshots = await this.#list(project);
+    // Read first, because a direct round may confirm a snapshot that is still in the journal.
+    const confirmed = await this.#runFiles.confirmationOf(project);
+    const failed = await this.target.catchUp(project);
+    const snapshots = await this.#list.report(project);
     const newest = newestOf({ snapshots })?.name;
-    const [confirmed, at] = (
-      (await unlessMissing(readFile(`${this.#runDirectory}/${project}`, "utf8"))) ?? ""
-    ).split(" ");
+    // An unknown age rules out an automatic failover, which would lose a round that was acknowledged.
+    const isKnown =
+      confirmed && covers(snapshots, confirmed.snapshot) && covers(snapshots, failed ?? confirmed.snapshot);
+    const ageMs = isKnown ? uptimeMs() - confirmed.uptimeMs : -1;
     return {
       ...base,
       problem: (await pools.isReadOnly(project))
@@ -83,8 +86,7 @@ export class Snapshots {
       freeBytes: (await spaceOf(path)).freeBytes,
       snapshots,
       directories: newest ? await manifestOf(`${path}/snapshots/${newest}`) : [],
-      ageMs:
-        confirmed && covers(snapshots, confirmed) && Number(at) <= uptimeMs ? uptimeMs - Number(at) : null,
+      ageMs: ageMs >= 0 ? ageMs : null,
     };
   }
 
@@ -100,66 +102,26 @@ export class Snapshots {
     for (const name of names) if (name.startsWith("data-")) this.#emptyTrash(`${path}/${name}`);
   }
 
-  async take({ project, subvolume, time, volumes }: RequestOf<"pool-snapshot">): Promise<PoolReport> {
+  async take(request: RequestOf<"pool-snapshot">): Promise<PoolReport> {
+    const { project, time } = request;
     const pools = this.#pools;
-    const live = subvolumePath(pools.root, project, subvolume);
+    const { skewMs = 0 } = standbyIn(this.#modules.cluster.registry, project) ?? {};
+    await this.#runFiles.setClock(project, { offsetMs: time - uptimeMs(), skewMs });
     if ((await pools.sizeOf(project)) > 0) await pools.open(project);
-    await pools.exclusively(project, async () => {
-      const present = await this.#present(volumes, subvolume);
-      if (present.length === 0) return;
-      const manifest = `${JSON.stringify(present)}\n`;
-      if (manifest !== (await unlessMissing(readFile(`${live}/${manifestName}`, "utf8"))))
-        await replaceFile(`${live}/${manifestName}`, manifest, { mode: 0o600 });
-      await pools.sync(project);
-      const newest = newestOf({ snapshots: await this.#list(project) });
-      if (newest && newest.subvolume > subvolume)
-        throw conflict(`its pool has a later generation of ${project} than the store; see agent volume list`);
-      if (newest?.subvolume === subvolume && !(await this.#hasChanged(project, newest.name))) return;
-      if (await pools.hasNestedSubvolume(live))
-        throw conflict(
-          `a volume or kept copy contains a btrfs subvolume, which a snapshot would leave out; find it with btrfs subvolume list -o ${live}, and replace it with a directory`,
-        );
-      const snapshots = `${pools.pathOf(project)}/snapshots`;
-      await mkdir(snapshots, { recursive: true, mode: 0o700 });
-      const name = `${subvolume}-${Math.max(time, (newest?.time ?? 0) + 1)}`;
-      await pools.run("btrfs", "subvolume", "snapshot", "-r", live, `${snapshots}/${name}`);
-    });
+    await pools.exclusively(project, () => this.source.take(request));
     return this.inspect(project);
   }
 
-  async send(
-    { project, snapshot, parent }: RequestOf<"pool-send">,
-    { signal, write }: Call,
-  ): Promise<undefined> {
-    const path = `${await this.#pools.open(project)}/snapshots`;
-    const args = [...(parent ? ["-p", `${path}/${parent}`] : []), `${path}/${snapshot}`];
-    await runScript('exec btrfs send -q "$@"', args, { signal, write, isStrict: false }, this.#modules);
-  }
-
-  /** A new transfer ends the previous one, whose caller has given up on it. */
-  receive({ project, snapshot }: RequestOf<"pool-receive">, call: Call): Promise<undefined> {
-    return this.#receivers.run(project, superseded, call, (own) => this.#receive(project, snapshot, own));
-  }
-
-  async confirm({ project, snapshot, uptimeMs }: RequestOf<"pool-confirm">): Promise<PoolReport> {
-    const path = `${this.#runDirectory}/${project}`;
-    await mkdir(this.#runDirectory, { recursive: true, mode: 0o700 });
-    await writeFile(`${path}.new`, `${snapshot} ${uptimeMs}`);
-    await rename(`${path}.new`, path);
+  async confirm({ project, ...confirmation }: RequestOf<"pool-confirm">): Promise<PoolReport> {
+    await this.#runFiles.confirm(project, confirmation);
     return this.inspect(project);
   }
 
   async prune({ project, snapshots }: RequestOf<"pool-prune">): Promise<PoolReport> {
-    const pools = this.#pools;
-    const path = await pools.open(project);
-    await pools.exclusively(project, async () => {
-      const newest = newestOf({ snapshots: await this.#list(project) })?.name;
-      await pools.deleteSubvolumes(
-        snapshots.flatMap((name) => (name === newest ? [] : `${path}/snapshots/${name}`)),
-      );
-      // This wakes the kernel's cleaner, which frees their space.
-      await pools.run("btrfs", "filesystem", "sync", path);
-    });
+    const path = await this.#pools.open(project);
+    await this.target.catchUp(project);
+    await this.#list.prune(project, snapshots);
+    await reclaimSpace(path);
     return this.inspect(project);
   }
 
@@ -172,11 +134,12 @@ export class Snapshots {
   }: RequestOf<"pool-promote">): Promise<VolumeName[]> {
     const { directories } = this.#modules;
     const pools = this.#pools;
-    await this.#receivers.end(project, superseded);
+    await this.target.stop(project);
     const source = `${await pools.open(project)}/snapshots/${snapshot}`;
+    await this.target.catchUp(project);
     const live = subvolumePath(pools.root, project, generation);
     const found = await pools.exclusively(project, async () => {
-      if (!(await this.#list(project)).includes(snapshot))
+      if (!(await this.#list.names(project)).includes(snapshot))
         throw conflict(`the snapshot ${snapshot} is missing; try again`);
       const manifest = await manifestOf(source);
       const wanted = manifest.filter(
@@ -245,7 +208,7 @@ export class Snapshots {
     return pools.exclusively(project, async () => {
       await pools.deleteSubvolumes([path]);
       if (!isWanted) return [];
-      const newest = newestOf({ snapshots: await this.#list(project) });
+      const newest = newestOf({ snapshots: await this.#list.names(project) });
       if (!newest) throw conflict("the standby has no complete copy");
       await pools.run("btrfs", "subvolume", "snapshot", `${pool}/snapshots/${newest.name}`, path);
       const manifest = await manifestOf(path);
@@ -257,102 +220,10 @@ export class Snapshots {
   async delete(project: string): Promise<boolean> {
     const { registry, machine } = this.#modules.cluster;
     if (standbyIn(registry, project)?.standby === machine) return false;
-    await this.#receivers.end(project, superseded);
-    return this.#pools.destroy(project);
-  }
-
-  async #receive(project: string, snapshot: string, call: Call): Promise<undefined> {
-    const { registry, machine } = this.#modules.cluster;
-    if (standbyIn(registry, project)?.primary === machine) throw conflict(`it is the primary of ${project}`);
-    const pools = this.#pools;
-    const path = `${await pools.open(project)}/snapshots`;
-    const marker = `${path}/${snapshot}.partial`;
-    await mkdir(path, { recursive: true, mode: 0o700 });
-    const complete = await this.#list(project);
-    if (complete.includes(snapshot)) throw conflict(`it has the snapshot ${snapshot} already`);
-    await this.#deleteExcept(project, complete);
-    await writeFile(marker, "");
-    try {
-      await runScript(
-        'exec btrfs receive -e --chroot "$@"',
-        [path],
-        { ...call, isStrict: false },
-        this.#modules,
-      );
-      const { output } = await this.#modules.commands.run("btrfs", [
-        "property",
-        "get",
-        "-ts",
-        `${path}/${snapshot}`,
-        "ro",
-      ]);
-      if (output.trim() !== "ro=true") throw conflict("the snapshot arrived incomplete");
-      // btrfs marks the snapshot as read-only before its data is on disk.
-      await pools.sync(project);
-      await rm(marker);
-    } finally {
-      await this.#deleteExcept(project, existsSync(marker) ? complete : [...complete, snapshot]);
-    }
-    await pools.sync(project);
-  }
-
-  /** The markers go last. */
-  #deleteExcept(project: string, kept: readonly string[]): Promise<void> {
-    const path = `${this.#pools.pathOf(project)}/snapshots`;
-    return this.#pools.exclusively(project, async () => {
-      const others = (await readdir(path, { withFileTypes: true })).filter(
-        ({ name }) => !kept.includes(name),
-      );
-      await this.#pools.deleteSubvolumes(
-        others.flatMap((each) => (each.isDirectory() ? `${path}/${each.name}` : [])),
-      );
-      for (const { name } of others) await rm(`${path}/${name}`, { force: true });
-    });
-  }
-
-  async #list(project: string): Promise<string[]> {
-    const names = (await unlessMissing(readdir(`${this.#pools.pathOf(project)}/snapshots`))) ?? [];
-    return names.filter((name) => isSnapshotName(name) && !names.includes(`${name}.partial`));
-  }
-
-  /** The volumes whose replicas use the recorded directory. Rejects if one with data does not, because a copy would be of the wrong files. */
-  async #present(
-    volumes: RequestOf<"pool-snapshot">["volumes"],
-    subvolume: number,
-  ): Promise<PooledDirectory[]> {
-    const { directories } = this.#modules;
-    const present: PooledDirectory[] = [];
-    for (const { hasData, ...volume } of volumes) {
-      const { generation } = volume;
-      const expected = pooledPath(directories.root, volume, subvolume, generation);
-      // Settling renames the first to the second.
-      const links = [
-        directories.sidePath(volume, { kind: "staged", generation }),
-        directories.activePath(volume),
-      ];
-      let isUsed = false;
-      for (const link of links)
-        isUsed ||= (await this.#pools.targetOf(link)) === expected && existsSync(expected);
-      if (isUsed) present.push({ owner: volume.owner, name: volume.name, generation });
-      else if (hasData)
-        throw conflict(
-          `the directory of ${volumeId(volume)} is not in its pool; see agent volume status ${volumeId(volume)}`,
-        );
-    }
-    return present;
-  }
-
-  /** A snapshot is created in a transaction of its own, so any later change gives its source a higher generation. */
-  async #hasChanged(project: string, snapshot: string): Promise<boolean> {
-    const list = await mustRun(this.#modules.commands, "btrfs", [
-      "subvolume",
-      "list",
-      "-c",
-      this.#pools.pathOf(project),
-    ]);
-    const numberOf = (field: string, path: string): number =>
-      Number(new RegExp(` ${field} (\\d+) .*path ${path}$`, "m").exec(list)?.[1]);
-    return !(numberOf("gen", `data-${snapshot.split("-")[0]}`) <= numberOf("cgen", `snapshots/${snapshot}`));
+    await this.target.stop(project);
+    const isDeleted = await this.#pools.destroy(project);
+    if (isDeleted) this.target.forget(project);
+    return isDeleted;
   }
 
   #emptyTrash(live: string): void {

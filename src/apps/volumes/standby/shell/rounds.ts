@@ -6,7 +6,7 @@
  * 3. If the target lacks that snapshot, the primary sends what differs from the newest that both have.
  * 4. The target notes that it was current at the uptime of step 1. Whichever server leads after a failure can ask for that age.
  *
- * A round writes nothing to the store.
+ * A round writes nothing to the store. The primary also runs rounds of its own in between (../host/direct-rounds.ts).
  */
 
 import { messageOf } from "../../../../base/errors.ts";
@@ -145,7 +145,8 @@ export class Rounds {
       this.#bases.set(to, snapshot);
       const confirmation = { project, snapshot, uptimeMs: target.uptimeMs };
       const report = await this.#request(to, "pool-confirm", confirmation, signal);
-      if (newestOf(report)?.name === snapshot) return snapshot;
+      // A direct round may have brought a later one meanwhile.
+      if (report.snapshots.includes(snapshot) && newestOf(report)?.subvolume === subvolume) return snapshot;
       throw conflict("the standby does not report the snapshot that it has received");
     }, to);
   }
