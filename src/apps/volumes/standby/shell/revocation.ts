@@ -7,7 +7,6 @@ import { type Cluster, hasHungDisk } from "../../../services/core/observe.ts";
 import { projectOf } from "../../../spec/names.ts";
 import { serviceOfName } from "../../../spec/replica-unit.ts";
 import type { Volume } from "../../../spec/volumes.ts";
-import { isLive } from "../../core/groups.ts";
 import type { Change } from "../../core/tasks.ts";
 import type { VolumeHosts } from "../../shell/ports.ts";
 import { revoke } from "../core/pairing.ts";
@@ -49,13 +48,18 @@ export async function endLease(
   signal.throwIfAborted();
 }
 
-/** The host reports, and has none of the replicas that were removed. */
+/** Whether the host has confirmed the stop of every removed replica. One that was gone has been released from that. */
 function hasStopped(volumes: readonly Volume[], cluster: Cluster): boolean {
+  const { catalog, table } = cluster;
   const { machine } = volumes[0]!;
-  const services = new Set(volumes.flatMap(({ owner, services }) => [owner, ...services]));
+  const services = [...new Set(volumes.flatMap(({ owner, services }) => [owner, ...services]))];
+  const reported = table.machines.get(machine)?.units;
+  if (!reported || isGone(machine, cluster)) return false;
   const isRemoved = (unit: string): boolean =>
-    services.has(serviceOfName(unit) ?? "") && !cluster.catalog.registry.units.has(unit);
-  return isLive(machine, cluster) && ![...cluster.table.machines.get(machine)!.units.keys()].some(isRemoved);
+    services.includes(serviceOfName(unit) ?? "") && !catalog.registry.units.has(unit);
+  return (
+    ![...reported.keys()].some(isRemoved) && !services.some((name) => catalog.hasStopping(name, machine))
+  );
 }
 
 /** A host with a hung disk may never learn of the revocation, but cannot write either. */
