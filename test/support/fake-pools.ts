@@ -161,6 +161,7 @@ export class FakePools {
       .flatMap((owner) => (projectOf(owner) === project ? recordsOf(registry, owner) : []))
       .filter((volume) => volume.subvolume === subvolume)
       .map(({ owner, name, generation, hasData }) => ({ owner, name, generation, hasData }));
+    if (volumes.length === 0) throw failure("the pool has no volumes");
     const report = this.#operations["pool-snapshot"](from, { project, subvolume, time: 0, volumes });
     const snapshot = newestOf(report)?.name;
     if (snapshot === undefined) throw failure("the pool has no data");

@@ -14,6 +14,7 @@ export class Pairs implements PeerHandlers {
   readonly #grantor: Grantor;
   #confirmedUntil = Number.NEGATIVE_INFINITY;
   #savedText: string;
+  #hasFollowed = false;
   #isClosed = false;
 
   /** `startedAt`: of this agent. */
@@ -25,7 +26,9 @@ export class Pairs implements PeerHandlers {
   }
 
   get saved(): SavedPairs {
-    const primaries = Object.fromEntries([...this.#primaries].map(([project, { saved }]) => [project, saved]));
+    const primaries = Object.fromEntries(
+      [...this.#primaries].map(([project, { saved }]) => [project, saved]),
+    );
     return { primaries, standbys: this.#grantor.keyHashes };
   }
 
@@ -58,6 +61,8 @@ export class Pairs implements PeerHandlers {
         this.#becomePrimary(project, { subvolume, key: newKey(), turn: pairing?.turn ?? 0, possible: [] });
       this.#primaries.get(project)!.follow(record!);
     }
+    this.#hasFollowed = true;
+    this.confirmed(this.#confirmedUntil);
     this.#save();
   }
 
@@ -68,7 +73,8 @@ export class Pairs implements PeerHandlers {
   /** The leader has confirmed a report, and `follow` has seen all that the leader had seen by then. */
   confirmed(until: number): void {
     this.#confirmedUntil = Math.max(this.#confirmedUntil, until);
-    for (const primary of this.#primaries.values()) primary.confirmed(until);
+    // A saved role may have ended while the agent was down.
+    if (this.#hasFollowed) for (const primary of this.#primaries.values()) primary.confirmed(until);
   }
 
   async grant(request: GrantRequest): Promise<number> {
@@ -106,7 +112,6 @@ export class Pairs implements PeerHandlers {
   #becomePrimary(project: string, saved: SavedPrimary): void {
     const primary = new Primary(project, saved, { ...this.#ports, onChange: () => this.#save() });
     this.#primaries.set(project, primary);
-    primary.confirmed(this.#confirmedUntil);
   }
 
   #save(): void {
