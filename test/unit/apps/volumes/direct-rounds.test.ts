@@ -1,6 +1,7 @@
 /** Direct rounds between two pools, with real btrfs. */
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "tap";
+import { shortDifference } from "../../../../src/apps/replicas/host/btrfs.ts";
 import { newestOf } from "../../../../src/apps/volumes/standby/core/pool.ts";
 import { Commands } from "../../../../src/host/command/commands.ts";
 import { poolSkipReason } from "../../../support/pools.ts";
@@ -131,6 +132,12 @@ test("direct rounds", { skip: lacksHosts || poolSkipReason() }, async (t) => {
       );
     },
   );
+
+  await t.test("the ioctl's stream equals that of btrfs send", async (t) => {
+    const [parent, snapshot] = onDisk("a").map((each) => `${poolOf("a")}/snapshots/${each}`);
+    const stream = Buffer.concat((await shortDifference(snapshot, parent))!);
+    t.equal(stream.toString("latin1"), sh(base, `btrfs send -q -p ${parent} ${snapshot}`));
+  });
 
   await t.test("both kinds of round run at once", async (t) => {
     for (let round = 0; round < 4; round++) {

@@ -4,7 +4,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { unlessMissing } from "../../../../base/errors.ts";
 import { replaceFile } from "../../../../host/replace-file.ts";
 import { pooledPath, subvolumePath } from "../../../replicas/core/pool-layout.ts";
-import { createSnapshot, subvolumeInfo } from "../../../replicas/host/btrfs.ts";
+import { createSnapshot, shortDifference, subvolumeInfo } from "../../../replicas/host/btrfs.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { volumeId } from "../../../spec/volumes.ts";
 import type { RequestOf } from "../../host/requests.ts";
@@ -60,11 +60,16 @@ export class SnapshotSource {
     { signal, write }: Call,
   ): Promise<undefined> {
     await this.#modules.directories.pools.open(project);
-    const paths = [
-      ...(parent ? ["-p", this.#list.pathOf(project, parent)] : []),
-      this.#list.pathOf(project, snapshot),
-    ];
-    await runProgram(["btrfs", "send", "-q", ...paths], { signal, write, isStrict: false }, this.#modules);
+    const path = this.#list.pathOf(project, snapshot);
+    const base = parent && this.#list.pathOf(project, parent);
+    const chunks = base && (await shortDifference(path, base));
+    if (chunks) for (const chunk of chunks) await write?.(chunk);
+    else
+      await runProgram(
+        ["btrfs", "send", "-q", ...(base ? ["-p", base] : []), path],
+        { signal, write, isStrict: false },
+        this.#modules,
+      );
   }
 
   /** A snapshot is created in a transaction of its own, so any later change gives its source a higher generation. */
