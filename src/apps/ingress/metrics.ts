@@ -9,7 +9,7 @@ import type { HostStatus } from "./core/views.ts";
 
 const routesMax = 1000;
 
-export type ObserveWait = (project: string, outcome: GateOutcome, waitedMs: number) => void;
+type ObserveWait = (project: string, outcome: GateOutcome, waitedMs: number) => void;
 
 export function gateMetrics(registry: MetricRegistry): ObserveWait {
   const waits = registry.histograms(

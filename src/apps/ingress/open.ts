@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { serveRoutes } from "../../api/serve-routes.ts";
 import { ExtensionPoint } from "../../base/extension-point.ts";
-import { lazy } from "../../base/lazy.ts";
+import { type Lazy, lazy } from "../../base/lazy.ts";
 import { networkText } from "../../network/core/cni/delegate.ts";
 import { tcpConnect } from "../../network/host/probe/tcp-connect.ts";
 import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
@@ -21,7 +21,8 @@ import { connectTimeoutMs } from "./core/reachability.ts";
 import type { SecretRef } from "./core/state.ts";
 import type { HostStatus } from "./core/views.ts";
 import { IngressUnit } from "./host/ingress-unit.ts";
-import { gateMetrics, type ObserveWait, routeMetrics } from "./metrics.ts";
+import { gateMetrics, routeMetrics } from "./metrics.ts";
+import type { HostGate, HostGateModules } from "./shell/host-gate.ts";
 import type { HostIngress } from "./shell/host-ingress.ts";
 import type { IngressOperationModules } from "./shell/operations.ts";
 
@@ -37,7 +38,7 @@ interface HostOptions {
   readonly runDirectory: string;
   readonly fetchImage: FetchTool;
   readonly attacher: OverlayAttacher | null;
-  readonly observeWait: ObserveWait;
+  readonly gate: HostGate;
 }
 
 export interface OpenIngress {
@@ -60,13 +61,13 @@ export function openIngress(context: Context): OpenIngress {
     ingressSettingsIn(view.registry.records)?.image ?? defaultProxyImage,
   ]);
   const overlay = Promise.withResolvers<OverlayAttacher | null>();
-  const observeWait = gateMetrics(context.metrics);
+  const observe = gateMetrics(context.metrics);
+  const proxyUpdated = async (): Promise<void> => (await host()).updated();
+  const gate = lazy(() => openGate(runDirectory, { observe, proxyUpdated }, context));
   let opened: HostIngress | undefined;
-  const host = lazy(async () => {
-    opened = await openHost(
-      { runDirectory, fetchImage, observeWait, attacher: await overlay.promise },
-      context,
-    );
+  const host: Lazy<HostIngress> = lazy(async () => {
+    const attacher = await overlay.promise;
+    opened = await openHost({ runDirectory, fetchImage, attacher, gate: await gate() }, context);
     return opened;
   });
   openAddress({
@@ -76,6 +77,8 @@ export function openIngress(context: Context): OpenIngress {
   });
   // Only a cluster with a key deploys routes. In any other, a client of the store has written them, and may have chosen the proxy's image.
   const hasIngress = security !== null;
+  // Responses may be waiting, and the overlay takes seconds to start.
+  if (hasIngress && existsSync(runDirectory)) void gate();
   directory.onChange((changes) => {
     if (hasIngress && changes.some(({ after }) => after?.routes)) void host();
   });
@@ -136,15 +139,33 @@ export function openIngress(context: Context): OpenIngress {
   return { failingRoutes, routeTraffic: async () => (await host.opened)?.traffic() ?? new Map() };
 }
 
+async function openGate(
+  runDirectory: string,
+  modules: Pick<HostGateModules, "observe" | "proxyUpdated">,
+  { units, peers, clock, logger, scope }: Context,
+): Promise<HostGate> {
+  const { HostGate } = await import("./shell/host-gate.ts");
+  const gate = new HostGate(runDirectory, {
+    ...modules,
+    view: units.view,
+    peers,
+    clock,
+    logger: logger.child({ module: "ingress" }),
+  });
+  if (scope.signal.aborted) return gate;
+  scope.defer(() => gate.stop());
+  await gate.resume();
+  return gate;
+}
+
 async function openHost(
-  { runDirectory, fetchImage, attacher, observeWait }: HostOptions,
+  { runDirectory, fetchImage, attacher, gate }: HostOptions,
   context: Context,
 ): Promise<HostIngress> {
   const { security, secrets, units, directory, balancer, scope, clock } = context;
   const { view } = units;
   const { Proxy: HostProxy } = await import("./host/proxy.ts");
   const { HostIngress } = await import("./shell/host-ingress.ts");
-  const { HostGate } = await import("./shell/host-gate.ts");
   const { sendProbe } = await import("./host/send-probe.ts");
   const { connectedAmong } = await import("./shell/connections.ts");
   const { fetchFromLeader, readProxySecrets } = await import("./shell/delivery.ts");
@@ -168,16 +189,6 @@ async function openHost(
       logger: context.logger.child({ module: "ingress" }),
     },
   );
-  const gate = new HostGate(runDirectory, {
-    view,
-    clock,
-    peers: context.peers,
-    proxyUpdated: () => ingress.updated(),
-    observe: observeWait,
-    logger: context.logger.child({ module: "ingress" }),
-  });
-  // It goes on after `ingress` exists, and before that can stop it.
-  void gate.resume();
   const ingress: HostIngress = new HostIngress(context.machineId, {
     proxy,
     gate,

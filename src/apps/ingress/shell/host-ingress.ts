@@ -161,7 +161,6 @@ export class HostIngress {
     this.#isClosed = true;
     this.#prober.update([], []);
     for (const timer of this.#timers.values()) timer.cancel();
-    await this.#modules.gate.stop();
     await this.#modules.proxy.close();
   }
 
