@@ -65,6 +65,7 @@ const routes = [
   site,
   to([eager], { path: "/", host: "eager.test", http: "only", gate: "shop", compress: true, timeoutMs: 1000 }),
   to([grpc], { path: "/grpc", h2c: true, gate: "shop" }),
+  to([web], { path: "/private", gate: "shop", forwardAuth: { service: "web", port: 8080, path: "/check" } }),
   to([web], { path: "/async", http: "allow" }),
 ];
 await world.serve(routes, { certificates: [world.certificate(".a", 1, ["a.test"])] });
@@ -120,6 +121,7 @@ test("the response to a write waits for one call", async (t) => {
   t.equal((await confirmed(t, requestH2(session, { ":path": "/grpc" }, "x"))).text, "message");
   t.equal((await confirmed(t, post("http://eager.test/large"))).text.length, page.length);
   t.equal((await confirmed(t, post("http://eager.test/close"))).text, "done");
+  t.equal((await confirmed(t, post("https://a.test/private"))).status, 200, "its login check does not wait");
   const early = { headers: { "content-length": 100_000 } };
   t.equal((await confirmed(t, post("http://eager.test/", early))).text, "done");
   t.same(calls, []);
