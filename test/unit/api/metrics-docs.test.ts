@@ -9,7 +9,7 @@ import { problemMetrics } from "../../../src/apps/alerts/metrics.ts";
 import { backupMetrics } from "../../../src/apps/backup/metrics.ts";
 import { ingressCertificateMetrics } from "../../../src/apps/certificates/open.ts";
 import { dnsMetrics } from "../../../src/apps/dns/open.ts";
-import { routeMetrics } from "../../../src/apps/ingress/metrics.ts";
+import { gateMetrics, routeMetrics } from "../../../src/apps/ingress/metrics.ts";
 import { workloadMetrics } from "../../../src/apps/services/metrics.ts";
 import { usageMetrics } from "../../../src/apps/usage/metrics.ts";
 import { silent } from "../../../src/base/ports.ts";
@@ -44,6 +44,7 @@ test("docs/reference/metrics.md and the registry agree", async (t) => {
   certificateMetrics(metrics.registry, []);
   ingressCertificateMetrics(metrics.registry, async () => []);
   routeMetrics(metrics.registry, async () => undefined);
+  gateMetrics(metrics.registry);
   usageMetrics(metrics.registry, async () => null);
 
   const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
