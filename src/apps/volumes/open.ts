@@ -146,6 +146,7 @@ async function load(
     signal: scope.signal,
     directories: await replicas.directories(),
     images: images.get(),
+    imageChecker: context.runtime.imageChecker,
     hasExternalEtcd: context.config.store.type === "etcd",
     commands: new Commands(),
     logger: context.logger.child({ module: "volumes" }),

@@ -8,10 +8,10 @@ import { parsePooledPath } from "../../replicas/core/pool-layout.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
 import { hasFiles } from "../../replicas/host/disks.ts";
-import { imageSourceOf, localImage } from "../../replicas/host/images.ts";
+import { imageSourceOf, localImage, pullAgain } from "../../replicas/host/images.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
-import type { Failure, PinnedImages } from "../../replicas/host/replica-host.ts";
+import type { Failure, ImageChecker, PinnedImages, Refetch } from "../../replicas/host/replica-host.ts";
 import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
@@ -37,6 +37,7 @@ export interface HostVolumesModules extends ExportModules {
   readonly replicas: Pick<LocalReplicas, "usersOf" | "awaitUnused" | "saveImageData">;
   readonly cluster: ClusterView;
   readonly images?: () => Promise<PinnedImages>;
+  readonly imageChecker?: () => Promise<ImageChecker>;
   readonly hasExternalEtcd?: boolean;
   /** Resolves when `cluster` has this revision. */
   readonly reached: (revision: number) => Promise<void>;
@@ -186,15 +187,31 @@ export class HostVolumes {
   }
 
   async #pull({ image, service, version }: RequestOf<"pull">, signal: AbortSignal): Promise<undefined> {
-    const { commands, logger, cluster, images, hasExternalEtcd = false } = this.#modules;
+    const { commands, logger, cluster, imageChecker, hasExternalEtcd = false } = this.#modules;
     const source = imageSourceOf(cluster, service, version);
     const { pin } = source;
+    const images = pin && (await this.#modules.images?.());
+    const request = { image, service, version, progress: () => {} };
     const pull =
       pin && images
-        ? (await images()).fetch({ image, service, version, pin, signal, progress: () => {} })
+        ? images.fetch({ ...request, pin, signal })
         : localImage({ ...source, image }, { commands, pulls: this.#pulls, hasExternalEtcd }, () => {});
     const failure = await unlessAborted<Failure | string | null>(pull, signal);
-    if (failure === null || typeof failure === "string") return;
+    if (failure === null || typeof failure === "string") {
+      const name = failure ?? images!.nameOf(image, pin!);
+      const fetch = (refetch: Refetch): Promise<Failure | null> =>
+        pin && images
+          ? images.fetch({
+              ...request,
+              pin,
+              signal: this.#modules.signal,
+              storageFlags: refetch.storageFlags,
+            })
+          : pullAgain({ image, mayPull: source.mayPull }, refetch, commands);
+      // An image's first check takes seconds, which a failover must not wait for.
+      void (await imageChecker?.())?.prepare({ name, hasFailed: false, fetch });
+      return;
+    }
     if (failure.output) logger.warn({ problem: failure.output }, "volume operation failed");
     throw unavailable(`${failure.problem}${failure.output ? "; see the agent's log on that host" : ""}`);
   }
