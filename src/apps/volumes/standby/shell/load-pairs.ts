@@ -5,6 +5,7 @@ import { formats } from "../../../../base/format.ts";
 import { jsonOrNull } from "../../../../base/json.ts";
 import { readOrEmpty } from "../../../../host/read-file.ts";
 import { replicaNeedsOf } from "../../../../units/core/replica.ts";
+import { makeReachable } from "../../../replicas/host/run-parent.ts";
 import type { AppsContext } from "../../../runtime/open.ts";
 import { namesUnder } from "../../../services/core/records.ts";
 import { VolumeRecords } from "../../../services/core/volume-records.ts";
@@ -73,6 +74,7 @@ export function loadPairs({ file, startedAt }: { file: string; startedAt: number
 function save(file: string, pairs: SavedPairs): void {
   try {
     if (Object.keys({ ...pairs.primaries, ...pairs.standbys }).length === 0) return rmSync(file, { force: true });
+    makeReachable(file);
     writeFileSync(`${file}.new`, JSON.stringify(pairs), { mode: 0o600 });
     renameSync(`${file}.new`, file);
   } catch (error) {
