@@ -1,5 +1,6 @@
 /** The socket through which HAProxy asks whether it may send a response (../core/gate.ts). Each connection carries one line. */
 import { once } from "node:events";
+import { existsSync, writeFileSync } from "node:fs";
 import { chmod, chown, rename } from "node:fs/promises";
 import { createServer, type Server, type Socket } from "node:net";
 import { gateLineBytesMax, type HeldResponse, parseGateLine } from "../core/gate.ts";
@@ -16,6 +17,7 @@ export interface GateHandlers {
 const connectionsMax = 10_000;
 /** Longer than any wait. */
 const connectionMsMax = 60_000;
+const containerLabel = "system_u:system_r:container_t:s0";
 
 export class GateSocket {
   readonly #handlers: GateHandlers;
@@ -34,7 +36,10 @@ export class GateSocket {
   async listen(files: RunDirectory): Promise<void> {
     const path = `${files.path}/${proxyFiles.gateSocket}`;
     await files.remove(`${proxyFiles.gateSocket}.new`);
-    await once(this.#server.listen({ path: `${path}.new`, backlog: connectionsMax }), "listening");
+    labelNewSockets(containerLabel);
+    this.#server.listen({ path: `${path}.new`, backlog: connectionsMax });
+    labelNewSockets("\n");
+    await once(this.#server, "listening");
     await chown(`${path}.new`, 0, proxyUid);
     await chmod(`${path}.new`, 0o660);
     await rename(`${path}.new`, path);
@@ -72,5 +77,15 @@ export class GateSocket {
       line?.type === "response" ? await this.#handlers.confirm(line, signal) : line !== null;
     this.#connections.delete(socket);
     if (!signal.aborted) socket.end(isConfirmed ? "yes\n" : "no\n");
+  }
+}
+
+/** SELinux lets a confined proxy connect only to sockets with a container's label. A newline resets it (proc_pid_attr(5)). */
+function labelNewSockets(label: string): void {
+  if (!existsSync("/sys/fs/selinux/enforce")) return;
+  try {
+    writeFileSync("/proc/thread-self/attr/sockcreate", label);
+  } catch {
+    // The policy has no such type, so it confines no container either.
   }
 }
