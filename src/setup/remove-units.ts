@@ -44,6 +44,7 @@ export async function removeUnits(
       await Promise.all(names.map((name) => driver.unload(name)));
       units.push(...names);
       await rm(ingressDirectory(dataDir), { recursive: true, force: true });
+      await rm(`${options.runDirectory}-pairs.json`, { force: true });
       for (const path of [options.runDirectory, dirname(options.runDirectory)])
         await rmdir(path).catch(() => {});
       return null;
