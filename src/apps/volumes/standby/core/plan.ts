@@ -196,7 +196,7 @@ export function copyObstacle(report: PoolReport, volumes: readonly Volume[], fen
   const outdated = outdatedIn(report, volumes);
   if (outdated.length > 0) return `the standby lacks the present data of ${idsOf(outdated)}`;
   if (report.ageMs === null)
-    return "the age of the standby's copy is unknown, because its host has restarted";
+    return "the age of the standby's copy is unknown, as after a reboot of its host";
   return report.ageMs > fenceMs + standbyTimings.stale
     ? `the standby's copy is over ${shortDurationText(standbyTimings.stale)} behind`
     : null;

@@ -194,7 +194,7 @@ export class Handover {
     await task.stopReplicas();
     const last = await this.#lastRound(task, force);
     const report = await this.#rounds.inspect(to, signal);
-    const isComplete = outdatedIn(report, volumes).length === 0;
+    const isComplete = report.ageMs !== null && outdatedIn(report, volumes).length === 0;
     const lostSince = this.#timeOf(report);
     const snapshot = last ?? newestOf(report)?.name;
     if (snapshot === undefined) throw conflict(`${hostName(to, leader.cluster)} has no complete copy`);
