@@ -146,6 +146,15 @@ test("both agents go on from their saved roles without a majority", async (t) =>
   }
 });
 
+test("an idle project fails over after a long time without the leader", async (t) => {
+  const { gated, primary, standby } = await started(t);
+  gated.isPosting = false;
+  await gated.fault("cut from the leader", primary, forever);
+  await gated.pass(120_000);
+  primary.powerOff();
+  t.ok((await msUntilRunsOn(gated, standby)) < 7000);
+});
+
 test("a flood of writes starts a bounded number of rounds", async (t) => {
   const { gated, world } = await started(t);
   const { directRound } = world.pools;

@@ -167,15 +167,17 @@ export class FakePools {
     if (snapshot === undefined) throw failure("the pool has no data");
     const directories = this.#open(from, project).snapshots.get(snapshot)!;
     const key = `${from} ${to} ${project}`;
-    if (this.#acknowledged.get(key) === snapshot) return false;
+    const isNew = this.#acknowledged.get(key) !== snapshot;
+    const uptimeMs = Math.floor(this.#ports.now());
     await send(() => {
       const { snapshots } = this.#open(to, project);
       if (this.failing.has(to) || !report.snapshots.some((name) => snapshots.has(name)))
         throw failure("the transfer failed");
       snapshots.set(snapshot, directories);
+      this.#open(to, project).confirmed = { snapshot, uptimeMs };
     });
     this.#acknowledged.set(key, snapshot);
-    return true;
+    return isNew;
   }
 
   /** Adds the pools to `hosts`, the result of `FakeDisks.hosts(on)`. */

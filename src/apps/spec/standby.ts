@@ -15,7 +15,7 @@ export interface FailoverObstacle {
 export interface StandbyPromise {
   /** Every POST, PUT, PATCH and DELETE that a synchronous route has answered is on both hosts. */
   readonly hasAnsweredWrites: boolean;
-  /** The ways past the gate, besides those that every project has. */
+  /** The ways past the gate, besides those that every project has, and the data outside the pool. */
   readonly notCovered: readonly string[];
   /** Why an automatic failover would wait for the agent TTL. Null if it would take seconds. */
   readonly slowBecause: string | null;

@@ -5,7 +5,10 @@ import { argument } from "./quoting.ts";
 /** A project's files, in a directory on a tmpfs. */
 export const leaseFiles = {
   script: "watchdog.sh",
-  /** The agent writes it, in the hundredths of a second of /proc/uptime. */
+  /**
+   * In the hundredths of a second of /proc/uptime. It and `applied` are overwritten in place, which works on a full tmpfs. The number
+   * stands twice, so that a read during a write shows.
+   */
   deadline: "deadline",
   /** A FIFO that wakes the watchdog. It has a reader only while that runs. */
   wake: "wake",
@@ -85,8 +88,10 @@ frozen_rounds=0
 exec 3<>wake
 while [[ -p wake ]]; do
   read -r uptime _ </proc/uptime || exit
-  read -r deadline <deadline || deadline=0
-  left=$((deadline - 10#\${uptime/./}))
+  read -r deadline copy <deadline || deadline=0 copy=0
+  [[ $deadline == "$copy" ]] || read -r deadline copy <deadline
+  [[ $deadline == "$copy" ]] || deadline=0
+  left=$((10#$deadline - 10#\${uptime/./}))
   if ((left <= 0)); then
     set_frozen 1
     : >running
@@ -98,7 +103,7 @@ while [[ -p wake ]]; do
     set_frozen 0
     echo 1 >running && is_running=1
   fi
-  echo "$deadline" >applied
+  echo "$deadline $copy" 1<>applied
   # The timeout does not count a suspension of the host, so it is at most a second.
   printf -v pause 0.%02d $((left < 99 ? left : 99))
   read -r -t "$pause" -u 3 _

@@ -36,6 +36,7 @@ export interface FreezerHost {
 const expired = Instant(Number.NEGATIVE_INFINITY);
 /** A deadline that is this close may have passed for the watchdog. */
 const marginMs = 50;
+const deadlineDigits = 12;
 const acknowledgement = { pollMs: 3, timeoutMs: 2000 } as const;
 
 /** Null unless the host has the freezer of cgroup v2, systemd and bash. */
@@ -105,7 +106,8 @@ export class ProjectLease {
     this.directory = `${host.directory}/${project}`;
     this.groups = host.groups;
     this.#written = readOrEmpty(`${this.directory}/${leaseFiles.deadline}`);
-    if (this.#written) this.#until = Instant(host.clock.now() + Number(this.#written) * 10 - uptime() * 1000);
+    if (this.#written)
+      this.#until = Instant(host.clock.now() + Number.parseInt(this.#written, 10) * 10 - uptime() * 1000);
     this.#wasFrozen = this.#hasExpired;
   }
 
@@ -185,8 +187,12 @@ export class ProjectLease {
   #write(until: Instant): void {
     // In this order, a pause between the two clocks makes the deadline earlier.
     const uptimeMs = uptime() * 1000;
-    const text = `${Math.max(0, Math.floor((uptimeMs + until - this.#host.clock.now()) / 10))}\n`;
-    replaceFile(`${this.directory}/${leaseFiles.deadline}`, text);
+    const hundredths = Math.max(0, Math.floor((uptimeMs + until - this.#host.clock.now()) / 10));
+    const word = `${hundredths}`.padStart(deadlineDigits, "0");
+    const text = `${word} ${word}\n`;
+    writeFileSync(`${this.directory}/${leaseFiles.deadline}`, text, {
+      flag: constants.O_WRONLY | constants.O_CREAT,
+    });
     this.#written = text;
   }
 

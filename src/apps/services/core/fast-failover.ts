@@ -1,4 +1,5 @@
 /** What a project's standby promises: which answered writes it has, and whether it takes over within seconds. */
+import { keepsData, writtenPathsOf } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import { routeId } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
@@ -87,9 +88,12 @@ export function lossesOf(project: string, catalog: Catalog): string[] {
 
 export function promiseOf(project: string, record: StandbyRecord, catalog: Catalog): StandbyPromise {
   const isCovered = wantsGate(project, catalog) && hasAnsweredWrites(record);
+  const outside = specsOf(project, catalog)
+    .filter((spec) => !spec.standby && (keepsData(spec) || writtenPathsOf(spec).length > 0))
+    .map(({ name }) => `the data of ${name}`);
   return {
     hasAnsweredWrites: isCovered,
-    notCovered: isCovered ? waysPastGate(project, catalog) : [],
+    notCovered: isCovered ? [...waysPastGate(project, catalog), ...new Set(outside)] : [],
     slowBecause:
       record.mode === "manual" ? "it has Failover: manual" : fastFailoverObstacle(project, catalog),
   };

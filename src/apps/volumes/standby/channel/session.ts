@@ -10,7 +10,7 @@ import { type CalleeMessage, channelLimits, heartbeatMs, type Serve } from "./me
 const inputSilenceMax = 30;
 const inputBufferBytes = 256 * 1024;
 /** A caller that has left this much unread is not reading. */
-const unsentBytesMax = 4 * 2 ** 20;
+const unsentBytesMax = 256 * 1024;
 
 export class Session {
   readonly #socket: WebSocket;

@@ -61,13 +61,20 @@ export class Lease {
     return this.#possible[0]?.standby ?? null;
   }
 
+  get confirmedUntil(): number {
+    return this.#confirmedUntil;
+  }
+
   get grantedUntil(): number {
     return this.#grant.standby === this.standby ? this.#grant.until : never;
   }
 
   get runsUntil(): number {
     const under = ({ standby, isPaired }: Terms): number =>
-      Math.max(standby === this.#grant.standby ? this.#grant.until : never, isPaired ? never : this.#confirmedUntil);
+      Math.max(
+        standby === this.#grant.standby ? this.#grant.until : never,
+        isPaired ? never : this.#confirmedUntil,
+      );
     return this.#possible.length > 0 ? Math.min(...this.#possible.map(under)) : never;
   }
 

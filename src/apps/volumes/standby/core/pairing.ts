@@ -27,6 +27,8 @@ export function decidePairing(
   if (record?.primary !== machine || record.subvolume !== subvolume)
     throw conflict(`this host is not the primary of ${project}`);
   const before = record.pairing;
+  if (![null, record.standby, before?.standby].includes(standby))
+    throw conflict(`that host is not the standby of ${project}`);
   const isBeingReplaced =
     before?.revoked && pooledVolumes(project, cluster.catalog).some(({ task }) => isRunning(task));
   if (isBeingReplaced || turn !== (before?.turn ?? 0)) return { isAccepted: false, pairing: before };

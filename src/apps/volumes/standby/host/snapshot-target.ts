@@ -69,6 +69,19 @@ export class SnapshotTarget {
   async catchUp(project: string): Promise<string | null> {
     const backlog = this.#backlogOf(project);
     await backlog.applied;
+    const retry = async (): Promise<void> => {
+      await backlog.applied;
+      const entry = backlog.failed === null ? null : await readJournal(this.#pools.journalOf(project));
+      if (entry?.snapshot !== backlog.failed) return;
+      backlog.failed = null;
+      backlog.applied = this.#recover(project, backlog).catch((error: unknown) => {
+        backlog.failed = entry!.snapshot;
+        this.#warn(error, "failed to apply an acknowledged round");
+      });
+      await backlog.applied;
+    };
+    // The cause, such as a full pool, may have passed.
+    if (backlog.failed !== null) await this.#queue.run(retry, project);
     return backlog.failed;
   }
 
@@ -137,7 +150,7 @@ export class SnapshotTarget {
     await this.#pools.open(project);
     const received = await readAhead(call);
     await this.#queue.run(async () => {
-      await this.catchUp(project);
+      await this.#backlogOf(project).applied;
       call.signal.throwIfAborted();
       await work(received);
     }, project);

@@ -9,6 +9,7 @@ import { within } from "../../../../base/within.ts";
 import { conflict, unavailable } from "../../../spec/errors.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
 import { Lease, leaseTimings, type Terms } from "../core/lease.ts";
+import { standbyTimings } from "../core/plan.ts";
 import { Gate } from "./gate.ts";
 import { hashOfKey } from "./keys.ts";
 import type { PairPorts, SavedPrimary } from "./pair-ports.ts";
@@ -22,6 +23,7 @@ const never = Number.NEGATIVE_INFINITY;
 const askMs = 2000;
 const retryMs = { first: 100, max: 500 } as const;
 const catchUpMs = 2000;
+const leaderSilenceMs = 10_000;
 /** A standby that keeps falling behind would otherwise delay responses again and again. */
 const repairMs = { first: 2000, max: 60_000 } as const;
 const steadyMs = 300_000;
@@ -51,6 +53,7 @@ export class Primary {
   #preparation: "none" | "closed" | "caught up" = "none";
   #bypassUntil: number;
   #announcedBypassUntil = never;
+  #confirmedAt: number;
   #acceptedAt = never;
   #pairsAt = never;
   #lapses = 0;
@@ -63,6 +66,7 @@ export class Primary {
     this.#key = saved.key;
     this.#modules = modules;
     this.#lease = new Lease(saved);
+    this.#confirmedAt = clock.now();
     // The previous agent may have known of a connection past the gate.
     this.#bypassUntil = saved.possible.length > 0 ? clock.now() + leaseTimings.bypass / 2 : never;
     const loop = (action: string, step: () => Promise<number>): TaskLoop =>
@@ -73,7 +77,13 @@ export class Primary {
       loop("renew the lease", () => this.#renew()),
       loop("prepare the standby", () => this.#catchUp()),
     ];
-    this.#gate = new Gate({ clock, signal, round: () => this.#copy(), onOverdue: () => this.#pairing.wake() });
+    loop("copy the volumes", () => this.#copyWithoutLeader());
+    this.#gate = new Gate({
+      clock,
+      signal,
+      round: () => this.#copy(),
+      onOverdue: () => this.#pairing.wake(),
+    });
   }
 
   get saved(): SavedPrimary {
@@ -94,6 +104,7 @@ export class Primary {
   }
 
   confirmed(until: number): void {
+    if (until > this.#lease.confirmedUntil) this.#confirmedAt = this.#now;
     this.#lease.confirmed(until);
     this.#moveDeadline();
   }
@@ -152,7 +163,10 @@ export class Primary {
   #moveDeadline(): void {
     if (this.#lease.runsUntil === this.#allowedUntil) return;
     this.#deadline.run().catch((error: unknown) => {
-      this.#modules.logger.warn({ project: this.#project, problem: messageOf(error) }, "failed to move a lease");
+      this.#modules.logger.warn(
+        { project: this.#project, problem: messageOf(error) },
+        "failed to move a lease",
+      );
     });
   }
 
@@ -209,6 +223,14 @@ export class Primary {
       const request = { project: this.#project, subvolume: this.subvolume, key: this.#key };
       return this.#modules.peers.copy(standby, request, signal);
     });
+  }
+
+  /** The leader runs the regular rounds. While it is out of reach, the copy would otherwise get too old for a failover. */
+  async #copyWithoutLeader(): Promise<number> {
+    const dueInMs = this.#confirmedAt + leaderSilenceMs - this.#now;
+    if (dueInMs <= 0 && this.#lease.standby !== null && this.#now < this.#grantDueAt)
+      await unlessAgentError(this.#copy());
+    return Math.max(dueInMs, standbyTimings.round);
   }
 
   /** Responses wait for the second round only if the first was short, so a standby that is far behind delays none. */

@@ -83,7 +83,10 @@ export class ProjectStandby {
     this.#signal = AbortSignal.any([leader.signal, this.#closed.signal]);
     const modules = { ...leader.modules, signal: this.#signal };
     const action = `maintain the standby of ${project}`;
-    const watch = new TaskLoop({ action, retryMs: { first: watchMs, max: 1000 }, step: () => this.#watch() }, modules);
+    const watch = new TaskLoop(
+      { action, retryMs: { first: watchMs, max: 1000 }, step: () => this.#watch() },
+      modules,
+    );
     const step = async (): Promise<number> => {
       const waitMs = await checkContact(project, leader);
       if (leader.cluster.contacts?.get(project)?.state === "lost") watch.wake();
@@ -209,13 +212,22 @@ export class ProjectStandby {
         lowSpace,
       };
     }
-    if (hasLaterData) return { state: "stale", problem, lowSpace };
+    // Such a standby may have failed to apply a round that it has acknowledged.
+    const isInDoubt =
+      record.state !== "copying" &&
+      problem !== null &&
+      this.rounds.reports.get(record.standby)?.ageMs === null;
+    if (hasLaterData || (isInDoubt && record.pairing?.isPaired)) return { state: "stale", problem, lowSpace };
     // A new leader keeps the recorded state until it knows better.
     if (confirmedAt === null && record.state !== "current")
       return { state: record.state === "stale" ? "stale" : "copying", problem, lowSpace };
     if (now - (confirmedAt ?? since) > standbyTimings.stale) return { state: "stale", problem, lowSpace };
     const isBehind = now - (this.#aloneSince ?? now) > standbyTimings.alone;
-    return { state: "current", problem: isBehind ? "responses do not wait for it, because it is slow or unreachable" : null, lowSpace };
+    return {
+      state: "current",
+      problem: isBehind ? "responses do not wait for it, because it is slow or unreachable" : null,
+      lowSpace,
+    };
   }
 
   async #recordHealth(waitsFor: string | null): Promise<void> {
