@@ -157,7 +157,7 @@ export class Handover {
       ...(isLive(primary, cluster)
         ? []
         : [
-            `make sure that ${host} is off: with Failover: manual, a host that is only cut off keeps its replicas running`,
+            `make sure that ${host} is off: a host that is only cut off may keep its replicas running`,
           ]),
     ];
     const mayLose = request.force || !isSound(primary, this.#project, cluster);

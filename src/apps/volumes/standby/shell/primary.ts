@@ -25,8 +25,8 @@ const retryMs = { first: 100, max: 500 } as const;
 const catchUpMs = 2000;
 const leaderSilenceMs = 10_000;
 /** A standby that keeps falling behind would otherwise delay responses again and again. */
-const repairMs = { first: 2000, max: 60_000 } as const;
-const steadyMs = 300_000;
+const repairMs = { first: 2000, max: 15_000 } as const;
+const steadyMs = 60_000;
 /** A registry that disagrees for longer than this is that of a restored store. */
 const registryLagMs = 5000;
 
@@ -256,7 +256,7 @@ export class Primary {
       this.#modules.logger.debug({ project: this.#project, problem: error.message }, "failed to pair");
       this.#preparation = "none";
     }
-    this.#pairsAt = this.#now + Math.max(catchUpMs, 4 * (this.#now - startedAt));
+    this.#pairsAt = this.#now + catchUpMs;
     this.#changed();
     return catchUpMs;
   }
