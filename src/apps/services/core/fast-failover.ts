@@ -56,7 +56,7 @@ export function fastFailoverObstacle(project: string, catalog: Catalog): string 
   if (!record || replication === undefined) return "it was last deployed by an earlier release";
   if (replication === "async") return "it has Replication: async";
   if (!wantsGate(project, catalog)) return "no route waits for the standby";
-  if (!hasAnsweredWrites(record)) return "the standby is behind";
+  if (!hasAnsweredWrites(record)) return record.standby ? "the standby is behind" : "there is no standby";
   const [way] = waysPastGate(project, catalog);
   if (way) return `it takes writes through ${way}`;
   if (!record.pairing!.canFreeze) return "its host cannot freeze replicas";
