@@ -80,14 +80,18 @@ test("a standby", { skip: await standbySkipReason() }, async (t) => {
       },
       slowly,
     );
+    await until("every answered write is on both hosts", async () =>
+      /^Answered writes: every POST/m.test(await cluster.agent("project status blog")),
+    );
     await primary.cutPower();
-    const cutAt = Date.now();
     t.not(await cluster.settled(), primary);
     const lost = await cluster.check(t);
+    // On a busy machine, the standby may have fallen behind since.
+    const { hasAnsweredWrites, lostSince } = (await cluster.volume()).standby.lastFailover;
     t.same(
-      lost.filter(({ endedAt }) => endedAt < cutAt - 10_000),
+      lost.filter(({ endedAt }) => hasAnsweredWrites || endedAt < lostSince),
       [],
-      "only the last 10 s may be lost",
+      `no post is lost that the failover has promised (answered writes: ${hasAnsweredWrites})`,
     );
     t.match(await cluster.agent("volume status db.blog/data"), `failed over from ${primary.name} to `);
     const { snapshots } = (await cluster.volume()).standby;
@@ -112,8 +116,14 @@ test("a standby", { skip: await standbySkipReason() }, async (t) => {
     const primary = await cluster.settled();
     await primary.cableOff();
     t.not(await cluster.settled(), primary);
-    t.notMatch(await primary.must("podman ps"), "argosy-db", "the fence has stopped the old database");
+    const group = "$(systemctl show --value -p ControlGroup 'db.blog@*')";
+    t.match(
+      await primary.must(`cat "/sys/fs/cgroup${group}/cgroup.events"`),
+      "frozen 1",
+      "the old database is frozen",
+    );
     await primary.cableOn();
+    await until("it has been killed", async () => !(await primary.must("podman ps")).includes("argosy-db"));
     await hostsAre(cluster.server, { h1: "up", h2: "up", h3: "up" });
     await cluster.check(t);
   });
