@@ -16,9 +16,10 @@ export async function knownVolumes(client: ApiClient): Promise<readonly VolumeVi
 /** A line for each volume whose host goes away. */
 export function strandedText(volumes: readonly VolumeView[]): string {
   return volumes
-    .map(
-      (volume) =>
-        escaping`Volume ${volume.id} stays on ${volume.host}. To use it without that host, ${waysOutOf(volume)}\n`,
+    .map((volume) =>
+      volume.standby?.host
+        ? escaping`Volume ${volume.id} has a standby on ${volume.standby.host}. If agent volume status ${volume.id} does not show a failover, run agent volume promote ${volume.id}\n`
+        : escaping`Volume ${volume.id} stays on ${volume.host}. To use it without that host, ${waysOutOf(volume)}\n`,
     )
     .join("");
 }

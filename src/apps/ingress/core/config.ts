@@ -274,6 +274,11 @@ function routeDefaults(source: string | null): string {
     "timeout connect 1s",
     "timeout server 5m",
     "timeout tunnel 1h",
+    // A lost host closes no connection. Unlike a shutdown of the session, this ends in a response, which invites no repeat.
+    "option srvtcpka",
+    "srvtcpka-idle 10s",
+    "srvtcpka-intvl 5s",
+    "srvtcpka-cnt 4",
     source && `source ${source}`,
   ]);
 }
