@@ -81,7 +81,7 @@ export function drillText({ lastDrill, drillEveryMs }: ProjectStandbyView): stri
 }
 
 /** Titles and sentences, for the command and the dashboard. */
-export function promiseFacts({ promise }: ProjectStandbyView): Record<string, string> {
+export function promiseFacts({ promise, state }: ProjectStandbyView): Record<string, string> {
   if (!promise) return {};
   const { hasAnsweredWrites, notCovered, slowBecause } = promise;
   const failover =
@@ -89,7 +89,10 @@ export function promiseFacts({ promise }: ProjectStandbyView): Record<string, st
       ? "within seconds, unless a WebSocket is open"
       : `not within seconds, because ${slowBecause}`;
   if (!hasAnsweredWrites)
-    return { "Answered writes": "those of the last seconds may be on one host only", Failover: failover };
+    return {
+      "Answered writes": `${state === "current" ? "those of the last seconds" : "they"} may be on one host only`,
+      Failover: failover,
+    };
   return {
     "Answered writes": "every POST, PUT, PATCH and DELETE that a route has answered is on both hosts",
     "Not covered": [

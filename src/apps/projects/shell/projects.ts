@@ -144,7 +144,7 @@ export class Projects {
             primary: hostName(record.primary, cluster),
             host: record.standby && hostName(record.standby, cluster),
             state: record.state,
-            promise: promiseOf(project, record, cluster.catalog),
+            promise: promiseOf(project, record, cluster.failoverObstacle, cluster.catalog),
             lastDrill,
             drillEveryMs,
             problems: standbyProblems(project, cluster).map(

@@ -3,7 +3,7 @@ import { keepsData, writtenPathsOf } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import { routeId } from "../../spec/route.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import type { StandbyPromise } from "../../spec/standby.ts";
+import type { FailoverObstacle, StandbyPromise } from "../../spec/standby.ts";
 import type { StandbyRecord } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { isGatedRoute } from "./gate.ts";
@@ -56,9 +56,9 @@ export function fastFailoverObstacle(project: string, catalog: Catalog): string 
   if (!record || replication === undefined) return "it was last deployed by an earlier release";
   if (replication === "async") return "it has Replication: async";
   if (!wantsGate(project, catalog)) return "no route waits for the standby";
-  if (!hasAnsweredWrites(record)) return record.standby ? "the standby is behind" : "there is no standby";
   const [way] = waysPastGate(project, catalog);
   if (way) return `it takes writes through ${way}`;
+  if (!hasAnsweredWrites(record)) return record.standby ? "the standby is behind" : "there is no standby";
   if (!record.pairing!.canFreeze) return "its host cannot freeze replicas";
   const isFenced = (name: string): boolean =>
     catalog
@@ -86,7 +86,13 @@ export function lossesOf(project: string, catalog: Catalog): string[] {
   ];
 }
 
-export function promiseOf(project: string, record: StandbyRecord, catalog: Catalog): StandbyPromise {
+/** `obstacle` would prevent any automatic failover. */
+export function promiseOf(
+  project: string,
+  record: StandbyRecord,
+  obstacle: FailoverObstacle | null,
+  catalog: Catalog,
+): StandbyPromise {
   const isCovered = wantsGate(project, catalog) && hasAnsweredWrites(record);
   const outside = specsOf(project, catalog)
     .filter((spec) => !spec.standby && (keepsData(spec) || writtenPathsOf(spec).length > 0))
@@ -95,6 +101,8 @@ export function promiseOf(project: string, record: StandbyRecord, catalog: Catal
     hasAnsweredWrites: isCovered,
     notCovered: isCovered ? [...waysPastGate(project, catalog), ...new Set(outside)] : [],
     slowBecause:
-      record.mode === "manual" ? "it has Failover: manual" : fastFailoverObstacle(project, catalog),
+      record.mode === "manual"
+        ? "it has Failover: manual"
+        : (fastFailoverObstacle(project, catalog) ?? obstacle?.problem ?? null),
   };
 }
