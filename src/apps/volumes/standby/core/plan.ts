@@ -10,7 +10,6 @@
 import { shortDurationText } from "../../../../base/duration.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
 import { wantsGate } from "../../../services/core/fast-failover.ts";
-import { allConfirm } from "../../../services/core/traffic.ts";
 import { isBusy } from "../../../services/core/job.ts";
 import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { isCrashing } from "../../../services/core/moves.ts";
@@ -18,6 +17,7 @@ import { type Cluster, hostName, isHealthy, replicasOf } from "../../../services
 import { isInProgress } from "../../../services/core/records.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { belongsInPool, latestSpecsOf, misplacedVolumes, settingOf } from "../../../services/core/standby.ts";
+import { allConfirm } from "../../../services/core/traffic.ts";
 import { serviceOfName } from "../../../spec/replica-unit.ts";
 import { staleCopyMs } from "../../../spec/standby.ts";
 import {
@@ -45,6 +45,8 @@ export const standbyTimings = {
   alone: 15_000,
   /** The replicas get this long after a failover before they count as unable to start. */
   start: 20_000,
+  /** After a failover, the next standby waits this long for the replicas to start. */
+  headStart: 10_000,
 } as const;
 
 /** Each stops the replicas, and is an operation of that kind. */
@@ -195,8 +197,7 @@ export function copyObstacle(report: PoolReport, volumes: readonly Volume[], fen
   if (!newestOf(report)) return "the standby has no complete copy";
   const outdated = outdatedIn(report, volumes);
   if (outdated.length > 0) return `the standby lacks the present data of ${idsOf(outdated)}`;
-  if (report.ageMs === null)
-    return "the age of the standby's copy is unknown, as after a reboot of its host";
+  if (report.ageMs === null) return "the age of the standby's copy is unknown, as after a reboot of its host";
   return report.ageMs > fenceMs + standbyTimings.stale
     ? `the standby's copy is over ${shortDurationText(standbyTimings.stale)} behind`
     : null;
@@ -249,7 +250,11 @@ export function* routineSteps(
   );
   if (standby !== null && (isUnused || isExcluded)) yield { type: "drop-standby", isUnused };
   const isNeeded = standby === null || table.isRemoved(standby) || troubledMs > standbyTimings.replacement;
-  if (!isUnused && (isNeeded || unfitMs >= standbyTimings.unfit)) yield { type: "choose-standby", isNeeded };
+  // A first copy would compete with the database's recovery for the disk.
+  const isStarting =
+    record.failover?.started && cluster.wallMs - record.failover.time < standbyTimings.headStart;
+  if (!isUnused && !isStarting && (isNeeded || unfitMs >= standbyTimings.unfit))
+    yield { type: "choose-standby", isNeeded };
   if (!isUnused && (record.state !== "current" || troubledMs > 2 * standbyTimings.round)) return;
   const copies = all.flatMap((volume) => volume.copies.map((copy) => ({ volume, copy })));
   for (const { volume, copy } of copies)
