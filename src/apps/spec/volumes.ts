@@ -109,7 +109,9 @@ export function lossText({ time, from, to, lostSince, lostUntil, hasAnsweredWrit
   const [since, until] = [lostSince, lostUntil ?? time].map(
     (ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`,
   );
-  const writes = hasAnsweredWrites ? " with every answered write of its synchronous routes; any other writes" : "; any writes";
+  const writes = hasAnsweredWrites
+    ? " with every answered write of its synchronous routes; any other writes"
+    : "; any writes";
   return `failed over from ${from} to ${to}${writes} from ${since} to ${until} that ${from} accepted are only in the kept copy there`;
 }
 

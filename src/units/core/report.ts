@@ -223,18 +223,19 @@ export const ttlMsMax = 86_400_000;
  * Agents of different builds report to each other while a cluster is upgraded, one host after the other. So fields are only added, and have
  * a meaning when they are absent; and what an older engine would misunderstand needs a new format (base/format.ts).
  */
-export type ReportAnswer = (
+export type ReportAnswer =
   /** `revision`: of the leader's newest change to the registry. */
-  | { readonly confirmed: true; readonly revision?: number }
-  | { readonly confirmed: false; readonly reason: ReportRefusal; readonly revision: number }
-) & {
-  /** The engine has taken the report, and the next one may build on it. */
-  readonly deltas?: true;
-  /** The size of the cluster, for the timings of pace.ts. */
-  readonly machines?: number;
-  /** The report's `checkIn` is still current. */
-  readonly checkedIn?: true;
-};
+  (
+    | { readonly confirmed: true; readonly revision?: number }
+    | { readonly confirmed: false; readonly reason: ReportRefusal; readonly revision: number }
+  ) & {
+    /** The engine has taken the report, and the next one may build on it. */
+    readonly deltas?: true;
+    /** The size of the cluster, for the timings of pace.ts. */
+    readonly machines?: number;
+    /** The report's `checkIn` is still current. */
+    readonly checkedIn?: true;
+  };
 
 /** Time between reports that nothing else causes. A thousand machines with the default TTL send some 330 a second. */
 export function reportPeriodMs(ttlMs: number): number {

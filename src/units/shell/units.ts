@@ -23,11 +23,11 @@ import type {
   UnitView,
 } from "../core/service.ts";
 import type { UnitOption } from "../core/unit-file.ts";
+import { Confirmations } from "./confirmations.ts";
 import { EngineAccess } from "./engine-access.ts";
 import type { EngineCompanion, EngineContext } from "./engine-companion.ts";
 import { EngineLoop } from "./engine-loop.ts";
 import { type LeavingOptions, leaveMachine } from "./leaving.ts";
-import { Confirmations } from "./confirmations.ts";
 import { MachineLoop } from "./machine-loop.ts";
 import { NameOrder } from "./name-order.ts";
 import type { CheckIns, FindHost, LeaderLocator, PeerHttp, StartGuard, WatchedHosts } from "./ports.ts";

@@ -297,8 +297,9 @@ export class Host {
 
   #stop(replica: Replica): void {
     if (!replica.process) this.#replicas.delete(replica.name);
-    if (this.#isFrozen(replica) && replica.process) return this.#killIfReplaced(replica);
-    if (replica.phase !== "running") return;
+    const isFrozen = this.#isFrozen(replica);
+    if (isFrozen && replica.process) this.#killIfReplaced(replica);
+    if (isFrozen || replica.phase !== "running") return;
     replica.phase = "stopping";
     this.#later(replica, this.stopsSlowly ? stopMs.slow : stopMs.usual, () => {
       // It is stopped again after the thaw.

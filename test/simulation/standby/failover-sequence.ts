@@ -23,8 +23,12 @@ async function takeSteps(gated: GatedProject, random): Promise<void> {
   const { project } = gated;
   const { world } = project;
   const pick = (items) => items[random.below(items.length)];
-  const someHost = () => world.host(pick([project.record.primary, project.record.primary, project.record.standby]) ?? pick(world.hosts).id);
-  const fault = () => gated.fault(pick(faultKinds), someHost(), pick([500, 2500, 4200, 6000, 12_000, 45_000]));
+  const someHost = () =>
+    world.host(
+      pick([project.record.primary, project.record.primary, project.record.standby]) ?? pick(world.hosts).id,
+    );
+  const fault = () =>
+    gated.fault(pick(faultKinds), someHost(), pick([500, 2500, 4200, 6000, 12_000, 45_000]));
   const command = (send) => async () => gated.hasMajority && (await send());
   const steps = [
     fault,
@@ -45,7 +49,9 @@ async function takeSteps(gated: GatedProject, random): Promise<void> {
       project.note(`a round takes ${world.roundMs} ms`);
     },
     command(() => gated.deploy({ line: pick(["", ", Replication: async"]), release: 1 + random.below(2) })),
-    command(() => project.command("move", () => world.volumes.move("db.shop/db", { to: pick(world.hosts).name }))),
+    command(() =>
+      project.command("move", () => world.volumes.move("db.shop/db", { to: pick(world.hosts).name })),
+    ),
     command(() => project.command("promote", () => world.volumes.promote("db.shop/db", {}))),
   ];
   for (let left = 8 + random.below(6); left > 0; left--) {

@@ -65,7 +65,13 @@ export class GatedProject {
 
   deploy({ line = "", release = 1, web = "", route = "" } = {}) {
     const more = `  web: { image: "box:${release}", volumes: ["web:/data"], depends_on: [db], x-argosy: { Route: "shop.test:80 ${route}" }${web} }\n`;
-    return this.project.deploy({ line: `Standby: 1G${line}`, release, services: ["db"], volumes: ["web"], more });
+    return this.project.deploy({
+      line: `Standby: 1G${line}`,
+      release,
+      services: ["db"],
+      volumes: ["web"],
+      more,
+    });
   }
 
   async pass(ms: number): Promise<void> {
@@ -142,7 +148,8 @@ export class GatedProject {
     const now = this.project.world.clock.now();
     const excuseMs = (this.project.world.ttlMs * 2) / 3 + leaseTimings.margin;
     const running = this.running.filter(({ agent }) => now - agent.resumedAt > excuseMs);
-    if (running.length > 1) throw new Violation("two primaries", `${running.map(({ name }) => name)} run at ${now} ms`);
+    if (running.length > 1)
+      throw new Violation("two primaries", `${running.map(({ name }) => name)} run at ${now} ms`);
   }
 
   #checkAnswered(): void {
@@ -175,7 +182,11 @@ export class GatedProject {
       const db = host.writers.find(({ settings }) => settings.service === "db.shop");
       const { subvolume } = host.agent.pairs?.saved.primaries.shop ?? {};
       if (!db) continue;
-      const [row, since, failoverAt] = [`row ${++this.#count} on ${host.name}`, world.clock.now(), this.#failoverAt];
+      const [row, since, failoverAt] = [
+        `row ${++this.#count} on ${host.name}`,
+        world.clock.now(),
+        this.#failoverAt,
+      ];
       db.directories[0].rows.push(row);
       // Without the gate, a response passes at once.
       if (!this.project.catalog.isSynchronous("shop")) {
@@ -185,7 +196,8 @@ export class GatedProject {
       host.agent.pairs?.confirmWrites({ project: "shop", subvolume, isBypass: this.hasWebSocket }).then(
         () => {
           const { failover, primary } = this.project.record;
-          const isGivenUp = !failover?.hasAnsweredWrites && (failoverAt !== (failover?.time ?? 0) || primary !== host.id);
+          const isGivenUp =
+            !failover?.hasAnsweredWrites && (failoverAt !== (failover?.time ?? 0) || primary !== host.id);
           this.waitedMs = Math.max(this.waitedMs, world.clock.now() - since);
           if (!isGivenUp) this.answered.push(row);
         },

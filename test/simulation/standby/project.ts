@@ -56,7 +56,11 @@ export class Project {
     this.#root = root;
   }
 
-  static async start(root: string, images?: World["images"], prepare?: (world: World) => void): Promise<Project> {
+  static async start(
+    root: string,
+    images?: World["images"],
+    prepare?: (world: World) => void,
+  ): Promise<Project> {
     const project = new Project(root);
     const { world } = project;
     world.images = images;

@@ -190,9 +190,15 @@ export class ProjectLease {
     const hundredths = Math.max(0, Math.floor((uptimeMs + until - this.#host.clock.now()) / 10));
     const word = `${hundredths}`.padStart(deadlineDigits, "0");
     const text = `${word} ${word}\n`;
-    writeFileSync(`${this.directory}/${leaseFiles.deadline}`, text, {
-      flag: constants.O_WRONLY | constants.O_CREAT,
-    });
+    const descriptor = openSync(
+      `${this.directory}/${leaseFiles.deadline}`,
+      constants.O_WRONLY | constants.O_CREAT,
+    );
+    try {
+      writeSync(descriptor, text);
+    } finally {
+      closeSync(descriptor);
+    }
     this.#written = text;
   }
 

@@ -147,7 +147,8 @@ function hasOutdatedFence(
   const { catalog } = plan.cluster;
   const { leased = false } = unit.requirements.replica!;
   // The empty pool has got another host, so the replica would stay frozen.
-  if (leased && condition === "live" && catalog.standby(projectOf(spec.name))?.primary !== machine) return !isCompleted;
+  if (leased && condition === "live" && catalog.standby(projectOf(spec.name))?.primary !== machine)
+    return !isCompleted;
   // A unit gets its lease when it is launched.
   const hasRightLease = unit.desired !== "launched" || leased === isLeasedOn(machine, spec, catalog);
   if (hasRightLost && hasRightLease) return false;

@@ -72,7 +72,8 @@ function serves({ routes = [], replicas }: Endpoints): boolean {
 function isExpectedBack({ state, replicas, cluster }: Plan): boolean {
   const { catalog } = cluster;
   const hasLostPrimary =
-    catalog.goalVersion(state)?.spec.standby !== undefined && replicas.some(({ condition }) => condition === "gone");
+    catalog.goalVersion(state)?.spec.standby !== undefined &&
+    replicas.some(({ condition }) => condition === "gone");
   if (hasLostPrimary && failsOver(state.name, cluster)) return true;
   const isAwaited = (name: string): boolean =>
     catalog.endpoints(name)?.hold !== undefined && dependentsOf(name, catalog).includes(state);

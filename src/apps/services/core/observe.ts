@@ -45,7 +45,11 @@ export interface PrimaryContact {
   readonly state: "in touch" | "lost";
 }
 
-export function contactWith(machine: string, project: string, cluster: Cluster): PrimaryContact["state"] | undefined {
+export function contactWith(
+  machine: string,
+  project: string,
+  cluster: Cluster,
+): PrimaryContact["state"] | undefined {
   const contact = cluster.contacts?.get(project);
   return contact?.machine === machine && !isReporting(machine, cluster) ? contact.state : undefined;
 }
@@ -322,7 +326,11 @@ export function hasStoppingWriter(service: string, cluster: Cluster, machine?: s
   });
 }
 
-function leavesBehind({ subvolume, machine, task, copies, owner }: Volume, host: string, cluster: Cluster): boolean {
+function leavesBehind(
+  { subvolume, machine, task, copies, owner }: Volume,
+  host: string,
+  cluster: Cluster,
+): boolean {
   if (!subvolume) return false;
   if (machine !== host) return copies.some((copy) => copy.machine === host && copy.cause === "failover");
   if (!isRunning(task) || task.kind !== "failover") return false;

@@ -182,7 +182,11 @@ export class Plan {
     const { mayComplete: _mayComplete, ...spec } = version.spec;
     const { catalog } = this.cluster;
     const isLeased = isLeasedOn(position.machine, spec, catalog);
-    const text = replicaText(this.state.keepsRunning ? { ...version, spec } : version, { ...position, isLeased }, catalog.registry.format);
+    const text = replicaText(
+      this.state.keepsRunning ? { ...version, spec } : version,
+      { ...position, isLeased },
+      catalog.registry.format,
+    );
     this.#textLength += text.length;
     return text;
   }

@@ -38,7 +38,8 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
     problems.push({ kind: "standby-waiting", message, command: `agent volume promote ${id}`, machine: null });
   } else if (state === "stale" || problem !== null) {
     const what =
-      { current: "is behind", stale: "is over a minute behind", missing: "is missing" }[state as string] ?? "is incomplete";
+      { current: "is behind", stale: "is over a minute behind", missing: "is missing" }[state as string] ??
+      "is incomplete";
     problems.push({
       kind: "standby-stale",
       message: `the standby of ${project} ${what}${cause}`,

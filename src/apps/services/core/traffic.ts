@@ -51,7 +51,9 @@ const lostAddressesMax = 32;
 export function mayStillRun({ name, unit, machine, condition, version }: Replica, plan: Plan): boolean {
   if (condition !== "gone") return condition === "suspect";
   const { table, catalog } = plan.cluster;
-  const hasLease = unit.requirements.replica!.leased && contactWith(machine!, projectOf(plan.state.name), plan.cluster) === "in touch";
+  const hasLease =
+    unit.requirements.replica!.leased &&
+    contactWith(machine!, projectOf(plan.state.name), plan.cluster) === "in touch";
   if ((catalog.registry.lostOf(unit) === "stop" && !hasLease) || table.isRemoved(machine!)) return false;
   if (plan.version(version)?.network === "host") return true;
   // Once its lease has ended, the subnet may be given to another host.

@@ -161,7 +161,14 @@ export class Controller implements EngineCompanion {
     const { clock } = this.#modules;
     const { engine, table } = this.#context;
     const times = { now: clock.now(), wallMs: Math.floor(clock.wallMs()) };
-    return { catalog: this.#catalog, engine, table, copiedAt: this.copiedAt, contacts: this.#contacts, ...times };
+    return {
+      catalog: this.#catalog,
+      engine,
+      table,
+      copiedAt: this.copiedAt,
+      contacts: this.#contacts,
+      ...times,
+    };
   }
 
   /** See Cluster.contacts. */

@@ -33,7 +33,9 @@ export function openPairs(context: AppsContext, peers: () => Promise<PeerCalls>)
     return loadPairs({ file, startedAt }, { ...context, peers: await peers(), recordPairing });
   });
   const load = (): void =>
-    void pairs().catch((error: unknown) => logger.error({ problem: messageOf(error) }, "failed to start leases"));
+    void pairs().catch((error: unknown) =>
+      logger.error({ problem: messageOf(error) }, "failed to start leases"),
+    );
   const hasRole = (project: string): boolean => {
     const { primary, standby } = standbyIn(units.view.registry, project) ?? {};
     return primary === machineId || standby === machineId;

@@ -24,7 +24,8 @@ export function isLost(machine: string, project: string, cluster: Cluster): bool
   const contact = contactWith(machine, project, cluster);
   if (contact === "in touch") return false;
   const { pairing } = catalog.standby(project) ?? {};
-  if (contact === "lost" && (pairing?.revoked === "fast" || fastFailoverObstacle(project, catalog) === null)) return true;
+  if (contact === "lost" && (pairing?.revoked === "fast" || fastFailoverObstacle(project, catalog) === null))
+    return true;
   const services = standbyServices(project, catalog).map(({ name }) => name);
   return isGone(machine, cluster) || isEvicted(machine, cluster, { project, services });
 }

@@ -12,7 +12,8 @@ const pollMs = { suspect: 100, gone: 1000 } as const;
 /** The hosts of a pair whose primary does not report, or null. */
 export function silentPair(project: string, cluster: Cluster): { primary: string; standby: string } | null {
   const { primary, pairing } = cluster.catalog.standby(project) ?? {};
-  if (!primary || !pairing?.standby || isLive(primary, cluster) || cluster.table.isRemoved(primary)) return null;
+  if (!primary || !pairing?.standby || isLive(primary, cluster) || cluster.table.isRemoved(primary))
+    return null;
   return { primary, standby: pairing.standby };
 }
 

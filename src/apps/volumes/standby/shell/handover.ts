@@ -19,8 +19,8 @@ import { assertReachable, isLive, machineNamed, usersOfAll } from "../../core/gr
 import { type Change, commit, idsOf } from "../../core/tasks.ts";
 import type { TaskStart } from "../../core/views.ts";
 import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
-import { copyObstacle, failoverObstacle, isSound, urgentStep } from "../core/plan.ts";
 import { revoke } from "../core/pairing.ts";
+import { copyObstacle, failoverObstacle, isSound, urgentStep } from "../core/plan.ts";
 import { newestOf, outdatedIn, type PoolReport } from "../core/pool.ts";
 import { pooledVolumes } from "../core/project.ts";
 import type { Rounds } from "./rounds.ts";
@@ -156,9 +156,7 @@ export class Handover {
         ),
       ...(isLive(primary, cluster)
         ? []
-        : [
-            `make sure that ${host} is off: a host that is only cut off may keep its replicas running`,
-          ]),
+        : [`make sure that ${host} is off: a host that is only cut off may keep its replicas running`]),
     ];
     const mayLose = request.force || !isSound(primary, this.#project, cluster);
     const start = await this.#start(to, choose, request, record);
@@ -217,7 +215,10 @@ export class Handover {
         lostUntil: null,
         started: "none",
         generation: volumes[0]!.task!.id,
-        ...(isGated && pairing?.isPaired && pairing.standby === to && isComplete && { hasAnsweredWrites: true }),
+        ...(isGated &&
+          pairing?.isPaired &&
+          pairing.standby === to &&
+          isComplete && { hasAnsweredWrites: true }),
       };
       records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
       write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`, "failover");

@@ -44,7 +44,9 @@ export function loadPairs({ file, startedAt }: { file: string; startedAt: number
     hasLeasedReplicas: (project) =>
       replicas
         .known()
-        .some(({ unit }) => projectOf(unit.settings.service) === project && replicaNeedsOf(unit.options)?.leased),
+        .some(
+          ({ unit }) => projectOf(unit.settings.service) === project && replicaNeedsOf(unit.options)?.leased,
+        ),
     save: (next) => save(file, next),
   });
   let hasFollowed = false;
@@ -73,7 +75,10 @@ export function loadPairs({ file, startedAt }: { file: string; startedAt: number
 /** The directory is in memory. */
 function save(file: string, pairs: SavedPairs): void {
   try {
-    if (Object.keys({ ...pairs.primaries, ...pairs.standbys }).length === 0) return rmSync(file, { force: true });
+    if (Object.keys({ ...pairs.primaries, ...pairs.standbys }).length === 0) {
+      rmSync(file, { force: true });
+      return;
+    }
     makeReachable(file);
     writeFileSync(`${file}.new`, JSON.stringify(pairs), { mode: 0o600 });
     renameSync(`${file}.new`, file);
