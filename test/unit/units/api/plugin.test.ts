@@ -209,7 +209,7 @@ test("states and machines, as reported", async (t) => {
   };
   t.strictSame(await ask("POST", "/argosy/v1/machines/m2/report", report), [
     200,
-    { confirmed: true, revision: 7, deltas: true, machines: 1 },
+    { confirmed: true, revision: report.revision, deltas: true, machines: 1 },
   ]);
   t.match(await ask("POST", "/argosy/v1/machines/m2/report", { ...report, sequence: 2, revision: 1 }), [
     200,
