@@ -8,7 +8,7 @@ import { compressionLines } from "./compression.ts";
 import { checkerRule, forwardAuthRules, identityRules, type LoginPlan } from "./forward-auth.ts";
 import { gateMarkRule, isGateRejection } from "./gate.ts";
 import { watchRules } from "./hangs.ts";
-import { streamRule } from "./hold.ts";
+import { reconnectLines, streamRule } from "./hold.ts";
 import { exactTimeRule } from "./latency.ts";
 import { authRules } from "./logins.ts";
 import { backendName, digest, failureVariable, protectionComment, quoted } from "./names.ts";
@@ -25,6 +25,7 @@ export interface PlannedRoute {
 }
 
 export interface BackendContext {
+  readonly directory: string;
   /** The sample expression for the client's address. */
   readonly client: string;
   /** The map of normalized paths, if the route shares its host with a protected route. */
@@ -104,6 +105,7 @@ export function renderBackend(planned: PlannedRoute, context: BackendContext): s
           ...noResponseRules,
         ]),
     route.gate && gateMarkRule(route.gate),
+    ...(route.gate && !redirect ? reconnectLines(context.directory) : []),
     ...(route.compress ? compressionLines : []),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),

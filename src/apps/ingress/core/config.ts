@@ -162,7 +162,11 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
     routeDefaults(input.source),
     ...Object.entries(probeSections(input.directory)).map(([title, lines]) => section(title, lines)),
     ...input.routes.map((planned) =>
-      renderBackend(planned, { client, normalizedMap: needsGuard(planned.route) ? paths.normalized : null }),
+      renderBackend(planned, {
+        directory: input.directory,
+        client,
+        normalizedMap: needsGuard(planned.route) ? paths.normalized : null,
+      }),
     ),
   ].join("\n");
   return { text, maps };

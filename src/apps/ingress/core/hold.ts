@@ -50,6 +50,22 @@ export function releaseLines(directory: string): string[] {
   ];
 }
 
+/** Longer than a fast failover, but short enough that the requests for a lost host do not use up the connections. */
+const reconnectSeconds = 15;
+
+/**
+ * For the backend of a route that can fail over. A request that arrives between the loss of the host and the hold cannot connect. It tries
+ * again each second, against a server that always fails while there is no replica, until the next replica takes it. It was never sent, so
+ * it runs once. Only that server has a limit, so `be_conn_free` is negative exactly if the backend has a replica.
+ */
+export function reconnectLines(directory: string): string[] {
+  return [
+    `retries ${reconnectSeconds}`,
+    "http-request deny deny_status 503 if { be_conn_free ge 0 }",
+    `server pause ${pauseAddress(directory)} ssl verify none backup maxconn 1000000`,
+  ];
+}
+
 export function pauseFrontendLines(directory: string): string[] {
   return [`bind ${pauseAddress(directory)} mode 600`, "tcp-request connection reject"];
 }
@@ -78,7 +94,7 @@ core.register_action("hold", { "http-req" }, function(txn)
     local now = txn.f:date(0, "ms")
     local last, ms, callers = (holds:lookup(route) or ""):match("^(%d+)/(%d+)/(.*)$")
     if not last or is_true(txn.f:stopping()) or callers:find(caller, 1, true) then break end
-    if now >= tonumber(last) and txn.c:nbsrv(route) > 0 then break end
+    if now >= tonumber(last) and txn.f:be_conn_free(route) < 0 then break end
     if now - began >= tonumber(ms) then return end
     if now // 1000 ~= second then second, counts, earlier = now // 1000, {}, now // 1000 == second + 1 and counts or {} end
     if not counted and (waiting(route) >= route_max or waiting("") >= 4 * route_max) then return end

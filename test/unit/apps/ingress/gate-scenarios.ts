@@ -210,6 +210,25 @@ test("an upgraded connection is a bypass for as long as it is open, also in an o
   socket.close();
 });
 
+test("a request that cannot connect waits for the next replica, but one without a replica fails at once", async (t) => {
+  const change = (targets, hold = undefined) =>
+    world.apply({ routes: [{ ...site, targets, hold }, ...world.state.routes.slice(1)] });
+  const usesServer = (name: string) =>
+    until(`the request tries ${name}`, async () =>
+      (await new RuntimeApi(runDirectory).worker("show sess")).includes(`be=a.test srv=${name}`),
+    );
+  primaries.confirmsAtOnce = true;
+  await change([{ ...site.targets[0], address: "127.0.1.9" }]);
+  const reply = post("http://a.test/reconnects");
+  await usesServer("127.0.1.9");
+  await change([], { ms: 300_000, callers: ["127.0.0.1"] });
+  await usesServer("pause");
+  t.equal((await request("http://a.test/caller")).status, 503);
+  await change(site.targets);
+  t.equal((await reply).status, 200);
+  t.equal(web.urls.filter((url) => url === "/reconnects").length, 1);
+});
+
 test("the proxy stops", async (t) => {
   t.notOk(world.proxy.status.lacksGate);
   await gate.stop();
