@@ -339,10 +339,11 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
       const { changes } = JSON.parse(await cli(`deploy --detach -o json ${deploys[1]}`));
       t.same([...new Set(changes.map(({ action }) => action))], ["none"]);
       const { plan } = JSON.parse(await cli(`deploy --dry-run -o json ${deploys[0]}`));
-      t.match(
-        plan.map(({ text }) => text).join("\n"),
-        /^becomes isolated.*^replication becomes synchronous/ms,
-      );
+      t.match(plan, [
+        { service: "files.vault", text: /^pins its image to/ },
+        { service: "files.vault", text: /^becomes isolated/ },
+      ]);
+      t.match(plan.at(-1).text, /^replication becomes synchronous/);
     }
     t.strictSame(await contents(), before);
     t.equal(await agent("exec files.vault -- cat /run/secrets/password"), "staple");

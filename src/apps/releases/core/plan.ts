@@ -134,7 +134,9 @@ function imageText(before: Deployed, after: Deployed): string | undefined {
     return undefined;
   if (name !== oldName) return `new image ${familiarName(name)}${digest ? ` (${digest})` : ""}`;
   const contentOf = ({ image, builds }: Deployed): string | undefined => image?.digest ?? buildsKey(builds);
-  return contentOf(before) === contentOf(after) ? undefined : `new image ${digest ?? "from each host"}`;
+  if (contentOf(before) === contentOf(after)) return undefined;
+  // Without a recorded digest, nothing says that the replicas run another image now.
+  return contentOf(before) ? `new image ${digest ?? "from each host"}` : `pins its image to ${digest}`;
 }
 
 function changedSettings(before: Deployed, after: Deployed): string[] {

@@ -30,6 +30,7 @@ test("the plan", async (t) => {
   const standby = { volumes: [{ source: "data", target: "/d" }], standby: { sizeBytes: 2 ** 30 } };
   const cases = [
     [deployed(), deployed({}, "b"), ["new image bbbbbbbb"]],
+    [{ ...deployed(), image: undefined }, deployed({}, "b"), ["pins its image to bbbbbbbb"]],
     [deployed(variable("tulip")), deployed(variable("rose")), ["TOKEN changed"]],
     [deployed(), deployed({ replicas: 3 }), ["replicas: 1 -> 3"]],
     [
