@@ -36,18 +36,29 @@ const long = [
   // chaos/processes.test.ts, and the simulations of the same faults and edits.
   "test/chaos/lab.test.ts",
   "test/lab/edits.test.ts",
-  // PostgreSQL and WordPress in failover, standby and month.
+  // PostgreSQL and WordPress in standby and planned, power cuts in standby and demo, and the simulation of failovers.
   "test/lab/examples.test.ts",
+  "test/lab/failover.test.ts",
   "test/lab/failover-redis.test.ts",
   "test/lab/history.test.ts",
-  // The overlay in network, the ingress address in failover, and a witness in upgrade/agent-upgrade.test.ts.
+  "test/lab/month.test.ts",
+  // Releases in services, team and planned, and the simulations of projects and slots.
+  "test/lab/projects.test.ts",
+  "test/lab/slots.test.ts",
+  // The unit tests of images, builds, DNS and the balancer.
+  "test/lab/docker.test.ts",
+  "test/lab/reach.test.ts",
+  "test/lab/registry.test.ts",
+  // The same scenarios on HAProxy 3, and the machine's HAProxy in ingress and planned.
+  "test/unit/apps/ingress/proxy.test.ts",
+  // The overlay in network, the simulation of the ingress address, and a witness in upgrade/agent-upgrade.test.ts.
   "test/lab/ingress-address.test.ts",
   "test/lab/nat.test.ts",
   "test/lab/network-backends.test.ts",
   "test/lab/network-events.test.ts",
   "test/lab/new-address.test.ts",
   "test/lab/vpn.test.ts",
-  // The doctor in failover, firewalls and month, and the tools' images in ingress and volume-backups.
+  // The doctor in firewalls, and the tools' images in ingress and volume-backups.
   "test/lab/doctor.test.ts",
   "test/lab/tool-images.test.ts",
 ];
