@@ -23,9 +23,11 @@ export const formats = {
   checkedReleases: 8,
   /** A standby grants its primary's lease, and proxies hold the response to a write until the standby has it. */
   pairs: 9,
+  /** Outages are events, problems can be acknowledged, every drain is an operation, and a host can change its role. */
+  outages: 10,
 } as const;
 
 /** The oldest format that the service controller can work with. Every host of the previous release knows it. */
 export const lowestFormat: number = formats.usageFiles;
 
-export const highestFormat: number = formats.pairs;
+export const highestFormat: number = formats.outages;

@@ -21,7 +21,8 @@ export const migrations: readonly Migration[] = [
   // Format 6 only adds optional fields.
   () => [],
   migratePrivateValues,
-  // Formats 8 and 9 only add optional fields.
+  // Formats 8 to 10 only add optional fields.
+  () => [],
   () => [],
   () => [],
 ];
