@@ -123,6 +123,7 @@ const routes = [
   ["", "A", "", /^\/argosy\/v1\/engine\/routes$/],
   ["A", "", "server", /^\/argosy\/v1\/host-(proxy|usage(\/history)?)$/],
   ["AOV", "", "", /^\/argosy\/v1\/(usage(\/history)?|problems)$/],
+  ["", "AO", "", /^\/argosy\/v1\/problems\/acknowledge$/],
   ["AO", "A", "", /^\/argosy\/v1\/alerts(\/:name(\/test)?)?$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/(alerts|hosts|operations)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/eviction$/],

@@ -40,7 +40,7 @@ interface ListProps {
   readonly timeText: (time: number) => string;
 }
 
-const tones = { change: "busy", problem: "bad", failover: "bad", resolved: "good" } as const;
+const tones = { change: "busy", problem: "bad", failover: "bad", outage: "bad", resolved: "good" } as const;
 
 export function EventList({ events, showsSubject, timeText }: ListProps): JSX.Element {
   return (

@@ -2,6 +2,7 @@
 import { admins, operators, readsUnits, viewers } from "../../../api/core/access.ts";
 import {
   choice,
+  flag,
   integer,
   list,
   nullable,
@@ -14,9 +15,15 @@ import {
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
-import { closed } from "../../services/api/schemas.ts";
+import { closed, outageFields } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
-import { type AlertView, alertFormats, type ClusterProblem, problemKinds } from "../core/views.ts";
+import {
+  type AlertView,
+  alertFormats,
+  type ClusterProblem,
+  type Overview,
+  problemKinds,
+} from "../core/views.ts";
 import type { AlertOperations } from "../shell/operations.ts";
 
 export interface AlertModules {
@@ -33,8 +40,30 @@ const problemSchema = view<ClusterProblem>("Problem", {
   project: nullable(text("shop", "Null for a problem of the cluster")),
   message: text("web.shop is down: 0 of 2 replicas are healthy"),
   since: time,
-  command: text("agent service status web.shop", "The command to run next"),
+  advice: text("its standby takes over, so no action is needed", "Names `command` where that applies"),
+  command: text(
+    "agent service restart web.shop",
+    "Ends the problem, once the conditions in `advice` are met",
+  ),
+  canAcknowledge: flag(false, "True if it only reports the past"),
   causedBy: nullable(text("host:h2", "The ID of the problem that explains this one")),
+});
+
+const overview = view<Overview>("Overview", {
+  problems: list(problemSchema),
+  outages: list(
+    object({
+      ...outageFields,
+      project: text("shop"),
+      message: text("shop.example.com failed for 41 s; h2 went down; 120 requests failed"),
+      isOver: flag(true),
+    }),
+    "Those that last, and those of the last day, the newest first",
+  ),
+  planned: list(
+    object({ message: text("the reboot of h2"), operation: nullable(integer(7, "Null for an upgrade")) }),
+    "The reboots, drains, handovers and upgrades that are running",
+  ),
 });
 
 const alert = view<AlertView>("Alert", {
@@ -59,8 +88,27 @@ export const alertRoutes = {
       roles: viewers,
       permission: readsUnits,
       dashboard: {},
-      response: object({ problems: list(problemSchema) }),
-      handle: async (_request, { leader }) => ({ problems: await leader.call("problems") }),
+      response: overview,
+      handle: async (_request, { leader }) => ({
+        problems: await leader.call("problems"),
+        outages: [],
+        planned: [],
+      }),
+    }),
+    route("POST /argosy/v1/problems/acknowledge", {
+      summary: "End a problem that only reports the past",
+      description: "If the same happens again, the problem returns.",
+      roles: operators,
+      dashboard: { fields: ["id"] },
+      bodyLimit,
+      body: closed({ id: text("rollout:web.shop") }, { id: "rollout:web.shop" }),
+      response: problemSchema,
+      errors: { 404: "There is no such problem", 409: "The problem is not over" },
+      event: (_request, { message, project }) => ({
+        message: `problem "${message}" acknowledged`,
+        ...(project !== null && { project }),
+      }),
+      handle: ({ body }, { leader }) => leader.call("acknowledge", body),
     }),
     route("GET /argosy/v1/alerts", {
       summary: "List the webhooks that receive alerts, without their secret parts",

@@ -2,7 +2,7 @@
 import type { ClusterProblem } from "./views.ts";
 
 /** The fields that are null unless a finding sets them. */
-type Relations = Pick<ClusterProblem, "project" | "causedBy">;
+type Relations = Pick<ClusterProblem, "project" | "causedBy" | "advice" | "canAcknowledge">;
 
 export interface Finding extends Omit<ClusterProblem, "since" | keyof Relations>, Partial<Relations> {
   /** Absent unless the cluster has a record of it. */

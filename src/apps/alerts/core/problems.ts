@@ -106,6 +106,8 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
       ...each,
       project: each.project ?? null,
       causedBy: each.causedBy ?? null,
+      advice: each.advice ?? `run ${each.command}`,
+      canAcknowledge: false,
       message: clipped(each.message),
       holdMs: urgent.has(each.id) ? Math.min(each.holdMs, hostHoldMs.usual) : each.holdMs,
     })),

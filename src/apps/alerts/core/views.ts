@@ -1,6 +1,7 @@
 /** The JSON bodies of the routes of problems and alerts. Times are milliseconds since 1970. */
 
 import { hostProblemKinds } from "../../../units/core/host-checks.ts";
+import type { Outage } from "../../timeline/core/entries.ts";
 
 export const problemKinds = [
   "host-lost",
@@ -53,10 +54,35 @@ export interface ClusterProblem {
   /** One sentence, without the output of any program. */
   readonly message: string;
   readonly since: number;
-  /** The command to run next. */
+  /** What to do, or that no action is needed. It names `command` where that applies, so clients need not add it. */
+  readonly advice: string;
+  /** The command that ends the problem, once the conditions in `advice` are met. */
   readonly command: string;
+  /** True if it only reports the past. */
+  readonly canAcknowledge: boolean;
   /** The `id` of the problem that explains this one, such as a lost host. */
   readonly causedBy: string | null;
+}
+
+/** A reboot, drain, handover or upgrade that is running. */
+export interface PlannedWork {
+  readonly message: string;
+  /** Null for an upgrade. */
+  readonly operation: number | null;
+}
+
+/** GET /problems. */
+export interface Overview {
+  readonly problems: readonly ClusterProblem[];
+  /** Those that last, and those of the last day, the newest first. */
+  readonly outages: readonly OutageView[];
+  readonly planned: readonly PlannedWork[];
+}
+
+export interface OutageView extends Outage {
+  readonly project: string;
+  readonly message: string;
+  readonly isOver: boolean;
 }
 
 /** A `heartbeat` gets no messages, only a request every minute. */

@@ -92,6 +92,10 @@ export class AlertOperations {
     return this.#tracker.problems;
   }
 
+  async acknowledge({ id }: { readonly id: string }): Promise<ClusterProblem> {
+    throw conflict(`the problem ${id} is not over`);
+  }
+
   async list(): Promise<AlertView[]> {
     const state = await this.#store.refresh();
     return state.targets.map((target) => this.#viewOf(target, state));

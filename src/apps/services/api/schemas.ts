@@ -201,6 +201,15 @@ export const rebalanced = view<views.RebalanceResponse>("RebalanceResponse", {
   ),
 });
 
+export const outageFields = {
+  route: text("shop.example.com"),
+  startedAt: time,
+  durationMs: integer(41_000),
+  failedRequests: integer(120),
+  estimatedRequests: integer(0, "The part of `failedRequests` that a lost host would have served"),
+  cause: text("h2 went down"),
+};
+
 export const eventPage = view<views.EventPage>("EventPage", {
   events: list(
     object({
@@ -210,6 +219,7 @@ export const eventPage = view<views.EventPage>("EventPage", {
       kind: optional(choice(...entryKinds)),
       project: optional(text("shop")),
       user: optional(text("alice", "The caller that made a change")),
+      outage: optional(object(outageFields)),
     }),
     "Those with a `kind` are kept for 30 days",
   ),

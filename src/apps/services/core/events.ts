@@ -61,7 +61,16 @@ export function withTimeline(
 }
 
 /** The message has all that a reader needs. */
-function eventOfEntry({ time, kind, message, service = "", project, user }: TimelineEntry): ServiceEvent {
+function eventOfEntry(entry: TimelineEntry): ServiceEvent {
+  const { time, kind, message, service = "", project, user, outage } = entry;
   const text = kind === "problem" || kind === "resolved" ? `${kind}: ${message}` : message;
-  return { time, service, message: user === undefined ? text : `${text} by ${user}`, kind, project, user };
+  return {
+    time,
+    service,
+    message: user === undefined ? text : `${text} by ${user}`,
+    kind,
+    project,
+    user,
+    ...(outage && { outage }),
+  };
 }

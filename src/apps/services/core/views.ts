@@ -6,7 +6,7 @@ import type { ReleaseTarget } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
-import type { EntryKind } from "../../timeline/core/entries.ts";
+import type { EntryKind, Outage } from "../../timeline/core/entries.ts";
 
 /**
  * `waiting` is for the services in `dependsOn`, and `ready` for the others of the same deploy. `deployed`, `rolled-back` and
@@ -226,6 +226,7 @@ export interface ServiceEvent {
   readonly kind?: EntryKind | undefined;
   readonly project?: string | undefined;
   readonly user?: string | undefined;
+  readonly outage?: Outage | undefined;
 }
 
 /** GET /events, oldest first. */

@@ -8,8 +8,19 @@ export const timelineHeadKey = "timeline";
 
 export const timelineLimits = { entries: 20_000, ageMs: 30 * 86_400_000, messageLength: 400 } as const;
 
-export const entryKinds = ["change", "problem", "resolved", "failover"] as const;
+export const entryKinds = ["change", "problem", "resolved", "failover", "outage"] as const;
 export type EntryKind = (typeof entryKinds)[number];
+
+/** A time in which requests to a route failed. */
+export interface Outage {
+  readonly route: string;
+  readonly startedAt: number;
+  readonly durationMs: number;
+  readonly failedRequests: number;
+  /** The part of `failedRequests` that no proxy has counted: what a lost host would have served at its usual rate. */
+  readonly estimatedRequests: number;
+  readonly cause: string;
+}
 
 export interface TimelineEntry {
   readonly time: number;
@@ -22,6 +33,7 @@ export interface TimelineEntry {
   readonly user?: string | undefined;
   readonly adminsOnly?: true | undefined;
   readonly problem?: Readonly<Record<"id" | "kind" | "subject" | "severity", string>> | undefined;
+  readonly outage?: Outage | undefined;
 }
 
 export function clipped(message: string): string {
