@@ -46,7 +46,7 @@ export const logRoutes = {
       description: "Each line is one JSON record. Empty lines are heartbeats.",
       // Programs print secrets and personal data, so viewers may not read logs.
       roles: deployers,
-      dashboard: { fields: ["follow", "lines", "since", "until", "grep"] },
+      dashboard: { fields: ["follow", "lines", "since", "until", "grep", "system"] },
       query: {
         lines: where(optional(integer(defaultLines, "Number of earlier lines")), {
           minimum: 0,

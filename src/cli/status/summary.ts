@@ -1,6 +1,7 @@
 /** The status for a terminal: problems, projects and hosts, once each. */
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import type { RouteView } from "../../apps/ingress/core/views.ts";
+import { portAddresses } from "../../apps/projects/core/addresses.ts";
 import { type ProjectStatus, type ProjectSummary, unprotectedText } from "../../apps/projects/core/status.ts";
 import { projectOf } from "../../apps/spec/names.ts";
 import { percentFull } from "../../apps/usage/core/samples.ts";
@@ -74,7 +75,9 @@ export function summary(
     STATE: ({ health }) => health,
     RELEASE: ({ release }) => release && `${liveText(release)}, ${ago(release.time)}`,
     "SURVIVES A HOST": (project) => survivalText(project, ago),
-    URL: ({ name }) => routes.find(({ service }) => projectOf(service) === name)?.url,
+    URL: ({ name, services = [] }) =>
+      routes.find(({ service }) => projectOf(service) === name)?.url ??
+      portAddresses(services, status.hosts)[0]?.text,
   });
   const leader = status.members.find((member) => member.leader)?.name;
   const percent = (used?: number | null, total?: number | null): string | null =>

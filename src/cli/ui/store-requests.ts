@@ -72,5 +72,10 @@ export const storeRequests: Readonly<Record<string, Check>> = {
   "POST /v3/kv/range": range,
   "POST /v3/kv/txn": keyChange,
   "POST /v3/lease/timetolive": object({ ID: matching(/^-?\d+$/) }),
-  "POST /v3/watch": object({ create_request: object({ key: base64, range_end: base64 }, avoidsReserved) }),
+  "POST /v3/watch": object({
+    create_request: object(
+      { key: base64, range_end: base64, start_revision: optional(number) },
+      avoidsReserved,
+    ),
+  }),
 };

@@ -99,7 +99,7 @@ export const fleetRoutes = {
       statuses: [204],
       event: ({ body }) =>
         readPatch(String(body)).map(({ machine, key, value }) => ({
-          message: `metadata ${key} of the machine ${machine} ${value === "" ? "removed" : "set"}`,
+          message: metadataEvent(machine, key, value),
         })),
     }),
     route("GET /fleet/v1/state", {
@@ -119,6 +119,11 @@ export const fleetRoutes = {
     }),
   ],
 } satisfies RouteGroup;
+
+function metadataEvent(machine: string, key: string, value: string): string {
+  if (key === drainingKey) return `drain of the machine ${machine} ${value === "true" ? "started" : "ended"}`;
+  return `metadata ${key} of the machine ${machine} ${value === "" ? "removed" : "set"}`;
+}
 
 function isStartOrStop(body: unknown): boolean {
   return ["loaded", "launched"].some(

@@ -24,6 +24,7 @@ import { serviceErrors } from "../../services/api/errors.ts";
 import {
   changed,
   closed,
+  dryRun,
   force,
   keepSecrets,
   name,
@@ -33,6 +34,7 @@ import {
 } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.ts";
+import { ServiceError } from "../../spec/errors.ts";
 import { standbyStates } from "../../spec/volumes.ts";
 import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/status.ts";
 import type { ProjectCommands } from "../shell/commands.ts";
@@ -186,21 +188,21 @@ export const projectRoutes = {
       description:
         "Without `to`, it undoes the last deploy that changed something, unless a release has just failed.",
       ...changing,
-      dashboard: { fields: ["to", "keepSecrets"] },
+      dashboard: { fields: ["to", "keepSecrets", "dryRun"] },
+      hasDryRun: true,
       body: closed(
-        { to: optional(integer(13, "The number of a release")), force, keepSecrets, startEmpty },
+        { to: optional(integer(13, "The number of a release")), force, keepSecrets, startEmpty, dryRun },
         {},
       ),
       event: ({ params }, { changes }) =>
         changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
       handle(request, { leader, userOf }) {
         const { to, force = false, keepSecrets = true, startEmpty } = request.body;
-        return leader.call(
-          "rollbackRelease",
-          request.params.name,
-          { to, force, keepsSecrets: keepSecrets, leavesData: startEmpty },
-          userOf(request),
-        );
+        const options = { to, force, keepsSecrets: keepSecrets, leavesData: startEmpty };
+        const { name: project } = request.params;
+        if (!request.body.dryRun) return leader.call("rollbackRelease", project, options, userOf(request));
+        if (to === undefined) throw new ServiceError("services.invalid", '"dryRun" needs "to"');
+        return leader.call("planReleaseRollback", project, to, options);
       },
     }),
     route("POST /argosy/v1/projects/:name/releases", {

@@ -23,6 +23,7 @@ const projectCommandNames = [
   "rollbackProject",
   "rollbackProjectWithSecrets",
   "rollbackRelease",
+  "planReleaseRollback",
   "previewProjectRollback",
   "recordFailedRelease",
   "drillProject",
@@ -100,6 +101,10 @@ export class ProjectCommands {
 
   rollbackRelease(project: string, options: RollbackOptions, user?: unknown): Promise<DeployResponse> {
     return this.#projects.rollback(project, { ...options, staysAfterFailure: true }, userName(user));
+  }
+
+  planReleaseRollback(project: string, to: number, options: RollbackOptions): Promise<DeployResponse> {
+    return this.#projects.rollback(project, { ...options, to: Number(to), isDryRun: true }, undefined);
   }
 
   recordFailedRelease(

@@ -93,6 +93,8 @@ export interface RollbackOptions {
   readonly to?: number | undefined;
   /** Right after a failed release, the rollback changes nothing. */
   readonly staysAfterFailure?: boolean;
+  /** Only with `to`. */
+  readonly isDryRun?: boolean;
 }
 
 export class Projects {
@@ -183,7 +185,7 @@ export class Projects {
 
   async rollback(
     project: string,
-    { force, keepsSecrets, leavesData, to, staysAfterFailure }: RollbackOptions,
+    { force, keepsSecrets, leavesData, to, staysAfterFailure, isDryRun }: RollbackOptions,
     user: string | undefined,
   ): Promise<DeployResponse> {
     const [controller, grant] = [this.#controller, this.#grant];
@@ -203,7 +205,7 @@ export class Projects {
     const withSecrets = (draft: Draft): Draft =>
       draftWithSecrets(draft, current, keepsSecrets, controller.cluster);
     for (const { version } of earlier.map(withSecrets)) await assertSecretsKept(version, this.#ports);
-    const decide = (cluster: Cluster, write: Write): Outcome & DeployResponse => {
+    const decide = (cluster: Cluster, write: Write | null): Outcome & DeployResponse => {
       assertNoneOf(
         operationsOn(project, controller, ...projectKinds).filter(
           ({ result }) => !(result as Partial<RolloutResult>).isRecorded,
@@ -225,7 +227,7 @@ export class Projects {
       };
       const outcome = planRollout(drafts.map(withSecrets), facts, cluster);
       const intent = { cause: "rollback", user, grant, pruned: orphans, project, wayBack };
-      return { ...outcome, orphans, notes, ...beginRollout(outcome, intent, write, controller) };
+      return { ...outcome, orphans, notes, ...(write && beginRollout(outcome, intent, write, controller)) };
     };
     const {
       changes,
@@ -234,7 +236,9 @@ export class Projects {
       operation,
       plan,
       release,
-    } = await writeOutcome(controller, grant, decide, freesSpace);
+    } = isDryRun
+      ? decide(controller.cluster, null)
+      : await writeOutcome(controller, grant, decide, freesSpace);
     // A client would follow an orphan that the rollout stops until after its removal.
     return {
       changes: changes.filter(({ name }) => !orphans.includes(name)),

@@ -27,6 +27,7 @@ import {
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { cursor, waitOf, waitQuery, wholeNumber } from "../../operations/api/schemas.ts";
 import { type Application, applicationSchema, fileLimits } from "../../spec/application.ts";
+import { ServiceError } from "../../spec/errors.ts";
 import { specWithHiddenValues } from "../../spec/hidden-values.ts";
 import { serviceLimits } from "../../spec/spec.ts";
 import type { ServiceStatus } from "../core/views.ts";
@@ -58,7 +59,7 @@ const changing = { roles: deployers, response: schemas.changed, errors: conflict
 /** The page always names the version that the user saw. */
 function namesOneVersion(body: unknown): boolean {
   const [[key, value] = [], ...others] = Object.entries(body ?? {}).filter(
-    ([name]) => name !== "keepSecrets",
+    ([name]) => name !== "keepSecrets" && name !== "dryRun",
   );
   return others.length === 0 && (key === "version" || key === "abort") && Number.isInteger(value);
 }
@@ -179,7 +180,8 @@ export const serviceRoutes = {
     route("POST /argosy/v1/services/:name/scale", {
       summary: "Set the number of replicas",
       ...changing,
-      dashboard: { fields: ["replicas"] },
+      dashboard: { fields: ["replicas", "dryRun"] },
+      hasDryRun: true,
       body: closed(
         {
           replicas: where(integer(3), {
@@ -188,12 +190,13 @@ export const serviceRoutes = {
             "x-error": `the number of replicas must be a whole number from 0 to ${serviceLimits.replicas}`,
           }),
           leaveData: optional(flag(false, "Go on although the volumes of the removed replicas have data")),
+          dryRun: schemas.dryRun,
         },
         { replicas: 3 },
       ),
       event: ({ body }, response) => serviceNotes(response, () => `scaled to ${body.replicas}`),
       handle: ({ params, body }, { leader }) =>
-        leader.call("scale", params.name, body.replicas, body.leaveData),
+        leader.call(body.dryRun ? "planScale" : "scale", params.name, body.replicas, body.leaveData),
     }),
     route("POST /argosy/v1/services/:name/restart", {
       summary: "Replace all replicas in a rollout",
@@ -235,6 +238,7 @@ export const serviceRoutes = {
         "With `abort`, only cancels the rollout of that version, and fails if it has ended.",
       ...changing,
       dashboard: { accepts: namesOneVersion },
+      hasDryRun: true,
       body: closed(
         {
           version: checkedByHandler(optional(nullable(version))),
@@ -242,21 +246,29 @@ export const serviceRoutes = {
           force,
           keepSecrets: schemas.keepSecrets,
           startEmpty: schemas.startEmpty,
+          dryRun: schemas.dryRun,
         },
         { version: 1 },
       ),
       event: (_request, response) =>
         serviceNotes(response, ({ version }) => `rollback to version ${version} started`),
-      handle: ({ params, body }, { leader }) =>
-        body.abort === undefined
-          ? leader.call(
-              body.keepSecrets === false ? "rollback" : "rollbackWithSecrets",
-              params.name,
-              body.version,
-              body.force,
-              body.startEmpty,
-            )
-          : leader.call("abort", params.name, body.abort),
+      handle({ params: { name }, body }, { leader }) {
+        const { version, abort, force = false, keepSecrets = true, startEmpty = false } = body;
+        if (body.dryRun) {
+          if (abort !== undefined || typeof version !== "number")
+            throw new ServiceError("services.invalid", '"dryRun" needs "version", and excludes "abort"');
+          const choices = { force, keepsSecrets: keepSecrets, leavesData: startEmpty };
+          return leader.call("planRollback", name, version, choices);
+        }
+        if (abort !== undefined) return leader.call("abort", name, abort);
+        return leader.call(
+          keepSecrets ? "rollbackWithSecrets" : "rollback",
+          name,
+          version,
+          force,
+          startEmpty,
+        );
+      },
     }),
     route("POST /argosy/v1/rebalance", {
       summary: "Spread replicas evenly over the hosts",
@@ -279,6 +291,7 @@ export const serviceRoutes = {
       summary: "List the replicas on a machine",
       ...reading,
       roles: viewers,
+      dashboard: {},
       ...pageOf("replicas", schemas.machineReplica, ({ unit }) => unit),
       handle: ({ params }, { leader }) => leader.call("replicasOn", params.id),
     }),

@@ -58,6 +58,18 @@ const summary: PropertiesOf<views.ServiceSummary> = {
   status: text("healthy", "A word or short phrase for display"),
   stoppedWithProject: optional(flag(true, "Starting the project would start it")),
   holdsRequests: optional(flag(true, "It is stopped on purpose, and requests wait for it")),
+  published: optional(
+    list(
+      object({
+        hostPort: integer(80),
+        port: integer(8080),
+        protocol: choice("tcp", "udp"),
+        localOnly: optional(flag(true, "Only the hosts of its replicas publish it")),
+        address: optional(text("127.0.0.1", "The only address that it is published on")),
+      }),
+    ),
+  ),
+  isOnEveryHost: optional(flag(true, "It has `Replicas=all`, and so cannot be scaled")),
   wanted: integer(3),
   healthy: integer(3),
   updated: integer(3, "Replicas of `version` that have stayed healthy"),
@@ -175,6 +187,8 @@ export const changed = view<views.DeployResponse>("DeployResponse", {
   plan: optional(plan),
   release: optional(releaseTarget),
 });
+
+export const dryRun = optional(flag(false, "Only report what would change"));
 
 export const serviceSummary = view<views.ServiceSummary>("ServiceSummary", summary);
 export const machineReplica = view<views.MachineReplica>("MachineReplica", { ...replica, service: name });

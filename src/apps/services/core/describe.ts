@@ -80,6 +80,10 @@ export function summaryOf(
           : (primaryFault(name, replicas, cluster)?.status ?? healthStatus(healthy, wanted))),
     ...(state.stoppedFrom && goal?.replicas === 0 && { stoppedWithProject: true }),
     ...(cluster.catalog.endpoints(name)?.hold && { holdsRequests: true }),
+    ...(version?.spec.publish.length && {
+      published: version.spec.publish.map(({ assigned: _assigned, ...port }) => port),
+    }),
+    ...((goal?.replicas || state.stoppedFrom) === "all" && { isOnEveryHost: true }),
     wanted,
     healthy,
     updated: countOf((each) => each.version === goal?.version && each.health === "stable"),

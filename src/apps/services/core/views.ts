@@ -5,7 +5,7 @@ import type { PlanItem } from "../../releases/core/plan.ts";
 import type { ReleaseTarget } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import type { PullPolicy } from "../../spec/image.ts";
-import type { ServiceSpec } from "../../spec/spec.ts";
+import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { EntryKind, Outage } from "../../timeline/core/entries.ts";
 
 /**
@@ -50,6 +50,10 @@ export interface ServiceSummary {
   /** `agent project start` would start it. */
   readonly stoppedWithProject?: boolean;
   readonly holdsRequests?: boolean;
+  /** Absent if it publishes no port. */
+  readonly published?: readonly Omit<PublishedPort, "assigned">[];
+  /** It has Replicas=all, and so cannot be scaled. */
+  readonly isOnEveryHost?: boolean;
   readonly wanted: number;
   readonly healthy: number;
   /** Replicas of `version` that have been healthy for HealthyFor=. */

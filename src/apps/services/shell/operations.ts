@@ -75,6 +75,13 @@ type ForwardedDeploy = [
   digests?: DeployRequest["digests"],
 ];
 
+interface RollbackOptions {
+  readonly force: boolean;
+  readonly leavesData: boolean;
+  readonly keepsSecrets?: boolean;
+  readonly isDryRun?: boolean;
+}
+
 const attemptsMax = 40;
 const retryMs = 50;
 const sliceMs = 4;
@@ -96,6 +103,8 @@ const deployerCommands = [
   "checkSecret",
   "rollbackWithSecrets",
   "previewRollback",
+  "planScale",
+  "planRollback",
 ] as const;
 
 export function summariesOf(
@@ -221,6 +230,16 @@ export class Operations {
     return { changes };
   }
 
+  /** A dry run is a command of its own, because a leader of the previous release would ignore an option and make the change. */
+  async planScale(name: string, replicas: unknown, leavesData?: unknown): Promise<DeployResponse> {
+    const { cluster } = this.#controller;
+    return { changes: decideScale(this.#resolve(name), replicas, cluster, leavesData === true).changes };
+  }
+
+  planRollback(name: string, version: number, options: RollbackOptions): Promise<DeployResponse> {
+    return this.#rollback(name, Number(version), { ...options, isDryRun: true });
+  }
+
   rollback(given: string, wanted: unknown, force?: unknown, leavesData?: unknown): Promise<DeployResponse> {
     return this.#rollback(given, wanted, { force: force === true, leavesData: leavesData === true });
   }
@@ -252,7 +271,7 @@ export class Operations {
   async #rollback(
     given: string,
     wanted: unknown,
-    { keepsSecrets, ...choices }: { force: boolean; leavesData: boolean; keepsSecrets?: boolean },
+    { keepsSecrets, isDryRun, ...choices }: RollbackOptions,
   ): Promise<DeployResponse> {
     const name = this.#resolve(given);
     if (wanted === undefined || wanted === null) {
@@ -268,7 +287,7 @@ export class Operations {
       keepsSecrets ? withCurrentSecrets(chosen, current, this.#controller.cluster) : chosen,
       this.#ports,
     );
-    const { changes } = await this.#change((cluster): Outcome => {
+    const decide = (cluster: Cluster): Outcome => {
       assertNoneOf(operationsOn(projectOf(name), this.#controller, "remove"));
       const running = cluster.catalog.goalVersion(stateOf(name, cluster.catalog));
       const earlier = rollbackVersion(name, wanted, cluster.catalog);
@@ -281,7 +300,8 @@ export class Operations {
         ...choices,
         oldSecrets: oldSecretsOf(version, running, current),
       });
-    }, freesSpace);
+    };
+    const { changes } = isDryRun ? decide(this.#controller.cluster) : await this.#change(decide, freesSpace);
     return { changes };
   }
 
