@@ -144,7 +144,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const overlayListeners: OverlayListener[] = [];
   const longRequests = new Scope();
   let problems: () => HostProblem[] = () => [];
-  const { units, runtime, dns, balancer, backups, images, hostFault } = await openSubsystems({
+  const { units, runtime, dns, balancer, images, hostFault, leaderProblems } = await openSubsystems({
     config,
     machineId,
     kv,
@@ -175,6 +175,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     security,
     guard,
     images,
+    hostFault,
     memory,
     dns,
     balancer,
@@ -188,8 +189,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     {
       ...parts,
       kv,
-      backups,
-      hostFault,
+      leaderProblems,
       format: () => units.view.registry.format,
       probe: (urls) => probeServer(urls, servers),
     },

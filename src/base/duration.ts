@@ -55,6 +55,16 @@ export function shortDurationText(ms: number): string {
   return durationText(ms).replace(/m0s$/, "m").replace(/h0m$/, "h");
 }
 
+/** For a sentence, such as `41 s`, `11 min` or `3 days`. It rounds up. */
+export function roundedDurationText(ms: number): string {
+  const seconds = Math.ceil(ms / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  const minutes = Math.ceil(seconds / 60);
+  if (minutes < 180) return `${minutes} min`;
+  const hours = Math.ceil(minutes / 60);
+  return hours < 72 ? `${hours} h` : `${Math.ceil(hours / 24)} days`;
+}
+
 /** Such as 2026-03-01 13:28:00, in the local time zone. */
 export function localTimeText(time: number): string {
   const shifted = new Date(time - 60_000 * new Date(time).getTimezoneOffset());

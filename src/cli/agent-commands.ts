@@ -23,6 +23,7 @@ const loaders: Readonly<Record<string, Loaders>> = {
   },
   Monitoring: {
     status: async () => (await import("./status/index.ts")).status,
+    problem: async () => (await import("./problem/index.ts")).problem,
     top: async () => (await import("./top/index.ts")).top,
     alert: async () => (await import("./alert/index.ts")).alert,
     ui: async () => (await import("./ui/index.ts")).ui,

@@ -38,7 +38,7 @@ export interface AgentStatus {
   readonly machines: readonly MachineStatus[];
   readonly units: readonly UnitStatus[];
   readonly subnets: readonly SubnetStatus[];
-  /** What does not work here now, one line each: "units are off: no systemd". */
+  /** One line for each problem of this host, the store, its backups and security. `GET /problems` also has the others. */
   readonly problems: readonly string[];
   /** Why this host runs no units or has no overlay, where that is not a problem. */
   readonly off: { readonly units?: string; readonly network?: string };

@@ -6,14 +6,14 @@ import { type Problem, problemOfText, problemText } from "../base/problem.ts";
 import { agentVersion } from "../base/version.ts";
 import { storeProblem } from "../client/store-problem.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { plainOverlayProblem } from "../network/core/exposure.ts";
-import type { NetworkModule } from "../network/shell/module.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
+import type { HostView } from "../trust/core/messages.ts";
 import type { Security } from "../trust/security.ts";
 import type { AgentStatus, MemberStatus, StatusProblem, StatusSource, SubnetStatus } from "./document.ts";
 import { type HostParts, hostProblems } from "./host-problems.ts";
 import { plainHosts } from "./plain-hosts.ts";
+import { sharedProblems } from "./shared-problems.ts";
 import type { UnitsStatus } from "./units.ts";
 
 interface StatusOptions {
@@ -24,11 +24,11 @@ interface StatusOptions {
 }
 
 type Probe = (clientUrls: readonly string[]) => Promise<boolean | null>;
-type UnitsPart = Omit<UnitsStatus, "problem"> & Pick<AgentStatus, "unavailable">;
-
-const backupProblemsMax = 5;
+type UnitsPart = UnitsStatus & Pick<AgentStatus, "unavailable">;
+type ClusterPart = Pick<AgentStatus, "cluster" | "members"> & { readonly alarms: readonly string[] };
 
 const unitsUnavailable: UnitsPart = {
+  problem: null,
   machines: [],
   reported: [],
   units: [],
@@ -40,8 +40,8 @@ interface StatusModules extends HostParts {
   readonly security?: Security | null;
   readonly probe?: Probe;
   readonly format?: () => number;
-  readonly hostFault?: () => string | null;
-  readonly backups?: { status(): Promise<{ readonly problems: readonly string[] } | null> };
+  /** Those in the leader's list that concern the store, its backups and security. Null if there is no list. */
+  readonly leaderProblems?: () => Promise<readonly StatusProblem[] | null>;
 }
 
 export class StatusGatherer implements StatusSource {
@@ -58,38 +58,32 @@ export class StatusGatherer implements StatusSource {
   }
 
   async status(signal: AbortSignal): Promise<AgentStatus> {
-    const problems: StatusProblem[] = [];
     const isOwnHostOnly = Boolean(this.#modules.security) && this.#modules.server === null;
-    const reading = isOwnHostOnly
-      ? this.#clusterIfReachable(signal, problems)
-      : this.#cluster(signal, problems);
-    const [cluster, probed, { reported, ...units }, secured, warnings, refusal] = await Promise.all([
-      reading,
-      reading.then(({ members }) => (this.#modules.security ? members : this.#probed(members))),
-      isOwnHostOnly
-        ? { machines: [], reported: [], units: this.#modules.units?.localStatus() ?? [] }
-        : this.#unitStatus(problems),
-      this.#modules.security?.status(),
-      this.#warnings(signal),
-      this.#config?.units === "off" ? null : this.#modules.guard?.refusal(),
-    ]).catch(throwExplained);
+    const reading = isOwnHostOnly ? this.#clusterIfReachable(signal) : this.#cluster(signal);
+    const [{ alarms, ...cluster }, probed, listed, unitsPart, secured, warnings, refusal] = await Promise.all(
+      [
+        reading,
+        reading.then(({ members }) => (this.#modules.security ? members : this.#probed(members))),
+        reading.then(({ cluster }) =>
+          cluster.leader && !isOwnHostOnly ? this.#modules.leaderProblems?.() : null,
+        ),
+        isOwnHostOnly
+          ? { problem: null, machines: [], reported: [], units: this.#modules.units?.localStatus() ?? [] }
+          : this.#unitStatus(),
+        this.#modules.security?.status(),
+        this.#warnings(signal),
+        this.#config?.units === "off" ? null : this.#modules.guard?.refusal(),
+      ],
+    ).catch(throwExplained);
+    const { reported, problem: unitsProblem, ...units } = unitsPart;
     const off: { units?: string; network?: string } = {};
     if (this.#config?.units === "off") off.units = "disabled by --units off";
     if (this.#config?.network.mode === "off") off.network = "disabled by --network off";
     const driverProblem = isOwnHostOnly ? null : this.#modules.units?.problem;
     const areUnitsWanted = this.#config?.areUnitsRequested || units.units.length > 0;
     if (driverProblem && !areUnitsWanted) off.units = driverProblem;
-    if (refusal) (areUnitsWanted ? problems : warnings).push(problemIn("units", refusal));
-    problems.push(...(secured?.problems ?? []).map(problemOfText));
-    const subject = this.#self.name;
-    const hostFault = this.#modules.hostFault?.();
-    if (hostFault) problems.push({ ...problemOfText(hostFault), kind: "host-faulty", subject });
-    else if (this.#modules.server?.disk?.isLow)
-      problems.push({ problem: "store: this server's disk is almost full", advice: "free some space" });
-    for (const { cause: _, ...each } of hostProblems(this.#modules, areUnitsWanted && !isOwnHostOnly))
-      problems.push({ ...each, subject });
+    if (refusal && !areUnitsWanted) warnings.push(problemIn("units", refusal));
     const network = this.#modules.network();
-    if (network && !isOwnHostOnly) problems.push(...plainOverlays(network, secured?.unencrypted ?? []));
     const { name, isWanted, problem } = network?.status() ?? {};
     if (problem && !isWanted && name === "default") off.network = problem;
     const balancer = this.#modules.balancer?.report;
@@ -98,24 +92,19 @@ export class StatusGatherer implements StatusSource {
         problem: `port ${port} is not published on this host because another program listens on it`,
         advice: "",
       });
-    const failed = (await this.#modules.backups?.status())?.problems ?? [];
-    problems.push(
-      ...failed
-        .slice(0, backupProblemsMax)
-        .map((text) => ({ ...problemOfText(text), kind: "backup-failed" })),
-    );
-    if (failed.length > backupProblemsMax)
-      problems.push({
-        problem: `backups have ${failed.length - backupProblemsMax} more problems`,
-        advice: "see agent backup status",
-      });
-    const distinct = new Map(problems.map((problem) => [problemText(problem), problem]));
     const memberId = this.#modules.server ? hex(this.#modules.server.identity.memberId) : "";
     const self = { ...this.#self, memberId, version: agentVersion };
+    const hosts = secured?.hosts ?? plainHosts(self, probed, reported);
+    const shared = listed ?? sharedProblems({ alarms, network: isOwnHostOnly ? null : network, secured });
+    const problems = [
+      ...storeProblems(cluster, hosts, unitsProblem),
+      ...this.#ownProblems(areUnitsWanted && !isOwnHostOnly, refusal),
+      ...shared.map(({ problem, advice, kind }) => ({ problem, advice, ...(kind && { kind }) })),
+    ];
     return {
       self,
       ...cluster,
-      hosts: secured?.hosts ?? plainHosts(self, probed, reported),
+      hosts,
       isOwnHostOnly,
       memory: this.#modules.memory?.status(),
       warnings: warnings.map(problemText),
@@ -131,9 +120,19 @@ export class StatusGatherer implements StatusSource {
           }),
         ),
       off,
-      problems: [...distinct.keys()],
-      findings: { problems: [...distinct.values()], warnings },
+      problems: problems.map(problemText),
+      findings: { problems, warnings },
     };
+  }
+
+  /** What this host reports to the leader. */
+  #ownProblems(areUnitsWanted: boolean, refusal: string | null | undefined): StatusProblem[] {
+    const fault = this.#modules.hostFault?.();
+    const all = [
+      ...(fault ? [{ ...problemOfText(fault), kind: "host-faulty" }] : []),
+      ...hostProblems(this.#modules, areUnitsWanted, refusal),
+    ];
+    return all.map(({ problem, advice, kind }) => ({ problem, advice, kind, subject: this.#self.name }));
   }
 
   async #warnings(signal: AbortSignal): Promise<Problem[]> {
@@ -155,45 +154,27 @@ export class StatusGatherer implements StatusSource {
   }
 
   /** A worker that is cut off still shows its own state. */
-  async #clusterIfReachable(
-    signal: AbortSignal,
-    problems: Problem[],
-  ): Promise<Pick<AgentStatus, "cluster" | "members">> {
+  async #clusterIfReachable(signal: AbortSignal): Promise<ClusterPart> {
     try {
-      return await this.#cluster(AbortSignal.any([signal, AbortSignal.timeout(2000)]), problems);
+      return await this.#cluster(AbortSignal.any([signal, AbortSignal.timeout(2000)]));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      problems.push({
-        problem: "store: no server can be reached with this host's certificate",
-        advice: "if this host was removed, run agent reset",
-      });
-      return { cluster: { id: "", leader: null, term: 0, raftIndex: 0, revision: 0 }, members: [] };
+      return {
+        cluster: { id: "", leader: null, term: 0, raftIndex: 0, revision: 0 },
+        members: [],
+        alarms: [],
+      };
     }
   }
 
-  async #cluster(
-    signal: AbortSignal,
-    problems: StatusProblem[],
-  ): Promise<Pick<AgentStatus, "cluster" | "members">> {
+  async #cluster(signal: AbortSignal): Promise<ClusterPart> {
     const status = await this.#modules.kv.status({}, { signal });
     const list = await this.#modules.kv.memberList({}, { signal });
     const leader = status.leader === 0n ? null : status.leader;
-    if (leader === null)
-      problems.push({
-        problem: "store: no leader",
-        advice: "is a majority of the members running and reachable?",
-      });
-    // Alarms: NOSPACE refuses writes, CORRUPT everything (etcd.md 8.1).
-    for (const error of status.errors.filter((text) => text.includes("alarm:"))) {
-      const disk = error.includes("NOSPACE") ? 'docs/guide/maintenance.md, "Full disk", and ' : "";
-      problems.push({
-        problem: `store: ${inHex(error.trim())}`,
-        advice: `see ${disk}docs/reference/storage.md, "Compaction and the quota"`,
-        kind: "store-alarm",
-      });
-    }
     const format = this.#modules.format?.() ?? 0;
     return {
+      // etcd's Status call has them only as text (etcd.md 8.1).
+      alarms: status.errors.flatMap((error) => /alarm:(\w+)/.exec(error)?.[1] ?? []),
       cluster: {
         id: hex(status.header?.cluster_id ?? 0n),
         leader: leader === null ? null : hex(leader),
@@ -232,38 +213,45 @@ export class StatusGatherer implements StatusSource {
     );
   }
 
-  async #unitStatus(problems: Problem[]): Promise<UnitsPart> {
+  async #unitStatus(): Promise<UnitsPart> {
     const units = this.#modules.units;
     if (!units) return unitsUnavailable;
     try {
-      const { problem, ...status } = await units.status();
-      if (problem) problems.push(problemIn("units", problem));
-      return { ...status, unavailable: problem ? ["machines"] : [] };
+      const status = await units.status();
+      return { ...status, unavailable: status.problem ? ["machines"] : [] };
     } catch (error) {
-      problems.push(problemIn("units", reasonOf(error)));
-      return unitsUnavailable;
+      return { ...unitsUnavailable, problem: reasonOf(error) };
     }
   }
 }
 
-/** `unencrypted` are the addresses of the hosts that joined with `--no-encrypt`. */
-function plainOverlays(network: NetworkModule, unencrypted: readonly string[]): Problem[] {
-  const { name, configText } = network.status();
-  const hosts = network
-    .leases()
-    .filter((lease) => lease.network === name)
-    .map(({ publicIp }) => ({ address: publicIp, allowsUnencrypted: unencrypted.includes(publicIp) }));
-  const problem = configText ? plainOverlayProblem(configText, hosts) : null;
-  return problem ? [problem] : [];
+/** Why this host cannot read the cluster's state. No leader can report that. */
+function storeProblems(
+  { cluster }: Pick<AgentStatus, "cluster">,
+  hosts: readonly HostView[],
+  unitsProblem: string | null,
+): Problem[] {
+  if (cluster.id === "")
+    return [
+      {
+        problem: "store: no server can be reached with this host's certificate",
+        advice: "if this host was removed, run agent reset",
+      },
+    ];
+  if (cluster.leader !== null) return unitsProblem ? [problemIn("units", unitsProblem)] : [];
+  const down = hosts.filter(({ role, state }) => role === "server" && state === "down");
+  const names = down.map(({ name }) => name).join(", ");
+  return [
+    {
+      problem: `store: no leader${names && `, and this host cannot reach ${names}`}`,
+      advice:
+        "start a majority of the servers, and check the network between them; if they are lost for good, see docs/guide/disaster-recovery.md",
+    },
+  ];
 }
 
 function throwExplained(error: unknown): never {
   throw error instanceof KvError ? new KvError(error.code, storeProblem(error), { cause: error }) : error;
-}
-
-/** etcd names the member of an alarm in decimal; the table has ids in hex. */
-function inHex(alarm: string): string {
-  return alarm.replace(/memberID:(\d+)/, (_, id: string) => `member ${hex(BigInt(id))}`);
 }
 
 /** Many a KvError has only its code for a message. */

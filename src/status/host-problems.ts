@@ -13,25 +13,32 @@ import type { UnitsStatusSource } from "./units.ts";
 export interface HostParts {
   readonly server: Server | null;
   readonly pass?: Pick<StorePass, "problem">;
-  readonly security?: Pick<Security, "witnesses"> | null;
+  readonly security?: Pick<Security, "witnesses" | "hostProblems"> | null;
   readonly guard?: Pick<StoreGuard, "problem" | "refusal"> | null;
   readonly memory?: MemoryGuard;
   readonly units: UnitsStatusSource | null;
   /** Null until it has started, which is after the API. */
   readonly network: () => NetworkModule | null;
   readonly images?: { problems(): readonly string[] };
+  /** What the checks of its disks and links have found. */
+  readonly hostFault?: () => string | null;
   readonly dns?: { readonly problem: string | null };
   readonly balancer?: { readonly report: BalancerReport | undefined };
 }
 
 const imageProblemsMax = 5;
 
-export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostProblem[] {
+/** `refusal` is newer than the guard's own last result. */
+export function hostProblems(
+  parts: HostParts,
+  areUnitsWanted: boolean,
+  refusal?: string | null,
+): HostProblem[] {
   const [network, memory] = [parts.network(), parts.memory?.status()];
   const rows: [HostProblem["kind"], cause: string, part: string, text: string | null | undefined | false][] =
     [
       ["units-failed", "driver", "units", areUnitsWanted && parts.units?.problem],
-      ["units-failed", "open-store", "units", parts.guard?.problem],
+      ["units-failed", "open-store", "units", (areUnitsWanted && refusal) || parts.guard?.problem],
       ["units-failed", "token", "units", parts.pass?.problem],
       [
         "store-degraded",
@@ -55,6 +62,20 @@ export function hostProblems(parts: HostParts, areUnitsWanted: boolean): HostPro
         !isConnected &&
           `this server cannot reach the witness ${name}, and would lack its vote in a failover; check TCP port 2380 between them`,
       ]),
+      ...(parts.security?.hostProblems() ?? []).map(({ cause, text }): (typeof rows)[number] => [
+        "trust-failed",
+        cause,
+        "",
+        text,
+      ]),
+      [
+        "store-degraded",
+        "disk",
+        "store",
+        parts.server?.disk?.isLow &&
+          !parts.hostFault?.() &&
+          "this server's disk is almost full; free some space",
+      ],
       ["dns-failed", "server", "DNS server", parts.dns?.problem],
       ["balancer-failed", "rules", "service balancer", parts.balancer?.report?.problem],
       [

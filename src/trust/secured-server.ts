@@ -60,7 +60,6 @@ export interface SecuredServerModules extends SecurityModules {
   readonly connections: Connections;
 }
 
-const expiryWarningMs = 14 * 86_400_000;
 /** `idle` applies while the store stays the same and only expiry can make work. */
 const housekeepingMs = { usual: 2000, idle: 30_000 };
 
@@ -258,16 +257,15 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       stretchElections(modules);
       keepTending(roster, clusterKey, modules);
     },
+    hostProblems: () => [
+      { cause: "link", text: link.problem },
+      { cause: "ssh", text: sshProblem },
+    ],
     async status() {
       const state = await records.state("local");
-      const soon = state.credentials.filter(({ expires }) => expires < clock.wallMs() + expiryWarningMs);
-      const expiring = soon.map(({ name, expires }) => {
-        const verb = expires < clock.wallMs() ? "expired" : "expire";
-        return `credentials ${name} ${verb} at ${new Date(expires).toISOString()}; run agent credentials renew ${name}, or revoke them`;
-      });
       return {
         hosts: await listHosts(),
-        problems: [link.problem ?? [], sshProblem ?? [], expiring].flat(),
+        problems: [],
         unencrypted: state.hosts.filter((host) => host.allowsUnencrypted).map((host) => host.address),
       };
     },

@@ -106,6 +106,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
       scope.defer(() => link.close());
       link.start();
     },
+    hostProblems: () => [{ cause: "link", text: link.problem }],
     async status() {
       const { name, role, address } = settings;
       const state = link.isJoined ? "up" : link.problem ? "down" : "unknown";
@@ -118,7 +119,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
         state,
         lastContactMs: null,
       } as const;
-      return { hosts: [own], problems: link.problem ? [link.problem] : [] };
+      return { hosts: [own], problems: [] };
     },
   };
 }

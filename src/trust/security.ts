@@ -80,13 +80,26 @@ export interface Security {
   auditLocal(app: FastifyInstance, accessOf: AccessOf): void;
   /** Starts the check-ins. Call it when the client port is listening. */
   start(): void;
+  /** What does not work on this host. */
+  hostProblems(): readonly { readonly cause: string; readonly text: string | null }[];
   /** For `agent status`: all hosts on a server, and only this one on a worker. */
   status(): Promise<{
     readonly hosts: readonly HostView[];
-    readonly problems: readonly string[];
+    /** Of the whole cluster. */
+    readonly problems: readonly SecurityProblem[];
     /** The addresses of the hosts that joined with `--no-encrypt`. */
     readonly unencrypted?: readonly string[];
   }>;
+}
+
+export interface SecurityProblem {
+  /** Stays the same while the problem lasts. */
+  readonly id: string;
+  readonly problem: string;
+  /** Names `command`. */
+  readonly advice: string;
+  /** Ends the problem. */
+  readonly command: string;
 }
 
 export interface SecurityModules {

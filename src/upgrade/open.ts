@@ -1,10 +1,12 @@
 /** Connects upgrades to the rest of the agent. Their code is loaded only when a request or an unfinished upgrade needs it. */
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { serveRoutes } from "../api/serve-routes.ts";
 import type { AppsContext } from "../apps/runtime/open.ts";
 import { ServiceError } from "../apps/spec/errors.ts";
 import { utf8 } from "../base/bytes.ts";
+import { unlessAgentError } from "../base/errors.ts";
 import { lazy } from "../base/lazy.ts";
 import { alignedTick } from "../base/repeat.ts";
 import { TaskLoop } from "../base/task-loop.ts";
@@ -23,7 +25,10 @@ type Identity = Pick<LeaderModules, "name" | "dataDir">;
 const checkMs = 1000;
 const readTimeoutMs = 2000;
 
-export function openUpgrades(context: AppsContext): { upgradeProblem(): Promise<string | undefined> } {
+export function openUpgrades(context: AppsContext): {
+  upgradeProblem(): Promise<string | undefined>;
+  upgradeProgress(): Promise<{ host: string | null } | undefined>;
+} {
   const { config, server, security, units, scope, clock } = context;
   const self = { name: config.name, dataDir: resolve(config.dataDir) };
   const logger = context.logger.child({ module: "upgrade" });
@@ -44,7 +49,12 @@ export function openUpgrades(context: AppsContext): { upgradeProblem(): Promise<
   if (security && existsSync(join(self.dataDir, "upgrade", "id"))) void parts.host();
   if (ofServer) leadWhenNeeded(ofServer);
   context.serve(serveRoutes(upgradeRoutes, parts), serveRoutes(upgradeUploadRoutes, parts));
-  return { upgradeProblem: () => problemOf(context) };
+  return { upgradeProblem: () => problemOf(context), upgradeProgress: () => progressOf(context) };
+}
+
+async function progressOf({ server }: AppsContext): Promise<{ host: string | null } | undefined> {
+  const upgrade = server && (await unlessAgentError(readUpgrade(server, "local")));
+  return upgrade?.state === "running" ? { host: upgrade.current?.host ?? null } : undefined;
 }
 
 async function problemOf({ server, alarms }: AppsContext): Promise<string | undefined> {

@@ -8,6 +8,7 @@ import { Catalog } from "../../src/apps/services/core/catalog.ts";
 import { TimelineStore } from "../../src/apps/timeline/shell/store.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
+import { sharedProblems } from "../../src/status/shared-problems.ts";
 import { KvError } from "../../src/store/kv.ts";
 import { MachineTable } from "../../src/units/core/machine-table.ts";
 import { Registry } from "../../src/units/core/registry.ts";
@@ -56,11 +57,13 @@ async function world(t, names = ["h1", "h2", "h3"]) {
       signal: own.abort.signal,
     });
     self.leader = new AlertOperations(controller, {
-      ...{ secrets, clock, logger: silent, clusterId: "c", alarms: () => self.alarms },
+      ...{ secrets, clock, logger: silent, clusterId: "c" },
       kv: reached,
       timeline: self.timeline,
-      hosts: async () =>
-        names.map((name) => ({ name, machineId: name, state: self.down.has(name) ? "down" : "up" })),
+      facts: async () => ({
+        hosts: names.map((name) => ({ name, machineId: name, state: self.down.has(name) ? "down" : "up" })),
+        shared: sharedProblems({ alarms: self.alarms, network: null }),
+      }),
       async post(_url, { body }) {
         const result = self.respond();
         if (body === undefined) self.beats++;

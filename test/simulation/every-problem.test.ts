@@ -1,4 +1,5 @@
 /** Raises every kind of problem in a simulated cluster, finds it in each view, applies its remedy, and sees it end. */
+
 import { test } from "tap";
 import { MetricRegistry } from "../../src/api/ops/metric-registry.ts";
 import { OutageLog } from "../../src/apps/alerts/core/outages.ts";
@@ -17,7 +18,8 @@ import { readSpec } from "../../src/apps/spec/spec.ts";
 import { highestFormat, lowestFormat } from "../../src/base/format.ts";
 import { finish } from "../../src/base/steps.ts";
 import { loadAllCommands } from "../../src/cli/agent-commands.ts";
-import { problemLines } from "../../src/cli/status/screen.ts";
+import { problemLines } from "../../src/cli/status/problems.ts";
+import { sharedProblems } from "../../src/status/shared-problems.ts";
 import { hostProblemKinds } from "../../src/units/core/host-checks.ts";
 import { put } from "../../src/units/core/registry-writes.ts";
 import { UnitStore } from "../../src/units/shell/unit-store.ts";
@@ -35,7 +37,6 @@ async function services(t) {
   const world = await databaseWorld(t);
   const facts = {
     hosts: ["h1", "h2", "h3"].map((name) => ({ name, machineId: name, state: "up" })),
-    alarms: [],
   };
   return {
     ...world,
@@ -57,12 +58,19 @@ async function standby(t, line = "Standby: 1G") {
   return {
     project,
     world,
-    facts: { hosts: [], alarms: [] },
+    facts: { hosts: [] },
     cluster: () => world.controller.cluster,
     wait: (ms) => project.pass(ms),
     cutPower: ({ name }, forMs) =>
       world.run(world.inject({ type: "power loss", host: name, afterMs: 0, forMs })),
   };
+}
+
+function drainNamedHost({ project, world }, command) {
+  return project.drain(
+    world.hosts.find(({ name }) => command.endsWith(` ${name}`)),
+    true,
+  );
 }
 
 const withFacts = (bad, good) => async (t) => {
@@ -119,7 +127,7 @@ const withUnit = (options, state) => async (t) => {
   );
   await site.wait(5000);
   site.setState("plain", state);
-  return [site, () => units.delete("plain.service")];
+  return [site, () => units.put("plain.service", [], "loaded")];
 };
 
 const withLowSpace = (passMs) => async (t) => {
@@ -163,9 +171,22 @@ const scenarios = {
   async "host-faulty"(t) {
     const world = await healthWorld(t);
     world.badDisks.set("h3", "full");
-    return [{ ...world, facts: { hosts: [], alarms: [] }, wait: world.run }, () => world.badDisks.clear()];
+    return [{ ...world, facts: { hosts: [] }, wait: world.run }, () => world.badDisks.clear()];
   },
-  "store-alarm": withFacts(() => ({ alarms: ["NOSPACE"] }), { alarms: [] }),
+  "store-alarm": withFacts(() => ({ shared: sharedProblems({ alarms: ["NOSPACE"] }) }), { shared: [] }),
+  security: withFacts(
+    () => {
+      const network = {
+        status: () => ({
+          name: "default",
+          configText: '{"Network":"10.5.0.0/16","Backend":{"Type":"vxlan"}}',
+        }),
+        leases: () => ["8.8.8.1", "8.8.4.2"].map((publicIp) => ({ network: "default", publicIp })),
+      };
+      return { shared: sharedProblems({ alarms: [], network }) };
+    },
+    { shared: [] },
+  ),
   "disk-filling": withReport({ fullDisks: [{ path: "/", percent: 95 }] }, { fullDisks: [] }),
   "service-down": withReplicas(1, { health: "starting" }),
   async "service-crashing"(t) {
@@ -222,7 +243,7 @@ const scenarios = {
     const container = { image: "box", environment: [{ name: "KEY", value: "hunter2" }] };
     await world.deploy(readSpec({ ...spec("web"), unit: [], container }, "web"));
     allowed = highestFormat;
-    const site = { ...world, facts: { hosts: [], alarms: [] }, wait: (ms) => world.pass(ms, 500) };
+    const site = { ...world, facts: { hosts: [] }, wait: (ms) => world.pass(ms, 500) };
     return [site, () => world.call("restart", "web")];
   },
   async "backup-failed"(t) {
@@ -257,13 +278,12 @@ const scenarios = {
   async "standby-stale"(t) {
     const site = await standby(t);
     site.world.pools.failing.add(site.project.standby.id);
-    return [site, () => site.world.pools.failing.clear()];
+    return [site, (command) => drainNamedHost(site, command)];
   },
   async "standby-unfit"(t) {
     const site = await standby(t);
-    for (const { id } of site.world.hosts.filter((host) => host !== site.project.primary))
-      site.world.lacksImages.add(id);
-    return [site, () => site.world.lacksImages.clear()];
+    site.world.lacksImages.add(site.project.standby.id);
+    return [site, (command) => drainNamedHost(site, command)];
   },
   "standby-space": withLowSpace(0),
   "standby-history": withLowSpace(3_600_000),
@@ -332,6 +352,57 @@ const scenarios = {
   "unit-failed": withUnit([], { active: "failed" }),
   "unit-pending": withUnit([{ section: "X-Fleet", name: "MachineMetadata", value: "disk=none" }], {}),
 };
+
+/** The command that each scenario's remedy stands for. A cause outside the cluster is repaired there, and `agent doctor` checks it. */
+const commands = {
+  ...Object.fromEntries([...hostProblemKinds, "proxy-failed"].map((kind) => [kind, "doctor"])),
+  "host-lost": "machine remove h2",
+  "host-faulty": "machine undrain h3",
+  "store-alarm": "alarm disarm",
+  security: "net config set",
+  "disk-filling": "image prune",
+  "service-down": "service restart web",
+  "service-crashing": "deploy",
+  "service-degraded": "service restart web",
+  "service-no-primary": "service restart db",
+  "service-several-primaries": "service restart db",
+  "rollout-failed": "problem acknowledge rollout:web",
+  "operation-failed": "problem acknowledge operation:shop",
+  "job-failed": "problem acknowledge job:report",
+  "project-open": "deploy -p shop",
+  "variables-visible": "service restart web",
+  "backup-failed": "backup run",
+  "standby-waiting": "volume promote db.shop/db",
+  "standby-stale": "machine drain",
+  "standby-unfit": "machine drain",
+  "standby-space": "deploy -p shop",
+  "standby-history": "problem acknowledge standby-history:shop",
+  "standby-drill": "project drill shop",
+  "standby-failover": "problem acknowledge standby-failover:shop:",
+  "certificate-failed": "certificate upload",
+  "certificate-expiring": "certificate upload",
+  "upgrade-stopped": "upgrade --cancel",
+  "alert-failing": "alert test chat",
+  "route-failing": "deploy",
+  "address-failed": "ingress set --address=",
+  "port-open": "deploy",
+  "unit-failed": "unit stop plain.service",
+  "unit-pending": "unit stop plain.service",
+};
+
+const pastKinds = [
+  "rollout-failed",
+  "operation-failed",
+  "job-failed",
+  "standby-history",
+  "standby-drill",
+  "standby-failover",
+];
+
+function findingsOf(site, acknowledged = []) {
+  const facts = { ...site.facts, cluster: site.cluster(), acknowledged };
+  return finish(observe(facts, new RestartLog(), new OutageLog())).findings;
+}
 
 /** The leader's list, and the alerts and events that it has made of it. */
 function viewsOf(site) {
@@ -402,7 +473,19 @@ for (const kind of problemKinds)
       "metric",
     );
     t.ok(await commandNamed(problem.command), problem.command);
-    await remedy();
+    t.match(
+      problem,
+      { command: `agent ${commands[kind]}`, advice: problem.command },
+      "the advice names the remedy",
+    );
+    t.notMatch(problem.message + problem.advice, /\dT\d\d:\d\d/, "no time in UTC");
+    t.equal(problem.canAcknowledge, pastKinds.includes(kind));
+    if (problem.canAcknowledge) {
+      const { id, occurredAt } = ofKind(findingsOf(site));
+      t.notOk(ofKind(findingsOf(site, [{ id, occurredAt }])), "an acknowledgement ends it");
+      t.ok(ofKind(findingsOf(site, [{ id, occurredAt: occurredAt - 1 }])), "that of an earlier one does not");
+    }
+    await remedy(problem.command);
     await views.until(() => alerted("resolved"));
     t.same(
       [ofKind(views.tracker.problems), alerted("resolved")?.id, logged("resolved")?.id],
@@ -410,3 +493,31 @@ for (const kind of problemKinds)
       "it ends",
     );
   });
+
+test("a good release ends the problem of a failed one, even if it leaves that service as it was", async (t) => {
+  const site = await services(t);
+  const release = async (program) => {
+    const application = { project: "shop", compose: true, source: "file", services: ["web"] };
+    await site.call("deploy", [spec("web", program)], false, {}, application);
+    await site.wait(60_000);
+    return findingsOf(site).map(({ id }) => id);
+  };
+  t.same(
+    [await release("good"), await release("crash"), await release("good")],
+    [[], ["rollout:web.shop"], []],
+  );
+});
+
+test("the data of a drained host is never given up", async (t) => {
+  const site = await services(t);
+  await site.deploy(db());
+  await site.run();
+  await site.drain("h2");
+  await site.wait(5000);
+  site.crash("h2");
+  site.facts.hosts[1].state = "down";
+  await site.wait(120_000);
+  const texts = findingsOf(site).map(({ message, advice }) => `${message}; ${advice}`);
+  t.match(texts.join("\n"), /drained host h2 is down/);
+  t.notMatch(texts.join("\n"), /--empty|restore/);
+});

@@ -1,11 +1,16 @@
 /** Connects problems and alerts to the rest of the agent. The leader loads their code with the first service, alert or request. */
 
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { unlessAgentError } from "../../base/errors.ts";
+import { formats } from "../../base/format.ts";
 import { hex, type MemberId } from "../../base/ids.ts";
 import { sleep } from "../../base/sleep.ts";
 import { agentVersion } from "../../base/version.ts";
+import type { NetworkModule } from "../../network/shell/module.ts";
 import { readRecord } from "../../records/update.ts";
+import type { StatusProblem } from "../../status/document.ts";
 import { plainHosts } from "../../status/plain-hosts.ts";
+import { sharedProblems } from "../../status/shared-problems.ts";
 import type { HostView } from "../../trust/core/messages.ts";
 import type { OpenIngress } from "../ingress/open.ts";
 import type { AppsContext } from "../runtime/open.ts";
@@ -13,20 +18,36 @@ import type { Secrets } from "../secrets/shell/store.ts";
 import { recordKeys } from "../services/core/records.ts";
 import type { TimelineStore } from "../timeline/shell/store.ts";
 import { alertRoutes } from "./api/routes.ts";
+import type { Facts } from "./core/problems.ts";
 import { alertsKey } from "./core/state.ts";
+import type { ClusterProblem, Overview } from "./core/views.ts";
 import { problemMetrics } from "./metrics.ts";
 
 interface Context extends AppsContext, OpenIngress {
   readonly secrets: Secrets;
   readonly timeline: TimelineStore;
   upgradeProblem(): Promise<string | undefined>;
+  upgradeProgress(): Promise<Facts["upgrade"]>;
+}
+
+interface OpenAlerts {
+  /** See status/gatherer.ts. */
+  leaderProblems(): Promise<readonly StatusProblem[] | null>;
 }
 
 /** A leader that has lost its quorum must still be scraped. */
 const scrapeWaitMs = 2000;
 
-export function openAlerts(context: Context): void {
+/** A leader that has just been lost must not delay the status for long. */
+const statusWaitMs = 1000;
+
+export function openAlerts(context: Context): OpenAlerts {
   const { kv, server, security, secrets, services, clock } = context;
+  const { view } = context.units;
+  let network: NetworkModule | null = null;
+  context.onOverlay((_attacher, started) => {
+    network = started;
+  });
   const leader = services.addTask({
     name: "alerts",
     isNeededFor: (key) => key.startsWith(recordKeys.state("")),
@@ -44,19 +65,22 @@ export function openAlerts(context: Context): void {
         logger: context.logger.child({ module: "alerts" }),
         clusterId: server ? hex(server.identity.clusterId) : "",
         secrets: security && secrets,
-        hosts: () => hostsOf(context),
-        alarms: context.alarms,
-        moreFacts: async () => ({
-          upgradeProblem: await context.upgradeProblem(),
-          credentials: await security?.credentials?.(),
-        }),
+        facts: () => factsOf(context, network),
       });
     },
   });
-  context.serve(serveRoutes(alertRoutes, { leader }));
+  const overview = async (): Promise<Overview> => {
+    if (view.registry.format >= formats.outages) return leader.call("overview");
+    // The leader may run the previous release.
+    const known = await unlessAgentError(leader.call("overview"));
+    return known ?? { problems: (await leader.call("problems")).map(withAdvice), outages: [], planned: [] };
+  };
+  context.serve(serveRoutes(alertRoutes, { leader, overview }));
   context.failingRoutes.provide(async () => {
     const problems = (await leader.call("problems")).filter(({ kind }) => kind === "route-failing");
-    return new Map(problems.map(({ subject, message, command }) => [subject, `${message}; run ${command}`]));
+    return new Map(
+      problems.map(withAdvice).map(({ subject, message, advice }) => [subject, `${message}; ${advice}`]),
+    );
   });
   problemMetrics(context.metrics, async () => {
     // A cluster that is only a key-value store does not load the code.
@@ -67,11 +91,49 @@ export function openAlerts(context: Context): void {
       sleep(clock, scrapeWaitMs).then(() => undefined),
     ]);
   });
+  return {
+    async leaderProblems() {
+      if (!security && view.registry.records.size === 0) return null;
+      const listed = await Promise.race([
+        unlessAgentError(leader.call("problems")),
+        sleep(clock, statusWaitMs),
+      ]);
+      if (!listed) return null;
+      return listed
+        .filter(isOfTheCluster)
+        .map(withAdvice)
+        .map(({ kind, message, advice }) => ({ kind, problem: message, advice }));
+    },
+  };
+}
+
+function isOfTheCluster({ id, kind }: ClusterProblem): boolean {
+  return ["store-alarm", "security", "backup-failed"].includes(kind) || id.startsWith("credentials:");
+}
+
+/** For the list of a leader of the previous release. */
+function withAdvice(problem: ClusterProblem): ClusterProblem {
+  return {
+    ...problem,
+    advice: problem.advice ?? `run ${problem.command}`,
+    canAcknowledge: Boolean(problem.canAcknowledge),
+  };
+}
+
+async function factsOf(context: Context, network: NetworkModule | null): Promise<Omit<Facts, "cluster">> {
+  const secured = await context.security?.status();
+  return {
+    upgradeProblem: await context.upgradeProblem(),
+    upgrade: await context.upgradeProgress(),
+    credentials: await context.security?.credentials?.(),
+    hosts: secured?.hosts ?? (await derivedHosts(context)),
+    keepsHosts: secured !== undefined,
+    shared: sharedProblems({ alarms: context.alarms(), network, secured }),
+  };
 }
 
 /** The same hosts and states as in `agent status`. */
-async function hostsOf({ security, server, units }: Context): Promise<readonly HostView[]> {
-  if (security) return (await security.status()).hosts;
+async function derivedHosts({ server, units }: Context): Promise<readonly HostView[]> {
   const own = server?.identity.memberId;
   const members = (server?.store.members.list() ?? []).map((member) => ({
     ...member,

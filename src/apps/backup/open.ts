@@ -25,15 +25,10 @@ import type { RepositoryModules } from "./shell/repository.ts";
 
 type Context = AppsContext & OpenVolumes & { readonly secrets: Secrets; readonly images: OpenImages };
 
-interface Backups {
-  /** From this agent's copy of the registry, so it needs no leader. Null without backups, and on a worker. */
-  status(): Promise<BackupStatus | null>;
-}
-
 const snapshotWaitMs = { first: 10 * 60_000, retry: 3_600_000 } as const;
 const cacheDirectory = "/var/cache/argosy-restic";
 
-export async function openBackups(context: Context): Promise<{ backups: Backups }> {
+export async function openBackups(context: Context): Promise<void> {
   const { config, machineId, server, secrets, services, volumes, images, runtime, scope, clock } = context;
   const { view } = context.units;
   const logger = context.logger.child({ module: "backup" });
@@ -131,7 +126,6 @@ export async function openBackups(context: Context): Promise<{ backups: Backups 
   };
   backupMetrics(context.metrics, async () => services.cluster && status());
   if (server) scheduleStoreSnapshots(server.admin, { ...context, logger });
-  return { backups: { status } };
 }
 
 /** The first check waits, so that neither a start nor a crash loop pays for it. */

@@ -2,6 +2,7 @@
  * The records of volumes, which the controller, the volume commands and every host read. There is one record per owner: the service
  * that first mounted them, and under whose name the directories lie. See docs/internals/format-volumes.md.
  */
+import { roundedDurationText } from "../../base/duration.ts";
 import type { VolumeSpec } from "./spec.ts";
 
 /** A host offers this feature if it follows these records and serves the volume routes. */
@@ -106,13 +107,12 @@ export interface Failover {
 }
 
 export function lossText({ time, from, to, lostSince, lostUntil, hasAnsweredWrites }: Failover): string {
-  const [since, until] = [lostSince, lostUntil ?? time].map(
-    (ms) => `${new Date(ms).toISOString().slice(0, 19)}Z`,
-  );
+  const span = (ms: number): string => roundedDurationText(Math.max(1000, ms));
+  const until = lostUntil && lostUntil > time ? ` until ${span(lostUntil - time)} after it` : "";
   const writes = hasAnsweredWrites
     ? " with every answered write of its synchronous routes; any other writes"
     : "; any writes";
-  return `failed over from ${from} to ${to}${writes} from ${since} to ${until} that ${from} accepted are only in the kept copy there`;
+  return `failed over from ${from} to ${to}${writes} that ${from} accepted from ${span(time - lostSince)} before the failover${until} are only in the kept copy there`;
 }
 
 /** What the primary has stated about its standby. The protocol is in apps/volumes/standby/FAILOVER.md. */

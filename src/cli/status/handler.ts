@@ -1,11 +1,13 @@
-import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
+import type { ClusterProblem, Overview } from "../../apps/alerts/core/views.ts";
+import { printable } from "../../base/printable.ts";
 import type { AgentStatus } from "../../status/document.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../errors.ts";
 import { show, wantsJson } from "../output.ts";
-import { problemLines, screen } from "./screen.ts";
+import { overviewLines, problemLines } from "./problems.ts";
+import { screen } from "./screen.ts";
 
 /** A leader that has just been lost must not delay the rest of the status for long. */
 const problemsTimeoutMs = 5000;
@@ -14,11 +16,14 @@ export const handleStatus: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const status = await client.call("GET /argosy/v1/status");
   const found = await clusterProblems(client, status);
-  const listed = typeof found === "string" ? undefined : found;
+  const overview = typeof found === "string" ? undefined : found;
+  const listed = overview?.problems;
   const isShort =
     listed && !given.flag("verbose") && !wantsJson(given) && (await terminal.screen?.())?.hasOutput;
   const text = (isShort && (await shortText(client, status, listed))) || screen(status, listed);
-  show(given, terminal, { ...status, clusterProblems: listed }, () => text);
+  const lead = overviewLines(overview ?? {}).map((line) => `${printable(line)}\n`);
+  const json = { ...status, clusterProblems: listed, outages: overview?.outages, planned: overview?.planned };
+  show(given, terminal, json, () => lead.join("") + text);
   const checksAll = given.flag("check-all");
   if (typeof found === "string" && !checksAll && !status.isOwnHostOnly && status.cluster.leader !== null)
     terminal.complain(`agent: warning: cannot list the problems of services: ${found}`);
@@ -48,14 +53,11 @@ async function shortText(
 }
 
 /** A string says why there is no list. */
-async function clusterProblems(
-  client: ApiClient,
-  status: AgentStatus,
-): Promise<readonly ClusterProblem[] | string> {
+async function clusterProblems(client: ApiClient, status: AgentStatus): Promise<Overview | string> {
   if (status.isOwnHostOnly) return "this host is a worker; run the command on a server";
   if (status.cluster.leader === null) return "only the leader knows them";
   try {
-    return (await client.call("GET /argosy/v1/problems", { timeoutMs: problemsTimeoutMs })).problems;
+    return await client.call("GET /argosy/v1/problems", { timeoutMs: problemsTimeoutMs });
   } catch (error) {
     if (error instanceof CliError) return error.message;
     throw error;

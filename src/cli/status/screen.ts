@@ -7,6 +7,7 @@ import type { HostView } from "../../trust/core/messages.ts";
 import { metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "../unit/history.ts";
+import { problemLines } from "./problems.ts";
 
 /** A paragraph about the cluster, then one table each; a part that has nothing says so in one line. */
 export function screen(status: AgentStatus, found: readonly ClusterProblem[] = []): string {
@@ -34,20 +35,6 @@ export function screen(status: AgentStatus, found: readonly ClusterProblem[] = [
     units(status),
     subnetTable(status.subnets),
   ].join("\n");
-}
-
-/** The agent's own problems, and those of the leader's list that they do not cover. */
-export function problemLines(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  const own = status.findings.problems;
-  const others = found.filter(
-    (problem) =>
-      !own.some(
-        ({ kind, subject = problem.subject }) => kind === problem.kind && subject === problem.subject,
-      ),
-  );
-  const advice = ({ command }: ClusterProblem): string =>
-    command === "agent status" ? "" : `; run ${command}`;
-  return [...status.problems, ...others.map((problem) => problem.message + advice(problem))];
 }
 
 function memoryLine({ memory }: AgentStatus): string[] {

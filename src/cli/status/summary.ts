@@ -12,7 +12,8 @@ import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";
 import { liveText } from "../release/list.ts";
 import { columns } from "../table.ts";
-import { hostState, problemLines } from "./screen.ts";
+import { problemLine, problemLines } from "./problems.ts";
+import { hostState } from "./screen.ts";
 
 type Project = ProjectSummary & Partial<ProjectStatus>;
 
@@ -67,7 +68,7 @@ export function summary(
   const head = [
     ...status.warnings.map((warning) => `WARNING: ${warning}`),
     ...problemLines(status, folded).map((problem) => `problem: ${problem}`),
-    ...outages.map(({ message, command }) => `${message}; run ${command}`),
+    ...outages.map(problemLine),
   ].map((line) => `${printable(line)}\n`);
   const ago = (time: number): string => `${ageText(nowMs - time)} ago`;
   const projectTable = columns(projects, {

@@ -72,7 +72,10 @@ function standbyFacts(standby: StandbyView): (readonly [label: string, value: st
   const range = `, from ${timeText(snapshots[0] ?? null)} to ${timeText(snapshots.at(-1) ?? null)}`;
   return [
     ["Standby", host === null ? "none" : `${host}, ${state}${age}`],
-    ["Failover", `${failover}${lastFailover ? `; last ${lossText(lastFailover)}` : ""}`],
+    [
+      "Failover",
+      `${failover}${lastFailover ? `; at ${timeText(lastFailover.time)} it ${lossText(lastFailover)}` : ""}`,
+    ],
     ["Pool", `${sizeOf(sizeBytes)}${freeBytes === null ? "" : `, ${sizeOf(freeBytes)} free`}`],
     ["Snapshots", `${snapshots.length}${snapshots.length > 0 ? range : ""}`],
   ];

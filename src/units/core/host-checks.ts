@@ -34,6 +34,7 @@ export const hostProblemKinds = [
   "store-degraded",
   "image-uncopied",
   "witness-unreachable",
+  "trust-failed",
 ] as const;
 
 export interface HostProblem extends Problem {

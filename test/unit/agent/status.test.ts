@@ -35,7 +35,7 @@ test("problems in the user's words", async (t) => {
   );
   const { problems } = await gatherer.status(new AbortController().signal);
   t.match(problems.toSorted(), [
-    /^store: member ff alarm:NOSPACE; see /,
+    /^the store has the alarm NOSPACE and rejects writes; .* run agent alarm disarm$/,
     /^units: the store: request timed out/,
   ]);
 });

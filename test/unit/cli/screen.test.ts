@@ -86,7 +86,7 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
     problems: [own.problem],
     findings: { problems: [own], warnings: [] },
   };
-  const problem = { command: "agent status", causedBy: null };
+  const problem = { advice: "repair it", causedBy: null };
   const found = [
     { ...problem, id: "dns", kind: "dns-failed", subject: "h1", message: "host h1: in other words" },
     { ...problem, id: "host:h3", kind: "host-lost", subject: "h3", message: "host h3 is down" },
@@ -95,7 +95,7 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
       id: "service",
       subject: "db.wiki",
       kind: "service-down",
-      command: "agent service status db.wiki",
+      advice: "bring the host back",
       message: "db.wiki is down",
       causedBy: "host:h3",
     },
@@ -125,9 +125,9 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
   };
   t.equal(
     summary(status, found, details, 7_200_000),
-    `problem: DNS server: port 53 is taken
-problem: host h3 is down (affects db.wiki)
-db.wiki is down; run agent service status db.wiki
+    `problem: host h1: in other words; repair it
+problem: host h3 is down (affects db.wiki); repair it
+db.wiki is down; bring the host back
 
 PROJECT  STATE        RELEASE     SURVIVES A HOST                                          URL
 shop     healthy      14, 2h ago  yes, drilled 1h ago                                      https://shop.example.com

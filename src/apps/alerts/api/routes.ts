@@ -28,6 +28,7 @@ import type { AlertOperations } from "../shell/operations.ts";
 
 export interface AlertModules {
   readonly leader: LeaderCommands<AlertOperations>;
+  readonly overview: () => Promise<Overview>;
 }
 
 const route = routesWith<AlertModules>();
@@ -89,11 +90,7 @@ export const alertRoutes = {
       permission: readsUnits,
       dashboard: {},
       response: overview,
-      handle: async (_request, { leader }) => ({
-        problems: await leader.call("problems"),
-        outages: [],
-        planned: [],
-      }),
+      handle: (_request, { overview }) => overview(),
     }),
     route("POST /argosy/v1/problems/acknowledge", {
       summary: "End a problem that only reports the past",

@@ -1,10 +1,12 @@
 /** The problems of hosts that run, but have a faulty disk, link or part of their agent. */
+
 import { problemText } from "../../../base/problem.ts";
 import { hostProblemKinds } from "../../../units/core/host-checks.ts";
 import { hostStatesIn } from "../../../units/core/host-record.ts";
 import { hasRecentReport } from "../../../units/core/host-state.ts";
 import { diskProblem, faultMessage } from "../../health/core/messages.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
+import { type Remedy, remedy } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 import type { ClusterProblem } from "./views.ts";
 
@@ -16,7 +18,10 @@ export function faultyHosts(cluster: Cluster): Map<string, Finding> {
     kind: "host-faulty",
     severity: "critical",
     subject: hostName(machine, cluster),
-    command: "agent status",
+    ...remedy(
+      `agent machine undrain ${hostName(machine, cluster)}`,
+      "the host returns by itself after the repair; to skip the wait,",
+    ),
   });
   // The verdict cannot be stored if the store needs this very disk.
   for (const [id, { report }] of cluster.table.machines) {
@@ -34,6 +39,11 @@ export function faultyHosts(cluster: Cluster): Map<string, Finding> {
   return findings;
 }
 
+/** For a cause outside the cluster, which no command can remove. */
+export function repairOn(host: string): Remedy {
+  return remedy("agent doctor", `this ends by itself after the repair; to check that, log in to ${host} and`);
+}
+
 /** What the hosts report of themselves. A string is the ID of an announced problem whose host has not reported lately. */
 export function* reportedProblems(
   cluster: Cluster,
@@ -46,7 +56,7 @@ export function* reportedProblems(
     const { name, checks } = report.machine;
     if (!checks || !hasRecentReport(id, cluster)) continue;
     heard.add(name);
-    const common = { severity: "critical", subject: name, command: "agent status", holdMs: 30_000 } as const;
+    const common = { severity: "critical", subject: name, ...repairOn(name), holdMs: 30_000 } as const;
     // A witness that is down is one problem, however many servers miss it.
     const problems = checks.problems?.filter(
       ({ kind, cause }) => kind !== "witness-unreachable" || states.get(cause) === "up",

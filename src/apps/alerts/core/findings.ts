@@ -1,10 +1,11 @@
 /** The result of looking at the cluster once. */
+import type { Remedy } from "../../spec/remedy.ts";
 import type { ClusterProblem } from "./views.ts";
 
 /** The fields that are null unless a finding sets them. */
-type Relations = Pick<ClusterProblem, "project" | "causedBy" | "advice" | "canAcknowledge">;
+type Relations = Pick<ClusterProblem, "project" | "causedBy" | "canAcknowledge">;
 
-export interface Finding extends Omit<ClusterProblem, "since" | keyof Relations>, Partial<Relations> {
+export interface Finding extends Omit<ClusterProblem, "since" | keyof Relations>, Partial<Relations>, Remedy {
   /** Absent unless the cluster has a record of it. */
   readonly since?: number;
   /** How long it must last before it is worth a message. */

@@ -1,7 +1,9 @@
 /** The projects that have not been deployed since every named project became isolated. */
+
 import { openServices } from "../../services/core/isolation.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
+import { deployCommand, remedy } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 
 const namedServicesMax = 5;
@@ -18,7 +20,7 @@ export function isolationFindings({ catalog }: Cluster): Finding[] {
       subject: name,
       project,
       message: `${name} is not isolated: other projects can connect to ${named.join(", ")}${rest} until you deploy its files again`,
-      command: project === defaultProject ? "agent deploy" : `agent deploy -p ${project}`,
+      ...remedy(deployCommand(project)),
       holdMs: 0,
     };
   });

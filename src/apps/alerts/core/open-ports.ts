@@ -1,7 +1,9 @@
 /** The published ports that still bypass a host's firewall after an upgrade. */
+
 import { bypassingPorts, firewallHosts, shortList } from "../../services/core/host-firewalls.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
+import { deployCommand, remedy } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 
 /** A string is the ID of a problem that a host which has not reported yet may have. */
@@ -21,8 +23,8 @@ export function openPortFindings(cluster: Cluster, hasUnknownHosts: boolean): (F
       severity: "warning",
       subject: name,
       project,
-      message: `${name} publishes ${shortList(ports)} past the firewall of ${shortList(hosts)} until its next deploy; first allow its clients in that firewall`,
-      command: project === defaultProject ? "agent deploy" : `agent deploy -p ${project}`,
+      message: `${name} publishes ${shortList(ports)} past the firewall of ${shortList(hosts)} until its next deploy`,
+      ...remedy(deployCommand(project), "allow its clients in that firewall, and"),
       holdMs: 0,
     };
   });

@@ -1,6 +1,8 @@
 /** A command may have been detached or interrupted, so that no client has shown its failure. */
+
 import { type OperationKind, operationsIn, operationTitle } from "../../operations/core/records.ts";
 import type { Cluster } from "../../services/core/observe.ts";
+import { acknowledgement } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 
 const listedMs = 86_400_000;
@@ -29,7 +31,11 @@ export function operationFindings({ catalog, wallMs }: Cluster): Finding[] {
       project: operation.project,
       // Its problem may quote restic, or name the services of another project.
       message: `${operationTitle(operation)} failed`,
-      command: `agent operation status ${operation.id}`,
+      ...acknowledgement(
+        `operation:${operation.subject}`,
+        operation.finishedAt!,
+        `see agent operation status ${operation.id}; then repeat the command, or`,
+      ),
       since: operation.finishedAt!,
       holdMs: 60_000,
     }));

@@ -1,20 +1,23 @@
 /** Derives the problems of a cluster from what its leader knows. Commands, alerts, metrics and the dashboard all show this list. */
 
+import { roundedDurationText } from "../../../base/duration.ts";
+import { printable } from "../../../base/printable.ts";
 import type { Steps } from "../../../base/steps.ts";
 import type { HostView } from "../../../trust/core/messages.ts";
 import type { CredentialRecord } from "../../../trust/core/records.ts";
-import { drainingKey } from "../../../units/core/report.ts";
-import { nameOf, statusOf } from "../../backup/core/status.ts";
+import { backupFaults, nameOf } from "../../backup/core/status.ts";
 import { certificateViews } from "../../certificates/core/views.ts";
 import { RouteTable } from "../../ingress/core/table.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { isDrillProject, projectOf } from "../../spec/names.ts";
+import { remedy } from "../../spec/remedy.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { clipped } from "../../timeline/core/entries.ts";
 import { withReleaseCauses } from "./consequences.ts";
 import { lacksEvidence } from "./evidence.ts";
-import { faultyHosts, reportedProblems } from "./faulty-hosts.ts";
+import { faultyHosts, repairOn, reportedProblems } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
+import { hostHoldMs, lostHostFinding } from "./hosts.ts";
 import { isolationFindings } from "./isolation.ts";
 import { openPortFindings } from "./open-ports.ts";
 import { operationFindings } from "./operations.ts";
@@ -23,6 +26,7 @@ import type { RestartLog } from "./restarts.ts";
 import { addressFindings, routeFindings, unprovenRoutes } from "./routes.ts";
 import { isRestoring, serviceFindings } from "./services.ts";
 import { standbyFindings } from "./standby.ts";
+import type { Acknowledgement } from "./state.ts";
 import { unitFindings } from "./units.ts";
 import type { AlertView, ClusterProblem } from "./views.ts";
 import { visibleVariableFindings } from "./visible-variables.ts";
@@ -30,19 +34,24 @@ import { visibleVariableFindings } from "./visible-variables.ts";
 export interface Facts {
   readonly cluster: Cluster;
   readonly hosts: readonly Pick<HostView, "name" | "machineId" | "state" | "lastContactMs">[];
-  /** The names of the store's active alarms, such as NOSPACE. */
-  readonly alarms: readonly string[];
+  /** False unless the cluster was created by `agent init`. */
+  readonly keepsHosts?: boolean;
+  /** Those of status/shared-problems.ts. */
+  readonly shared?: readonly (Pick<ClusterProblem, "id" | "kind" | "advice" | "command"> & {
+    readonly problem: string;
+  })[];
+  readonly acknowledged?: readonly Acknowledgement[] | undefined;
   readonly credentials?: readonly Pick<CredentialRecord, "name" | "lifetimeMs" | "expires">[] | undefined;
   readonly webhooks?: readonly Pick<AlertView, "name" | "lastError">[];
   readonly announced?: readonly ClusterProblem[];
   /** Why an upgrade of the cluster has stopped, if one has. */
   readonly upgradeProblem?: string | undefined;
+  /** Present while an upgrade runs. `host` may restart its agent now. */
+  readonly upgrade?: { readonly host: string | null } | undefined;
 }
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;
-/** Longer than the restart of an agent, as in an upgrade. A drained host is probably being rebooted. */
-const hostHoldMs = { usual: 45_000, drained: 30 * minuteMs } as const;
 const diskPercent = { warning: 90, critical: 97 } as const;
 const expiryWarningMs = 14 * dayMs;
 
@@ -60,7 +69,7 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     ...hostFindings(facts),
     ...faulty.values(),
     ...reportedProblems(cluster, announced, facts.hosts),
-    ...alarmFindings(facts),
+    ...sharedFindings(facts),
     ...upgradeFindings(facts),
     ...credentialFindings(facts),
     ...webhookFindings(facts),
@@ -94,8 +103,11 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
     ...isolationFindings(cluster),
     ...visibleVariableFindings(cluster),
   );
+  const { acknowledged = [] } = facts;
+  const isAcknowledged = ({ id, occurredAt }: Finding): boolean =>
+    acknowledged.some((each) => each.id === id && each.occurredAt === occurredAt);
   const findings = withReleaseCauses(
-    all.filter((each) => typeof each !== "string"),
+    all.filter((each) => typeof each !== "string").filter((each) => !isAcknowledged(each)),
     cluster,
   );
   // An outage must not wait for the long hold of a drained host.
@@ -106,8 +118,8 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
       ...each,
       project: each.project ?? null,
       causedBy: each.causedBy ?? null,
-      advice: each.advice ?? `run ${each.command}`,
-      canAcknowledge: false,
+      advice: printable(each.advice),
+      canAcknowledge: each.occurredAt !== undefined,
       message: clipped(each.message),
       holdMs: urgent.has(each.id) ? Math.min(each.holdMs, hostHoldMs.usual) : each.holdMs,
     })),
@@ -117,21 +129,12 @@ export function* observe(facts: Facts, restarts: RestartLog, outages: OutageLog)
   };
 }
 
-function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
-  const { catalog, table, wallMs } = cluster;
-  for (const { name, machineId, state, lastContactMs } of hosts) {
-    const machine = table.machines.get(machineId)?.report.machine;
+function* hostFindings(facts: Facts): Generator<Finding | string> {
+  for (const host of facts.hosts) {
+    const { name, machineId, state } = host;
+    const machine = facts.cluster.table.machines.get(machineId)?.report.machine;
     if (state === "unknown") yield hostProblemId(name);
-    if (state === "down") {
-      const isDrained = catalog.registry.metadataOf({ id: machineId, metadata: {} })[drainingKey] === "true";
-      yield {
-        ...{ subject: name, id: hostProblemId(name), kind: "host-lost", command: "agent status" },
-        severity: isDrained ? "warning" : "critical",
-        message: `${isDrained ? "drained host" : "host"} ${name} is down`,
-        since: wallMs - (lastContactMs ?? 0),
-        holdMs: isDrained ? hostHoldMs.drained : hostHoldMs.usual,
-      };
-    }
+    if (state === "down") yield lostHostFinding(host, facts);
     if (machine?.ingress?.problem && state !== "down")
       yield {
         id: `proxy:${name}`,
@@ -139,7 +142,7 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
         kind: "proxy-failed",
         severity: "critical",
         message: `the proxy on ${name} does not serve the current routes: ${machine.ingress.problem}`,
-        command: "agent ingress status",
+        ...repairOn(name),
         holdMs: minuteMs,
       };
     else if (!machine && state !== "down") yield `proxy:${name}`;
@@ -147,7 +150,8 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
     const [fullest] = (machine?.fullDisks ?? []).toSorted((a, b) => b.percent - a.percent);
     if (fullest && fullest.percent >= diskPercent.warning)
       yield {
-        ...{ subject: name, id, kind: "disk-filling", command: "agent top hosts", holdMs: minuteMs },
+        ...{ subject: name, id, kind: "disk-filling", holdMs: minuteMs },
+        ...remedy("agent image prune", "delete files there, enlarge the disk or, to delete unused images,"),
         severity: fullest.percent >= diskPercent.critical ? "critical" : "warning",
         message: `the file system of ${fullest.path} on ${name} is ${fullest.percent}% full`,
       };
@@ -156,12 +160,17 @@ function* hostFindings({ hosts, cluster }: Facts): Generator<Finding | string> {
   }
 }
 
-function alarmFindings({ alarms }: Facts): Finding[] {
-  return [...new Set(alarms)].map((alarm) => ({
-    ...{ id: `store:${alarm}`, kind: "store-alarm", severity: "critical", subject: "store" },
-    message: `the store has the alarm ${alarm} and rejects writes`,
-    ...{ command: "agent alarm list", holdMs: 0 },
-  }));
+function sharedFindings({ shared = [] }: Facts): Finding[] {
+  return shared.map(({ problem, ...each }) => {
+    const isAlarm = each.kind === "store-alarm";
+    return {
+      ...each,
+      severity: isAlarm ? "critical" : "warning",
+      subject: isAlarm ? "store" : each.id,
+      message: problem,
+      holdMs: isAlarm ? 0 : minuteMs,
+    };
+  });
 }
 
 function* upgradeFindings({ upgradeProblem }: Facts): Generator<Finding> {
@@ -169,18 +178,20 @@ function* upgradeFindings({ upgradeProblem }: Facts): Generator<Finding> {
   yield {
     ...{ id: "upgrade", kind: "upgrade-stopped", severity: "warning", subject: "upgrade" },
     message: `the upgrade has stopped: ${upgradeProblem}`,
-    ...{ command: "agent upgrade --status", holdMs: 0 },
+    ...remedy("agent upgrade --cancel", "fix the cause and repeat agent upgrade or, to undo the upgrade,"),
+    holdMs: 0,
   };
 }
 
 /** Credentials that were issued for a short time are meant to expire. */
 function* credentialFindings({ credentials = [], cluster: { wallMs } }: Facts): Generator<Finding> {
   for (const { name, lifetimeMs = Number.POSITIVE_INFINITY, expires } of credentials) {
-    if (expires < wallMs || expires > wallMs + expiryWarningMs || lifetimeMs < 2 * expiryWarningMs) continue;
+    if (expires > wallMs + expiryWarningMs || lifetimeMs < 2 * expiryWarningMs) continue;
     yield {
       ...{ id: `credentials:${name}`, kind: "certificate-expiring", severity: "warning", subject: name },
-      message: `the credentials ${name} expire at ${new Date(expires).toISOString().slice(0, 16)}Z`,
-      ...{ command: `agent credentials renew ${name}`, holdMs: minuteMs },
+      message: `the credentials ${name} ${expires < wallMs ? "have expired" : `expire in ${roundedDurationText(expires - wallMs)}`}`,
+      ...remedy(`agent credentials renew ${name}`, "revoke them, or"),
+      holdMs: minuteMs,
     };
   }
 }
@@ -191,25 +202,30 @@ function webhookFindings({ webhooks = [] }: Facts): Finding[] {
     .map(({ name }) => ({
       ...{ id: `alert:${name}`, kind: "alert-failing", severity: "warning", subject: name },
       message: `the last request to the alert ${name} failed`,
-      ...{ command: `agent alert test ${name}`, holdMs: 30 * minuteMs },
+      ...remedy(
+        `agent alert test ${name}`,
+        "remove the alert, or fix the cause that agent alert list shows and",
+      ),
+      holdMs: 30 * minuteMs,
     }));
 }
 
 function backupFindings({ catalog, wallMs }: Cluster, lost: ReadonlyMap<string, string>): Finding[] {
-  const { subjects, problems } = statusOf(catalog, wallMs);
+  const faults = backupFaults(catalog, wallMs);
   const volumes = new Map(
-    problems.length > 0 ? catalog.allVolumes().map((each) => [volumeId(each), each]) : [],
+    faults.length > 0 ? catalog.allVolumes().map((each) => [volumeId(each), each]) : [],
   );
-  const failing = subjects.filter(({ problem }) => problem !== null);
-  return problems.map((text) => {
-    // The rest may quote restic, with the names of files and the place of the repository.
-    const message = text.split(": ")[0]!;
-    const subject = failing.find(({ id }) => message.startsWith(`the backup of ${nameOf(id)} `))?.id;
-    const volume = subject === undefined ? undefined : volumes.get(subject);
+  return faults.map(({ id, subject, summary, advice, command }) => {
+    const volume = subject === null ? undefined : volumes.get(subject);
     return {
-      id: `backup:${subject ?? message}`,
-      ...{ kind: "backup-failed", severity: "warning", message, command: "agent backup status", holdMs: 0 },
-      subject: subject === undefined ? "the backup repository" : nameOf(subject),
+      id: `backup:${id}`,
+      kind: "backup-failed",
+      severity: "warning",
+      message: summary,
+      advice,
+      command,
+      holdMs: 0,
+      subject: subject === null ? "the backup repository" : nameOf(subject),
       project: volume ? projectOf(volume.owner) : null,
       causedBy: (volume && lost.get(volume.machine)) ?? null,
     };
@@ -225,7 +241,14 @@ function* certificateFindings(
     if (state === "unused") continue;
     const subject = names[0]!;
     const id = `certificate:${source === "uploaded" ? "uploaded:" : ""}${subject}`;
-    const common = { id, subject, command: "agent certificate list" };
+    const renewal =
+      source === "uploaded"
+        ? remedy("agent certificate upload", "get a new certificate, and")
+        : remedy(
+            `agent certificate renew ${subject}`,
+            "fix the cause that agent certificate list shows, and",
+          );
+    const common = { id, subject, ...renewal };
     const name = `the certificate of ${subject}`;
     const leftMs = (expiresAt ?? Number.POSITIVE_INFINITY) - wallMs;
     const isRenewed = renewAt !== null && renewAt > wallMs - 60 * minuteMs;
@@ -239,7 +262,7 @@ function* certificateFindings(
         holdMs: state === "valid" ? 60 * minuteMs : 5 * minuteMs,
       };
     } else if (leftMs < expiryWarningMs && !isRenewed) {
-      const message = `${name} expires at ${new Date(expiresAt!).toISOString().slice(0, 16)}Z`;
+      const message = `${name} expires in ${roundedDurationText(leftMs)}`;
       const severity = leftMs < 2 * dayMs ? "critical" : "warning";
       yield { ...common, kind: "certificate-expiring", severity, message, holdMs: minuteMs };
     } else if (state === "pending") yield id;

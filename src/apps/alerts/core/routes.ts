@@ -1,4 +1,5 @@
 /** The problems of routes, from the reports of the proxies. A string in place of a finding is the ID of an undecided problem. */
+
 import { conditionOf, isGone } from "../../../units/core/host-state.ts";
 import type { RouteTraffic } from "../../../units/core/report.ts";
 import { addressViewOf } from "../../ingress/address/core/observe.ts";
@@ -10,6 +11,7 @@ import { goalOf } from "../../services/core/records.ts";
 import { trafficReports } from "../../services/core/requests.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { projectOf } from "../../spec/names.ts";
+import { deployCommand, remedy } from "../../spec/remedy.ts";
 import { loginServiceOf, routeId } from "../../spec/route.ts";
 import type { Finding } from "./findings.ts";
 
@@ -37,7 +39,7 @@ export function* routeFindings(
       severity: "critical",
       subject: "ingress",
       message: `no route is served, because no running host has the metadata ${settings.hosts}`,
-      command: "agent ingress status",
+      ...remedy("agent ingress set --hosts=", "start such a host or, to serve routes on all hosts,"),
       holdMs: holdMs.proxy,
     };
   const rejecting = new Map(
@@ -59,7 +61,7 @@ export function* routeFindings(
         ...common,
         id: rejectionPrefix + subject,
         message,
-        command: "agent route list",
+        ...remedy(deployCommand(common.project), "fix the cause that agent route list shows, and"),
         holdMs: holdMs.proxy,
       };
       continue;
@@ -78,7 +80,12 @@ export function* routeFindings(
       yield {
         ...common,
         message: `${share === 1 ? "all" : "many"} recent requests to ${subject} have failed${missing ? `, because ${isLoginDown ? "its login service " : ""}${missing} has no healthy replica` : " with a server error or got no response"}`,
-        command: missing ? `agent service status ${missing}` : `agent logs ${service}`,
+        ...(missing
+          ? remedy(
+              `agent service restart ${missing}`,
+              `fix the cause that agent service status ${missing} shows, and`,
+            )
+          : remedy(deployCommand(common.project), `fix the cause that agent logs ${service} shows, and`)),
         since: wallMs - failingMs,
         holdMs: holdMs.requests,
       };
@@ -136,7 +143,10 @@ export function* addressFindings(cluster: Cluster): Generator<Finding | string> 
     severity: "critical",
     subject: view.address ?? "ingress",
     message: view.problem,
-    command: "agent ingress status",
+    ...remedy(
+      "agent ingress set --address=",
+      "fix the cause that agent ingress status shows or, to do without the address,",
+    ),
     holdMs: holdMs.address,
   };
 }

@@ -1,13 +1,25 @@
 /** The problems of one service or job. A string in place of a finding is the ID of an undecided problem. */
 
+import { problemOfText } from "../../../base/problem.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
-import { type Cluster, problemOf, type Replica, replicasOf } from "../../services/core/observe.ts";
+import {
+  type Cluster,
+  failsOver,
+  hostName,
+  lostVolumeOf,
+  problemOf,
+  type Replica,
+  replicasOf,
+} from "../../services/core/observe.ts";
+import { plannedAbsence } from "../../services/core/planned-work.ts";
 import { primaryFault } from "../../services/core/primary.ts";
+import { storedProject } from "../../services/core/project-record.ts";
 import { goalOf, isInProgress, relevantRuns, type ServiceState } from "../../services/core/records.ts";
 import { replicaSetOf } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
-import { nameOfMount, type Task } from "../../spec/volumes.ts";
+import { acknowledgement, deployCommand, type Remedy, remedy } from "../../spec/remedy.ts";
+import { nameOfMount, type Task, volumeId } from "../../spec/volumes.ts";
 import type { Finding } from "./findings.ts";
 import type { OutageLog } from "./outages.ts";
 import { crashLoopRestarts, type RestartLog } from "./restarts.ts";
@@ -35,15 +47,19 @@ export function serviceFindings(state: ServiceState, context: Context): (Finding
   );
 }
 
-function about(name: string): Pick<Finding, "subject" | "project" | "command"> {
-  return { subject: name, project: projectOf(name), command: `agent service status ${name}` };
+function about(name: string): Pick<Finding, "subject" | "project"> {
+  return { subject: name, project: projectOf(name) };
+}
+
+function restartAfterFix(name: string, evidence: string): Remedy {
+  return remedy(`agent service restart ${name}`, `fix the cause that ${evidence} ${name} shows, and`);
 }
 
 function isRolling({ rollout: { phase } }: ServiceState): boolean {
   return phase === "rolling" || phase === "ready";
 }
 
-function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | string | null {
+function rolloutFinding(state: ServiceState, { catalog, wallMs }: Cluster): Finding | string | null {
   const { name, stable, target, rollout } = state;
   const id = `rollout:${name}`;
   if (goalOf(state)?.replicas === 0) return null;
@@ -53,6 +69,11 @@ function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | str
   if (rollout.failure.peer && rollout.phase !== "paused") return null;
   const isRolledBack = rollout.phase === "rolled-back" && stable !== null;
   if (isRolledBack && wallMs - rollout.startedAt > rolledBackMs) return null;
+  // A later release that leaves this service as it is starts no rollout of it.
+  const { releases = [] } = storedProject(projectOf(name), catalog);
+  if (isRolledBack && releases.some(({ result, time }) => result === "succeeded" && time > rollout.startedAt))
+    return null;
+  const fix = `see agent service status ${name}; then deploy a fix, or`;
   const outcome =
     rollout.phase === "paused"
       ? " and is paused"
@@ -68,6 +89,9 @@ function rolloutFinding(state: ServiceState, { wallMs }: Cluster): Finding | str
       since: rollout.startedAt,
       holdMs: 0,
     },
+    ...(rollout.phase === "paused" && stable
+      ? remedy(`agent service rollback ${name}`, fix)
+      : acknowledgement(id, rollout.startedAt, fix)),
     message: `the rollout of version ${target.version} of ${name} failed${outcome}: ${rollout.failure.reason}`,
   };
 }
@@ -84,7 +108,7 @@ function primaryFinding({ name, stable }: ServiceState, { cluster, lost }: Conte
     kind: isMissing ? "service-no-primary" : "service-several-primaries",
     severity: "critical",
     message: `${name} ${fault.text}`,
-    command: `agent logs ${name}`,
+    ...restartAfterFix(name, "agent logs"),
     causedBy: (isMissing && replicas.map((replica) => lostHostOf(replica, lost)).find(Boolean)) || null,
     holdMs: holdMs.usual,
   };
@@ -102,13 +126,18 @@ function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | 
       ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: holdMs.overrun },
       message: `the job ${name} skips its schedule, because ${run.unit} is still running`,
       since: state.lastTick,
+      ...acknowledgement(id, run.startedAt, `see agent logs ${name}; if the run may take this long,`),
     };
   if (isBusy(run, cluster.catalog.goalVersion(state)!)) return id;
   return {
     ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: 0 },
     message: `the last run of the job ${name} ${run.state === "lost" ? "was lost" : "failed"}${run.problem ? `: ${run.problem}` : ""}`,
     since: run.finishedAt ?? run.startedAt,
-    command: `agent logs ${name}`,
+    ...acknowledgement(
+      id,
+      run.finishedAt ?? run.startedAt,
+      `see agent logs ${name}; wait for a run that succeeds, or`,
+    ),
     causedBy: run.state === "lost" ? (lost.values().next().value ?? null) : null,
   };
 }
@@ -165,10 +194,15 @@ function healthFinding(
           isRolling(state) ? `is down during the rollout of version ${state.target.version}` : "is down",
         ] as const)
       : (["service-degraded", `is degraded (${counts})`] as const);
+  const message = `${name} ${text}${cause ? `: ${cause}` : ""}`;
+  const fix = crashing
+    ? remedy(deployCommand(projectOf(name)), `fix the cause that agent logs ${name} shows, and`)
+    : restartAfterFix(name, "agent service status");
   return {
     ...{ ...about(name), id, kind, severity: healthy === 0 ? "critical" : "warning" },
-    message: `${name} ${text}${cause ? `: ${cause}` : ""}`,
-    ...(crashing && { command: `agent logs ${name}` }),
+    message,
+    ...fix,
+    ...(!crashing && absentHostRemedy(message, failing, cluster)),
     causedBy: crashing ? null : (failing.map((replica) => lostHostOf(replica, lost)).find(Boolean) ?? null),
     since,
     holdMs:
@@ -177,6 +211,46 @@ function healthFinding(
         : crashing || healthy === 0
           ? holdMs.usual
           : holdMs.slow,
+  };
+}
+
+/** A restart does not help a replica whose host is away. The replica's own problem ends with the advice for its volume. */
+function absentHostRemedy(
+  text: string,
+  failing: readonly Replica[],
+  cluster: Cluster,
+): (Remedy & { readonly message?: string }) | null {
+  const replica = failing.find((each) => problemOf(each, cluster));
+  const host = replica?.machine ?? replica?.pin;
+  if (!replica || !host) return null;
+  const absence = plannedAbsence(host, cluster.catalog);
+  const volume = lostVolumeOf(replica, cluster);
+  const { problem: message, advice } = problemOfText(text);
+  if (absence?.state === "rebooting") {
+    const command = `agent operation follow ${absence.operation}`;
+    return {
+      message,
+      ...remedy(command, "it starts again after the reboot, so no action is needed; to wait for it,"),
+    };
+  }
+  if (absence && replica.condition !== "live")
+    return {
+      message,
+      ...remedy(`agent machine undrain ${hostName(host, cluster)}`, "start the host again, and"),
+    };
+  const { service } = replica.unit.requirements.replica!;
+  const pooled = cluster.catalog
+    .volumesIn(projectOf(service))
+    .find((each) => each.subvolume && each.machine === host);
+  if (pooled && replica.condition !== "live" && failsOver(service, cluster)) {
+    const command = `agent volume promote ${volumeId(pooled)}`;
+    return { message, advice: "its standby takes over, so no action is needed", command };
+  }
+  if (!volume || !advice) return null;
+  return {
+    message,
+    advice,
+    command: `agent volume ${volume.subvolume ? "promote" : "restore"} ${volumeId(volume)}`,
   };
 }
 

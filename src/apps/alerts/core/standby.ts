@@ -19,21 +19,16 @@ export function standbyFindings(cluster: Cluster, lost: ReadonlyMap<string, stri
   const { catalog } = cluster;
   const projects = [...new Set([...catalog.names].map(projectOf))].filter((each) => catalog.standby(each));
   return projects.flatMap((project) =>
-    standbyProblems(project, cluster).map(({ kind, message, command, machine }): Finding => {
-      const failover = kind === "standby-failover" ? catalog.standby(project)!.failover! : undefined;
-      return {
-        // Each failover gets a message of its own.
-        id: `${kind}:${project}${failover ? `:${failover.time}` : ""}`,
-        kind,
-        severity: kind === "standby-waiting" ? "critical" : "warning",
+    standbyProblems(project, cluster).map(
+      ({ machine, ...problem }): Finding => ({
+        ...problem,
+        severity: problem.kind === "standby-waiting" ? "critical" : "warning",
         subject: project,
         project,
-        message,
-        command,
         causedBy: lost.get(machine ?? "") ?? null,
-        holdMs: holdMs[kind],
-        ...(failover && { since: failover.time }),
-      };
-    }),
+        holdMs: holdMs[problem.kind],
+        ...(problem.kind === "standby-failover" && { since: catalog.standby(project)!.failover!.time }),
+      }),
+    ),
   );
 }

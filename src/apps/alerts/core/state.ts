@@ -8,7 +8,13 @@ import { type AlertFormat, type AlertView, alertFormats, type ClusterProblem } f
 
 export const alertsKey: RecordKey<AlertState> = "/_argosy/alerts";
 
-export const alertLimits = { targets: 10, urlLength: 2048, messages: 10, problemsPerMessage: 20 } as const;
+export const alertLimits = {
+  targets: 10,
+  urlLength: 2048,
+  messages: 10,
+  problemsPerMessage: 20,
+  acknowledged: 500,
+} as const;
 
 export interface Target extends Omit<AlertView, "pending"> {
   /** Of the internal secret that holds the URL. */
@@ -25,6 +31,12 @@ export interface Message extends Change {
   readonly to: readonly string[];
 }
 
+export interface Acknowledgement {
+  readonly id: string;
+  /** See Remedy.occurredAt. */
+  readonly occurredAt: number;
+}
+
 export interface AlertState {
   readonly format: 1;
   readonly targets: readonly Target[];
@@ -33,6 +45,8 @@ export interface AlertState {
   /** Oldest first. */
   readonly outbox: readonly Message[];
   readonly lastId: number;
+  /** Oldest first, and one for each ID. */
+  readonly acknowledged?: readonly Acknowledgement[];
 }
 
 export const emptyState: AlertState = { format: 1, targets: [], announced: [], outbox: [], lastId: 0 };
@@ -47,6 +61,7 @@ export function stateOf(record: Versioned<AlertState>): AlertState {
     const isValid =
       targets.every(({ name, format }) => typeof name === "string" && alertFormats.includes(format)) &&
       announced.every(isProblem) &&
+      (state.acknowledged ?? []).every(({ id }) => typeof id === "string") &&
       outbox.every(
         ({ to, firing, resolved, omitted }) =>
           omitted && Array.isArray(to) && firing.every(isProblem) && resolved.every(isProblem),
@@ -109,6 +124,11 @@ export function withoutTarget(state: AlertState, name: string): AlertState {
   const rest = { ...state, targets: state.targets.filter((target) => target !== removed) };
   const announced = receiversOf(rest).length > 0 ? state.announced : [];
   return { ...rest, announced, outbox: withoutRecipient(state.outbox, name, () => true) };
+}
+
+export function withAcknowledged(state: AlertState, added: readonly Acknowledgement[]): AlertState {
+  const others = (state.acknowledged ?? []).filter(({ id }) => !added.some((each) => each.id === id));
+  return { ...state, acknowledged: [...others, ...added].slice(-alertLimits.acknowledged) };
 }
 
 export function withChange(state: AlertState, change: Change, wallMs: number): AlertState {

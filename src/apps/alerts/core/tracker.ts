@@ -53,7 +53,7 @@ export class Tracker {
     const active = new Map<string, Active>();
     const earlier = (id: string): ClusterProblem | undefined =>
       this.#active.get(id)?.problem ?? stored.get(id);
-    for (const { holdMs, ...finding } of findings) {
+    for (const { holdMs, occurredAt: _occurredAt, ...finding } of findings) {
       const before = earlier(finding.id);
       const recorded = hasRecordedStart(finding) ? finding.since : undefined;
       const since = Math.floor(recorded ?? before?.since ?? finding.since ?? wallMs);

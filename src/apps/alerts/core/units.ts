@@ -4,6 +4,7 @@ import type { Steps } from "../../../base/steps.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { Cluster } from "../../services/core/observe.ts";
+import { remedy } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 import { crashLoopRestarts } from "./restarts.ts";
 
@@ -27,10 +28,17 @@ export function* unitFindings(cluster: Cluster): Steps<Finding[]> {
 function faultOf(
   { name, target, requirements }: Unit,
   { table, engine, now }: Cluster,
-): Pick<Finding, "kind" | "message" | "command"> | null {
+): Pick<Finding, "kind" | "message" | "advice" | "command"> | null {
   if (target === null && !requirements.global)
     return engine.explain(name)?.machines.every(({ obstacle }) => obstacle !== null)
-      ? { kind: "unit-pending", message: `unit ${name} is not placed`, command: `agent unit explain ${name}` }
+      ? {
+          kind: "unit-pending",
+          message: `unit ${name} is not placed`,
+          ...remedy(
+            `agent unit stop ${name}`,
+            `add a host that meets the needs in agent unit explain ${name}, or`,
+          ),
+        }
       : null;
   for (const id of target === null ? table.machines.keys() : [target]) {
     const report = table.machines.get(id)?.units.get(name);
@@ -41,7 +49,10 @@ function faultOf(
       return {
         kind: "unit-failed",
         message: `unit ${name} ${isLooping ? "keeps crashing" : "has failed"}`,
-        command: `agent logs ${name}`,
+        ...remedy(
+          `agent unit stop ${name}`,
+          `find the cause with agent logs ${name}; before you start the unit again,`,
+        ),
       };
   }
   return null;

@@ -8,6 +8,7 @@ export const problemKinds = [
   "host-faulty",
   ...hostProblemKinds,
   "store-alarm",
+  "security",
   "disk-filling",
   "service-down",
   "service-crashing",

@@ -1,7 +1,9 @@
 /** The containers that were started with their variables as arguments, which every user of their hosts can list. */
+
 import { showsVariables } from "../../../units/core/replica.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { projectOf } from "../../spec/names.ts";
+import { remedy } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 
 export function visibleVariableFindings({ catalog }: Cluster): Finding[] {
@@ -16,7 +18,7 @@ export function visibleVariableFindings({ catalog }: Cluster): Finding[] {
     subject: name,
     project: projectOf(name),
     message: `${name} has run since before the upgrade, so every user of its hosts can see its variables with ps`,
-    command: `agent service restart ${name}`,
+    ...remedy(`agent service restart ${name}`),
     holdMs: 0,
   }));
 }

@@ -99,8 +99,9 @@ function titleOf({ firing, resolved, omitted }: Omit<Message, "to">): string {
 }
 
 function linesOf({ firing, resolved, omitted }: Omit<Message, "to">): string[] {
-  const started = ({ severity, message, command }: ClusterProblem): string =>
-    `${severity.toUpperCase()}: ${message} (run: ${command})`;
+  // A message that the previous release has stored has no advice.
+  const started = ({ severity, message, advice, command }: ClusterProblem): string =>
+    `${severity.toUpperCase()}: ${message}; ${advice ?? `run ${command}`}`;
   const more = omitted.firing + omitted.resolved;
   const lines = [
     ...firing.map(started),

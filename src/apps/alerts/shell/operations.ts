@@ -1,16 +1,20 @@
 /** The leader's watch over problems, and the commands about alerts as the leader performs them. */
 
 import { utf8 } from "../../../base/bytes.ts";
+import { formats } from "../../../base/format.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { KvClient } from "../../../store/kv.ts";
+import { operationTitle } from "../../operations/core/records.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
+import { plannedOperations } from "../../services/core/planned-work.ts";
 import { recordKeys } from "../../services/core/records.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
+import type { Observation } from "../core/findings.ts";
 import { OutageLog } from "../core/outages.ts";
 import { ProblemLog } from "../core/problem-log.ts";
 import { type Facts, observe } from "../core/problems.ts";
@@ -22,12 +26,13 @@ import {
   secretOf,
   type Target,
   targetNamed,
+  withAcknowledged,
   withChange,
   withoutTarget,
   withTarget,
 } from "../core/state.ts";
 import { type Change, Tracker } from "../core/tracker.ts";
-import type { AlertView, ClusterProblem, NewAlert } from "../core/views.ts";
+import type { AlertView, ClusterProblem, NewAlert, Overview, PlannedWork } from "../core/views.ts";
 import { guessFormat, parseWebhookUrl } from "../core/webhooks.ts";
 import { Sender, type SenderModules } from "./sender.ts";
 import { AlertStore } from "./store.ts";
@@ -38,10 +43,7 @@ export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "
   /** Null on a cluster that cannot encrypt the URLs. */
   readonly secrets: Pick<Secrets, "readInternal" | "writeInternal" | "prune"> | null;
   /** Rejects with AgentError. */
-  readonly hosts: () => Promise<Facts["hosts"]>;
-  readonly alarms: () => Facts["alarms"];
-  /** Rejects with AgentError. */
-  readonly moreFacts?: () => Promise<Pick<Facts, "upgradeProblem" | "credentials">>;
+  readonly facts: () => Promise<Omit<Facts, "cluster">>;
 }
 
 /** `idle` applies while the cluster has no alerts, and nothing has changed for that long. */
@@ -60,6 +62,8 @@ export class AlertOperations {
   readonly #observing = new SharedRun(() => this.#observe());
   readonly #additions = new SerialQueue();
   readonly #loop: TaskLoop;
+  #findings: Observation["findings"] = [];
+  #facts: Omit<Facts, "cluster"> = { hosts: [] };
   #isLoaded = false;
   #problemLog: ProblemLog | null = null;
   #changedAt = Number.NEGATIVE_INFINITY;
@@ -92,8 +96,35 @@ export class AlertOperations {
     return this.#tracker.problems;
   }
 
+  async overview(): Promise<Overview> {
+    const problems = await this.problems();
+    return { problems, outages: [], planned: this.#plannedWork() };
+  }
+
+  /** It also ends what the same failure has caused, such as the other rollouts of a release. */
   async acknowledge({ id }: { readonly id: string }): Promise<ClusterProblem> {
-    throw conflict(`the problem ${id} is not over`);
+    const problem = (await this.problems()).find((each) => each.id === id);
+    if (!problem)
+      throw new ServiceError("services.not-found", `there is no problem ${id}; see agent problem list`);
+    if (!problem.canAcknowledge)
+      throw conflict(`cannot acknowledge a problem that lasts: ${problem.message}; ${problem.advice}`);
+    if (this.#controller.cluster.catalog.registry.format < formats.outages)
+      throw conflict(
+        "problems can be acknowledged once all hosts run this release; see agent upgrade --status",
+      );
+    const ended = this.#findings
+      .filter((each) => each.id === id || each.causedBy === id)
+      .flatMap(({ id, occurredAt }) => (occurredAt === undefined ? [] : { id, occurredAt }));
+    await this.#store.update((state) => withAcknowledged(state, ended));
+    this.#loop.wake();
+    return problem;
+  }
+
+  #plannedWork(): PlannedWork[] {
+    const work = plannedOperations(this.#controller.cluster.catalog).map(
+      (each): PlannedWork => ({ message: operationTitle(each), operation: each.id }),
+    );
+    return this.#facts.upgrade ? [...work, { message: "the upgrade of the cluster", operation: null }] : work;
   }
 
   async list(): Promise<AlertView[]> {
@@ -205,23 +236,23 @@ export class AlertOperations {
   }
 
   async #observe(): Promise<void> {
-    const { hosts, alarms, clock } = this.#modules;
+    const { clock } = this.#modules;
     // The problems are listed also if the record cannot be read. `#announce` reports that.
-    if (this.#sender && !this.#isLoaded)
+    if (!this.#isLoaded)
       this.#isLoaded = await this.#store.refresh().then(
         () => true,
         () => false,
       );
-    const more = await this.#modules.moreFacts?.();
+    this.#facts = await this.#modules.facts();
     const facts = {
-      ...more,
+      ...this.#facts,
+      acknowledged: this.#store.state.acknowledged,
       webhooks: this.#store.state.targets,
       announced: this.#store.state.announced,
-      hosts: await hosts(),
-      alarms: alarms(),
       cluster: this.#controller.cluster,
     };
     const observation = await runSliced(observe(facts, this.#restarts, this.#outages), sliceMs, clock);
+    this.#findings = observation.findings;
     this.#tracker.observe(observation, this.#store.state.announced, facts.cluster);
     if (this.#problemLog && !this.#controller.signal.aborted)
       this.#modules.timeline.add(this.#problemLog.update(observation, this.#tracker.problems, facts.cluster));

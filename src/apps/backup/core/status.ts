@@ -1,8 +1,10 @@
 /** Which volumes are backed up and how, and whether their backups are in order. */
+
 import type { Catalog } from "../../services/core/catalog.ts";
 import { belongsToHost, isExcluded, writtenPathsIn } from "../../services/core/directories.ts";
 import { conflict } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
+import { type Remedy, remedy } from "../../spec/remedy.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isHostPath, isSameName, nameOfMount, type Volume, volumeId } from "../../spec/volumes.ts";
 import { mounts, usersOf } from "../../volumes/core/groups.ts";
@@ -11,6 +13,8 @@ import { type Settings, type State, settingsIn, stateIn } from "./records.ts";
 import { nextRunAt, overdueSince } from "./schedule.ts";
 import { isoTime, storeId } from "./snapshots.ts";
 import type { BackupStatus, SubjectStatus } from "./views.ts";
+
+const fixFirst = "fix the cause that agent backup status shows, and";
 
 export interface Dump {
   readonly service: string;
@@ -90,7 +94,7 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
     };
   const { repository, schedule, keep, freezeLimitMs } = settings;
   const state = stateIn(catalog.registry);
-  const { run, pauses, storeBackupAt, storeProblem, imagesProblem, retentionProblem, verifyProblem } = state;
+  const { run, pauses, storeBackupAt, storeProblem } = state;
   const volumes = catalog.allVolumes().map((volume): SubjectStatus => {
     const { backupProblem, createdAt, hasData } = volume;
     const id = volumeId(volume);
@@ -127,12 +131,6 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
       ...condition(settings, store, now),
     },
   ].map((subject) => verified(subject, state));
-  const failures = [
-    ...problemsOf(subjects, ["failed", "overdue"]),
-    ...(imagesProblem ? [`the backup of pushed images failed: ${imagesProblem}`] : []),
-    ...(retentionProblem ? [`failed to remove old backups: ${retentionProblem}`] : []),
-    ...(verifyProblem ? [`failed to verify the backups: ${verifyProblem}`] : []),
-  ];
   return {
     repository,
     schedule,
@@ -141,8 +139,43 @@ export function statusOf(catalog: Catalog, now: number): BackupStatus {
     nextRunAt: nextRunAt(settings, run),
     verifiedAt: state.verifiedAt,
     subjects,
-    problems: [...lossesOf(subjects, state), ...(schedule === null ? [] : failures)],
+    problems: faultsOf(subjects, state, settings).map(faultText),
   };
+}
+
+export interface BackupFault extends Remedy {
+  readonly id: string;
+  /** The ID of the volume or the store. Null for the whole repository. */
+  readonly subject: string | null;
+  readonly summary: string;
+  /** May quote restic, with the names of files and the place of the repository. */
+  readonly detail: string;
+}
+
+export function backupFaults(catalog: Catalog, now: number): BackupFault[] {
+  const settings = settingsIn(catalog.registry);
+  return settings ? faultsOf(statusOf(catalog, now).subjects, stateIn(catalog.registry), settings) : [];
+}
+
+function faultText({ summary, detail }: BackupFault): string {
+  return `${summary}: ${detail}`;
+}
+
+function faultsOf(subjects: readonly SubjectStatus[], state: State, { schedule }: Settings): BackupFault[] {
+  const losses = lossFaults(subjects, state);
+  if (schedule === null) return losses;
+  const steps = [
+    { id: "images", summary: "the backup of pushed images failed", detail: state.imagesProblem, verb: "run" },
+    { id: "retention", summary: "failed to remove old backups", detail: state.retentionProblem, verb: "run" },
+    { id: "verify", summary: "failed to verify the backups", detail: state.verifyProblem, verb: "verify" },
+  ];
+  return [
+    ...losses,
+    ...subjectFaults(subjects, ["failed", "overdue"]),
+    ...steps.flatMap(({ id, summary, detail, verb }) =>
+      detail ? { id, subject: null, summary, detail, ...remedy(`agent backup ${verb}`, fixFirst) } : [],
+    ),
+  ];
 }
 
 /** Only a run finds out which hosts have a path, so until then it is listed by its name. */
@@ -168,28 +201,41 @@ function directorySubjects(catalog: Catalog, settings: Settings, state: State, n
 }
 
 /** What is known not to restore. */
-export function lossesOf(subjects: readonly SubjectStatus[], { damage }: State): string[] {
-  return [...(damage === null ? [] : [damageText(damage)]), ...problemsOf(subjects, ["missing"])];
+export function lossesOf(subjects: readonly SubjectStatus[], state: State): string[] {
+  return lossFaults(subjects, state).map(faultText);
 }
 
-function problemsOf(subjects: readonly SubjectStatus[], states: readonly SubjectStatus["state"][]): string[] {
+function lossFaults(subjects: readonly SubjectStatus[], { damage }: State): BackupFault[] {
+  return [...(damage === null ? [] : [damageFault(damage)]), ...subjectFaults(subjects, ["missing"])];
+}
+
+function subjectFaults(
+  subjects: readonly SubjectStatus[],
+  states: readonly SubjectStatus["state"][],
+): BackupFault[] {
   return subjects
     .filter(({ state }) => states.includes(state))
-    .map(
-      ({ id, state, problem }) =>
-        `the backup of ${nameOf(id)} ${state === "failed" ? state : `is ${state}`}: ${problem}`,
-    );
+    .map(({ id, state, problem }) => ({
+      id,
+      subject: id,
+      summary: `the backup of ${nameOf(id)} ${state === "failed" ? state : `is ${state}`}`,
+      detail: problem ?? "",
+      ...remedy("agent backup run", state === "failed" ? fixFirst : ""),
+    }));
 }
 
-function damageText(damage: string): string {
-  return `the backup repository is damaged, and even new backups may not restore: ${damage}; run agent backup setup with a new, empty location and then agent backup run, or see "Repair" in docs/reference/backups.md`;
+function damageFault(damage: string): BackupFault {
+  const command = "agent backup setup";
+  const advice = `run ${command} with a new, empty location and then agent backup run, or see "Repair" in docs/reference/backups.md`;
+  const summary = "the backup repository is damaged, and even new backups may not restore";
+  return { id: "damage", subject: null, summary, detail: `${damage}; ${advice}`, advice, command };
 }
 
 /** Backups share their data, so damage puts all of them in doubt. */
 function verified(subject: SubjectStatus, { damage, missing }: State): SubjectStatus {
   const { id, state, lastBackupAt } = subject;
   if (lastBackupAt === null || state === "off" || state === "failed") return subject;
-  if (damage !== null) return { ...subject, state: "damaged", problem: damageText(damage) };
+  if (damage !== null) return { ...subject, state: "damaged", problem: faultText(damageFault(damage)) };
   if (missing[id] !== lastBackupAt) return subject;
   const problem = `the snapshot of ${isoTime(lastBackupAt)} was not found in the repository; run agent backup run`;
   return { ...subject, state: "missing", problem };

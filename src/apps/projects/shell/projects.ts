@@ -149,9 +149,7 @@ export class Projects {
             promise: promiseOf(project, record, cluster.failoverObstacle, cluster.catalog),
             lastDrill,
             drillEveryMs,
-            problems: standbyProblems(project, cluster).map(
-              ({ message, command }) => `${message}; run ${command}`,
-            ),
+            problems: standbyProblems(project, cluster).map(({ message, advice }) => `${message}; ${advice}`),
           }
         : null,
       deploys: this.#recordOf(project).deploys.map(viewOf),

@@ -20,6 +20,7 @@ import { unitNameParts } from "../../../units/core/unit-name.ts";
 import { projectOf } from "../../spec/names.ts";
 import { isRunning, isSameName, nameOfMount, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
+import { absenceAdvice, plannedAbsence } from "./planned-work.ts";
 import { goalOf, unitVersionOf, type Version } from "./records.ts";
 import { constraintsOf, needsOf, trialUnit } from "./template.ts";
 import type { ReplicaView } from "./views.ts";
@@ -222,9 +223,11 @@ export function workloadOf(service: string): Workload {
 
 /** What happens to a volume whose host is down, or what the user can do. */
 export function remedyFor(volume: Volume, cluster: Cluster): string {
-  return volume.subvolume && failsOver(volume.owner, cluster)
-    ? "its standby takes over, so no action is needed"
-    : `bring the host back or, if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`;
+  if (volume.subvolume && failsOver(volume.owner, cluster))
+    return "its standby takes over, so no action is needed";
+  const absence = plannedAbsence(volume.machine, cluster.catalog);
+  if (absence) return absenceAdvice(absence);
+  return `bring the host back or, if it will not return, turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`;
 }
 
 export function failsOver(service: string, { catalog }: Cluster): boolean {
@@ -241,6 +244,9 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   const lost = lostVolumeOf(replica, cluster);
   if (lost && cluster.table.isRemoved(lost.machine))
     return `its host ${lost.host} was removed, and has the volume ${volumeId(lost)}; turn it off and ${waysOut(lost, hasPrimaryElsewhere(lost, cluster.catalog))}`;
+  const absence = lost && plannedAbsence(lost.machine, cluster.catalog);
+  if (lost && absence)
+    return `its host ${lost.host} is ${absence.state === "drained" ? "drained and down" : absence.state}, and has the volume ${volumeId(lost)}; ${remedyFor(lost, cluster)}`;
   if (lost && answersProbes(lost.machine, cluster))
     return `its host ${lost.host} is down, but answered on the network after its agent fell silent, so the replica may still be serving; run systemctl restart argosy on ${lost.host}, or see agent volume list if the host is lost`;
   if (lost)
@@ -259,6 +265,8 @@ export function problemOf(replica: Replica, cluster: Cluster): string | null {
   if (condition === "live" && report?.problem && report.listensOn)
     return `${report.problem.slice(0, 500)}; it listens on ${report.listensOn}`;
   if (condition === "live") return report?.problem?.slice(0, 500) ?? null;
+  if (plannedAbsence(machine, cluster.catalog)?.state === "rebooting")
+    return `host ${hostName(machine, cluster)} is rebooting`;
   const { service } = replica.unit.requirements.replica!;
   const isPooled = cluster.catalog.version(service, replica.version)?.spec.standby !== undefined;
   const repair = isPooled && failsOver(service, cluster) ? "; its standby takes over unless it returns" : "";
@@ -280,7 +288,7 @@ export function hasPrimaryElsewhere({ services, machine }: Volume, catalog: Cata
   });
 }
 
-function lostVolumeOf(
+export function lostVolumeOf(
   { unit, version, machine, pin }: Replica,
   { catalog, table, now }: Cluster,
 ): Volume | undefined {

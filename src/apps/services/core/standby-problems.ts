@@ -1,10 +1,13 @@
 /** What is wrong with a project's standby, for its volumes' status and for the cluster's problems. */
+import { acknowledgement, deployCommand, type Remedy, remedy } from "../../spec/remedy.ts";
 import { lossText, volumeId } from "../../spec/volumes.ts";
 import { type Cluster, hostName } from "./observe.ts";
+import { plannedAbsence, plannedOperations } from "./planned-work.ts";
 import { storedProject } from "./project-record.ts";
 import { latestSpecsOf, settingOf } from "./standby.ts";
 
-export interface StandbyProblem {
+export interface StandbyProblem extends Remedy {
+  readonly id: string;
   readonly kind:
     | "standby-waiting"
     | "standby-stale"
@@ -14,7 +17,6 @@ export interface StandbyProblem {
     | "standby-drill"
     | "standby-failover";
   readonly message: string;
-  readonly command: string;
   /** The host whose loss would explain it. */
   readonly machine: string | null;
 }
@@ -30,54 +32,85 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
   if (!record || !(first ?? settingOf(latestSpecsOf(project, catalog)))) return [];
   const { state, problem, primary, standby, lowSpace, failover } = record;
   const [id, cause] = [first && volumeId(first), problem === null ? "" : `: ${problem}`];
-  const command = id ? `agent volume status ${id}` : `agent project status ${project}`;
   const problems: StandbyProblem[] = [];
+  const add = (kind: StandbyProblem["kind"], message: string, more: Remedy & Partial<StandbyProblem>): void =>
+    void problems.push({ id: `${kind}:${project}`, kind, message, machine: null, ...more });
   if (state === "waiting") {
     const host = hostName(primary, cluster);
-    const message = `${project} has lost ${host}, and does not fail over by itself${cause}; make sure that ${host} is off`;
-    problems.push({ kind: "standby-waiting", message, command: `agent volume promote ${id}`, machine: null });
+    const message = `${project} has lost ${host}, and does not fail over by itself${cause}`;
+    add(
+      "standby-waiting",
+      message,
+      remedy(`agent volume promote ${id}`, `make sure that ${host} is off, and`),
+    );
   } else if (state === "stale" || problem !== null) {
     const what =
       { current: "is behind", stale: "is over a minute behind", missing: "is missing" }[state as string] ??
       "is incomplete";
-    problems.push({
-      kind: "standby-stale",
-      message: `the standby of ${project} ${what}${cause}`,
-      command,
-      machine: standby,
-    });
+    const message = `the standby of ${project} ${what}${cause}`;
+    add("standby-stale", message, { ...repairOf(project, standby, cluster), machine: standby });
   }
-  const add = (kind: StandbyProblem["kind"], message: string, remedy = command): void =>
-    void problems.push({ kind, message, command: remedy, machine: null });
   if (record.obstacle && standby)
     add(
       "standby-unfit",
       `${project} would not start on its standby ${hostName(standby, cluster)}: ${record.obstacle}`,
-      `agent project status ${project}`,
+      repairOf(project, standby, cluster),
     );
-  if (wallMs < (record.shortUntil ?? 0))
+  if (record.shortUntil && wallMs < record.shortUntil)
     add(
       "standby-history",
-      `snapshots of ${project} were deleted early for lack of space; deploy a larger Standby`,
-      `agent volume restore-points ${id}`,
+      `snapshots of ${project} were deleted early for lack of space`,
+      acknowledgement(`standby-history:${project}`, record.shortUntil, "deploy a larger Standby, and"),
     );
   const { lastDrill } = storedProject(project, catalog);
   if (lastDrill?.problem && wallMs - lastDrill.time < drillListedMs)
+    add("standby-drill", `the last drill of ${project} failed: ${lastDrill.problem}`, {
+      ...remedy(`agent project drill ${project}`, "fix the cause, and"),
+      occurredAt: lastDrill.time,
+    });
+  const deploy = deployCommand(project);
+  if (record.growthProblem)
     add(
-      "standby-drill",
-      `the last drill of ${project} failed: ${lastDrill.problem}`,
-      `agent project drill ${project}`,
+      "standby-space",
+      `the pool of ${project} ${record.growthProblem}`,
+      remedy(deploy, "free disk space, or set the earlier size of Standby and"),
     );
-  if (record.growthProblem) add("standby-space", `the pool of ${project} ${record.growthProblem}`);
   else if (lowSpace.length > 0) {
     const hosts = lowSpace.map((machine) => hostName(machine, cluster)).join(" and ");
-    const message = `the pool of ${project} on ${hosts} is over 90% full; deploy a larger Standby, or delete files or kept copies`;
-    add("standby-space", message);
+    const message = `the pool of ${project} on ${hosts} is over 90% full`;
+    add("standby-space", message, remedy(deploy, "delete files or kept copies, or set a larger Standby and"));
   }
-  const isKept = volumes.some(({ copies }) => copies.some(({ keptAt }) => keptAt === failover?.time));
+  const [kept] = volumes.flatMap((volume) =>
+    volume.copies.filter(({ keptAt }) => keptAt === failover?.time).map((copy) => ({ volume, copy })),
+  );
   // A restore on the old host has brought those writes back.
   const isUndone = first?.host === failover?.from && first?.task?.kind === "restore";
-  if (failover && isKept && !isUndone && wallMs - failover.time < failoverListedMs)
-    add("standby-failover", `${project} ${lossText(failover)}`);
+  if (failover && kept && !isUndone && wallMs - failover.time < failoverListedMs) {
+    // Each failover gets a message of its own.
+    const problemId = `standby-failover:${project}:${failover.time}`;
+    const reading = `agent volume export ${volumeId(kept.volume)} DIRECTORY --copy ${kept.copy.id}`;
+    add("standby-failover", `${project} ${lossText(failover)}`, {
+      id: problemId,
+      ...acknowledgement(problemId, failover.time, `if you need them, get them with ${reading}; then`),
+    });
+  }
   return problems;
+}
+
+/** A standby recovers by itself once its host works again. */
+function repairOf(project: string, standby: string | null, cluster: Cluster): Remedy {
+  const { catalog } = cluster;
+  const absence = standby === null ? null : plannedAbsence(standby, catalog);
+  const operation =
+    absence?.state === "rebooting"
+      ? absence.operation
+      : plannedOperations(catalog).find((each) => each.project === project)?.id;
+  if (operation !== undefined)
+    return remedy(
+      `agent operation follow ${operation}`,
+      "this is planned work, so no action is needed; to wait for it,",
+    );
+  if (standby === null || absence) return remedy("agent machine add", "make another host available, or");
+  const host = hostName(standby, cluster);
+  return remedy(`agent machine drain ${host}`, `fix the cause or, to move the standby off ${host},`);
 }

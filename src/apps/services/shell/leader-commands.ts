@@ -78,7 +78,7 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
   backups: ["status", "job", "watch", "list", "loadErrors"],
   routes: ["list", "settings"],
   certificates: ["list", "ca"],
-  alerts: ["problems", "list"],
+  alerts: ["problems", "overview", "list"],
 };
 
 /** A deploy is not one of these: if the first was rolled back, a second would run its jobs again. */

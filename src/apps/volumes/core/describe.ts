@@ -45,9 +45,7 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
               : `its host ${host} is ${condition}; ${remedyFor(volume, cluster)}`,
           ]),
       ...(volume.subvolume
-        ? standbyProblems(projectOf(owner), cluster).map(
-            ({ message, command }) => `${message}; run ${command}`,
-          )
+        ? standbyProblems(projectOf(owner), cluster).map(({ message, advice }) => `${message}; ${advice}`)
         : []),
       ...(backupProblem ? [`its last backup failed: ${backupProblem}`] : []),
     ],

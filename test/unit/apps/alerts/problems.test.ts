@@ -1,4 +1,5 @@
 /** Problems and messages of a cluster with the real engine and controller, on a virtual clock. */
+
 import { test } from "tap";
 import { OutageLog } from "../../../../src/apps/alerts/core/outages.ts";
 import { observe } from "../../../../src/apps/alerts/core/problems.ts";
@@ -8,6 +9,7 @@ import { backupKeys } from "../../../../src/apps/backup/core/records.ts";
 import { certificateKeys } from "../../../../src/apps/certificates/core/records.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
 import { finish } from "../../../../src/base/steps.ts";
+import { sharedProblems } from "../../../../src/status/shared-problems.ts";
 import { hostProblemKinds } from "../../../../src/units/core/host-checks.ts";
 import { put } from "../../../../src/units/core/registry-writes.ts";
 import { host } from "../../../support/database-world.ts";
@@ -27,7 +29,13 @@ async function watched(t, hosts?) {
     }));
     const cluster = { ...world.cluster(), wallMs: world.cluster().wallMs + aheadMs };
     tracker.observe(
-      finish(observe({ cluster, hosts, alarms, webhooks, announced }, restarts, leader.outages)),
+      finish(
+        observe(
+          { cluster, hosts, shared: sharedProblems({ alarms, network: null }), webhooks, announced },
+          restarts,
+          leader.outages,
+        ),
+      ),
       announced,
       cluster,
     );
@@ -127,7 +135,6 @@ test("a problem that a larger one hides is not resolved", async (t) => {
     const facts = {
       cluster: world.cluster(),
       hosts: [{ name: "h1", machineId: "h1", state }],
-      alarms: [],
       announced,
     };
     return finish(observe(facts, new RestartLog(), new OutageLog())).unproven;
@@ -341,11 +348,11 @@ test("long-lived credentials are announced before they expire", async (t) => {
     days("over", -91, -1),
   ];
   const { findings } = finish(
-    observe({ cluster, hosts: [], alarms: [], credentials }, new RestartLog(), new OutageLog()),
+    observe({ cluster, hosts: [], credentials }, new RestartLog(), new OutageLog()),
   );
   t.same(
     findings.map(({ command }) => command),
-    ["agent credentials renew soon"],
+    ["agent credentials renew soon", "agent credentials renew over"],
   );
 });
 

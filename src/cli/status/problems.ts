@@ -1,0 +1,30 @@
+/** The first lines of the status: outages, planned work and problems. */
+import type { ClusterProblem, Overview } from "../../apps/alerts/core/views.ts";
+import { localTimeText } from "../../base/duration.ts";
+import type { AgentStatus } from "../../status/document.ts";
+
+const outagesMax = 5;
+
+export function problemLine({ message, advice, command }: ClusterProblem): string {
+  // A server of the previous release gives no advice.
+  return `${message}; ${advice ?? `run ${command}`}`;
+}
+
+/** The leader's list, after what this host knows and the leader does not. */
+export function problemLines(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
+  const isListed = ({ kind, subject }: AgentStatus["findings"]["problems"][number]): boolean =>
+    found.some((each) => each.kind === kind && each.subject === (subject ?? each.subject));
+  const own = status.problems.filter((_text, index) => !isListed(status.findings.problems[index]!));
+  return [...own, ...found.map(problemLine)];
+}
+
+export function overviewLines({ outages = [], planned = [] }: Partial<Overview>): string[] {
+  const more = outages.length - outagesMax;
+  return [
+    ...outages
+      .slice(0, outagesMax)
+      .map(({ startedAt, message }) => `outage: ${localTimeText(startedAt)} ${message}`),
+    ...(more > 0 ? [`and ${more} more; run agent events --kind outage`] : []),
+    ...planned.map(({ message }) => `in progress: ${message}`),
+  ];
+}
