@@ -71,6 +71,8 @@ export interface AgentModules {
   readonly removed?: () => void;
   /** An operator asked this agent to leave, and its units are elsewhere now. The owner closes it and exits. */
   readonly left?: () => void;
+  /** This host is changing its role. The owner closes the agent and starts another. */
+  readonly restart?: () => void;
 }
 
 /** Clients' requests under way are given this long when the agent stops. */
@@ -104,16 +106,21 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const metrics = new MetricsOfAgent({ scope, clock });
   const memory = openMemory(config, { registry: metrics.registry, clock, logger });
   let isRemoved = false;
+  const restart = (): void => given.restart?.();
   const removed = (): void => {
-    isRemoved = true;
-    given.removed?.();
+    isRemoved = !new HostFiles(config.dataDir).isChangingRole();
+    if (isRemoved) given.removed?.();
+    else restart();
   };
   const base = { ...given, removed, scope, turn, metrics, memory };
 
   // The store and the cluster's security.
   const { dataDir, adminSocket } = config;
   const secured = adminSocket
-    ? await (await import("./secured.ts")).prepareSecured({ dataDir, adminSocket }, { scope, clock, logger })
+    ? await (await import("./secured.ts")).prepareSecured(
+        { dataDir, adminSocket },
+        { scope, clock, logger, restart },
+      )
     : null;
   const dial = dialing(config.tls.servers, base);
   const servers = secured?.dialing(dial) ?? dial;

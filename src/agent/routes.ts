@@ -30,6 +30,7 @@ import { networkRoutes } from "../network/api/routes.ts";
 import { statusRoutes } from "../status/routes.ts";
 import { announceRoutes, hostRoutes, joinRoutes } from "../trust/api/host-routes.ts";
 import { openPortRoutes } from "../trust/api/open-port-routes.ts";
+import { roleRoutes } from "../trust/api/role-routes.ts";
 import { credentialRoutes } from "../trust/api/routes.ts";
 import { fleetRoutes } from "../units/api/fleet-routes.ts";
 import { engineRoutes } from "../units/api/peer.ts";
@@ -67,6 +68,7 @@ export const routeGroups = [
   engineRoutes,
   networkRoutes,
   hostRoutes,
+  roleRoutes,
   credentialRoutes,
   joinRoutes,
   announceRoutes,

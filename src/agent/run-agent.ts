@@ -38,6 +38,8 @@ export interface Ending {
   readonly code: number;
   /** The one that ended it. */
   readonly signal: "SIGTERM" | "SIGINT" | null;
+  /** The process is to run the agent again. */
+  readonly isRestart?: true;
 }
 
 /** Throws AgentError, and leaves nothing open then. */
@@ -111,11 +113,12 @@ export async function runAgent(
     fatal,
     removed,
     left: () => end(0),
+    restart: () => ended.resolve({ code: 0, signal: null, isRestart: true }),
   });
   // The last steps of a start ask the store, and would wait for ever for one that cannot go on.
   const early = await Promise.race([starting.then(() => null), ended.promise]);
   // A signal in the middle of a start is as good as a crash, from which the next start recovers; there may be nothing to close yet.
-  if (early !== null && (early.code !== 0 || early.signal !== null)) return early;
+  if (early !== null && (early.code !== 0 || early.signal !== null || early.isRestart)) return early;
   const agent = await starting;
   running = agent;
   if (latest !== config) agent.reconfigure(latest);

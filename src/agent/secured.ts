@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert } from "../base/assert.ts";
 import { errnoOf } from "../base/errors.ts";
+import { lazy } from "../base/lazy.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
@@ -13,14 +14,16 @@ import type { TlsPolicy } from "../host/tls/tls-port.ts";
 import type { Server } from "../server/server-types.ts";
 import type { KvClient } from "../store/kv.ts";
 import { TrustError } from "../trust/core/errors.ts";
-import { clientUrlOf } from "../trust/core/records.ts";
+import { clientUrlOf, type HostRole } from "../trust/core/records.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
 import { secureServer } from "../trust/secured-server.ts";
 import { secureWorker } from "../trust/secured-worker.ts";
 import type { Security, SecurityModules } from "../trust/security.ts";
 import { Connections } from "../trust/shell/connections.ts";
 import { enroll } from "../trust/shell/enroll.ts";
+import { RecordStore } from "../trust/shell/record-store.ts";
 import { RevokedServers } from "../trust/shell/revoked-servers.ts";
+import { moveLeadership } from "../trust/shell/witness.ts";
 
 export interface SecuredStart {
   readonly peerPolicy: TlsPolicy;
@@ -34,6 +37,13 @@ export interface SecuredStart {
       machineId: string;
     },
   ): Promise<Security>;
+}
+
+interface SecuredModules {
+  readonly scope: Scope;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly restart: () => void;
 }
 
 /** Throws TrustError if the host lacks the address that it was set up with. The check of the ports would blame a flag for that. */
@@ -69,7 +79,7 @@ export function makeSocketDirectory(socket: string): void {
 /** Call it before the store is opened. Throws TrustError. */
 export async function prepareSecured(
   { dataDir, adminSocket }: { readonly dataDir: string; readonly adminSocket: string },
-  given: { readonly scope: Scope; readonly clock: Clock; readonly logger: Logger },
+  { restart, ...given }: SecuredModules,
 ): Promise<SecuredStart> {
   const files = new HostFiles(dataDir);
   const settings = files.settings();
@@ -87,16 +97,36 @@ export async function prepareSecured(
     dialing: (tls) => (settings.role === "worker" ? revoked.dialing(tls) : tls),
     peerPolicy: { admit: (socket, certificate) => connections.admit("peer", socket, certificate) },
     open({ kv, server, machineId, ...modules }) {
-      if (server) return secureServer({ ...common, ...modules, server, connections });
+      const roleRequested = followRole(server, { ...common, restart });
+      if (server) return secureServer({ ...common, ...modules, roleRequested, server, connections });
       assert(kv instanceof RemoteKv, "a worker's store is remote");
       return secureWorker({
         ...common,
         ...modules,
+        roleRequested,
         kv,
         machineId,
         revoked,
         hostListPath: `${adminSocket}.hosts`,
       });
     },
+  };
+}
+
+/** Loads the code that changes this host's role when a change is requested or unfinished. */
+function followRole(
+  server: Server | null,
+  modules: SecuredModules & { readonly files: HostFiles },
+): (role: HostRole | null) => void {
+  const stepDown = async (): Promise<void> => {
+    if (server?.shell.role === "leader") await moveLeadership(new RecordStore(server, modules.clock), server);
+  };
+  const ownRole = lazy(async () => {
+    const { OwnRole } = await import("../trust/shell/own-role.ts");
+    return new OwnRole({ ...modules, stepDown, signal: modules.scope.signal });
+  });
+  if (modules.files.isChangingRole()) void ownRole();
+  return (role) => {
+    if (role !== null || ownRole.opened) void ownRole().then((own) => own.checkedIn(role));
   };
 }

@@ -8,6 +8,7 @@ import { serveRoutes } from "../api/serve-routes.ts";
 import { utf8 } from "../base/bytes.ts";
 import { AgentError } from "../base/errors.ts";
 import { MemberId } from "../base/ids.ts";
+import { lazy } from "../base/lazy.ts";
 import { repeatAligned } from "../base/repeat.ts";
 import { TaskLoop } from "../base/task-loop.ts";
 import { followPrefix } from "../client/follow-prefix.ts";
@@ -20,9 +21,11 @@ import { type AuditLog, audited, auditKeys, auditRoutes, auditRpcs, auditTo } fr
 import { guardRoutes, guardRpcs, type RouteCheck } from "./api/guard.ts";
 import { hostRoutes } from "./api/host-routes.ts";
 import { callerOf } from "./api/respond.ts";
+import { roleRoutes } from "./api/role-routes.ts";
 import { credentialRoutes } from "./api/routes.ts";
 import { TrustError } from "./core/errors.ts";
 import { hostNameOf, serviceNameOf, userOf } from "./core/identity.ts";
+import { keyProblems } from "./core/key-rotation.ts";
 import { checkInMs, type HostView } from "./core/messages.ts";
 import { clientUrlOf, type HostRecord, networkPrefix, trustPrefix } from "./core/records.ts";
 import { type CallerKind, callerKindOf, clusterPrefixes, roleOfHost, viewerPrefixes } from "./core/roles.ts";
@@ -79,6 +82,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     server,
     records,
     authority,
+    clusterKey,
     hosts,
     announce: announcer(modules),
     audit: (action, details) =>
@@ -97,6 +101,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     },
     renew: (publicKey) =>
       callLeader("/self/certificate", { publicKey }, () => hosts.renew(name, publicKey, "linearizable")),
+    roleRequested: modules.roleRequested,
     clusterState: () => clusterStateOf(server),
     renewAlone: (publicKey) => hosts.renew(name, publicKey, "local"),
   });
@@ -140,16 +145,26 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     return state.credentials.some(({ sshKey }) => sshKey) ? 60_000 : Number.POSITIVE_INFINITY;
   };
   const removalChecks: RemovalCheck[] = [];
-  const assertRemovable = async (host: string, leavesData: boolean): Promise<void> => {
-    for (const check of removalChecks) {
-      const problem = await check(host, leavesData);
-      if (problem !== null) throw new TrustError("trust.conflict", problem);
-    }
+  const demotionChecks: RemovalCheck[] = [];
+  const assertRemovable = (host: string, leavesData: boolean): Promise<void> =>
+    assertPasses(removalChecks, host, leavesData);
+  const assertDemotable = async (host: string, isForced: boolean): Promise<void> => {
+    if (host === name && authority.serverUrls.length > 1)
+      throw new TrustError(
+        "trust.conflict",
+        `${name} cannot demote itself; run the command on another server`,
+      );
+    if (!isForced) await assertPasses(demotionChecks, host, false);
   };
+  const roles = lazy(async () => {
+    const { RoleChanges } = await import("./shell/role-changes.ts");
+    return new RoleChanges({ server, records, authority, hosts, listHosts, clock });
+  });
 
   return {
     onAudit: (log) => void auditLogs.push(log),
     onRemoval: (check) => void removalChecks.push(check),
+    onDemotion: (check) => void demotionChecks.push(check),
     clusterKey,
     isWitness: settings.isWitness,
     callLeader,
@@ -230,6 +245,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           logger,
         }),
       );
+      await app.register(serveRoutes(roleRoutes, { roles, assertDemotable, logger }));
       await app.register(
         serveRoutes(credentialRoutes, { authority, credentials, clusterKey, rotateKey, logger }),
       );
@@ -265,11 +281,22 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       const state = await records.state("local");
       return {
         hosts: await listHosts(),
-        problems: [],
+        problems: keyProblems(state.authority),
         unencrypted: state.hosts.filter((host) => host.allowsUnencrypted).map((host) => host.address),
       };
     },
   };
+}
+
+async function assertPasses(
+  checks: readonly RemovalCheck[],
+  host: string,
+  leavesData: boolean,
+): Promise<void> {
+  for (const check of checks) {
+    const problem = await check(host, leavesData);
+    if (problem !== null) throw new TrustError("trust.conflict", problem);
+  }
 }
 
 function clusterStateOf({ shell, transport }: Server): string {

@@ -56,6 +56,7 @@ export async function secureWorker(modules: SecuredWorkerModules): Promise<Secur
   const firstCheckIn = Promise.withResolvers<true>();
   const link = new HostLink(settings, {
     ...{ files, clock, logger },
+    roleRequested: modules.roleRequested,
     stretch: () => modules.leader.stretch ?? 1,
     async checkIn(request) {
       const response = await callLeader<CheckedIn>("/self/check-in", request);

@@ -14,7 +14,7 @@ import type { HostStates } from "../units/core/host-record.ts";
 import type { CheckIns, LeaderLocator } from "../units/shell/ports.ts";
 import type { AuditLog } from "./api/audit.ts";
 import type { HostView } from "./core/messages.ts";
-import type { CredentialRecord } from "./core/records.ts";
+import type { CredentialRecord, HostRole } from "./core/records.ts";
 import type { HostFiles, HostSettings } from "./host/host-files.ts";
 import type { ClusterKey } from "./shell/cluster-key.ts";
 import type { HostLink } from "./shell/host-link.ts";
@@ -69,6 +69,8 @@ export interface Security {
   credentials?(): Promise<readonly CredentialRecord[]>;
   /** Only on a server. */
   onRemoval?(check: RemovalCheck): void;
+  /** Only on a server. For data that only servers keep. */
+  onDemotion?(check: RemovalCheck): void;
   /** Only on a server. */
   onAudit?(log: AuditLog): void;
   readonly tls: TlsPolicy;
@@ -109,6 +111,7 @@ export interface SecurityModules {
   /** Connects to the client ports of servers as this host. */
   readonly tls: Dialing;
   readonly health: MonitorModules;
+  readonly roleRequested?: (role: HostRole | null) => void;
   readonly scope: Scope;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -87,10 +87,10 @@ const routes = [
     "A",
     "A",
     "",
-    /^\/argosy\/v1\/(hosts\/:name|tokens(\/:id)?|ca(\/rotate|\/retire)?|recovery-key(\/rotate)?|self\/member)$/,
+    /^\/argosy\/v1\/(hosts\/:name(\/role)?|tokens(\/:id)?|ca(\/rotate|\/retire)?|recovery-key(\/rotate)?|self\/member)$/,
   ],
   ["A", "A", "", /^\/argosy\/v1\/credentials(\/:name(\/certificate)?)?$/],
-  ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate)?$/],
+  ["AW", "AW", "", /^\/argosy\/v1\/self(\/certificate|\/role\/\w+)?$/],
   [
     "AOV",
     "AO",

@@ -72,9 +72,10 @@ export function openImages(context: Context): { images: OpenImages } {
         void images();
     });
   // A witness cannot tell which images would be lost, so `server` refuses.
-  security?.onRemoval?.(async (host) =>
-    images.opened || !keepsImages ? (await server()).commands.removalProblem(host) : null,
-  );
+  const lossProblem = async (host: string): Promise<string | null> =>
+    images.opened || !keepsImages ? (await server()).commands.removalProblem(host) : null;
+  security?.onRemoval?.(lossProblem);
+  security?.onDemotion?.(lossProblem);
   const workerOf = async (request: FastifyRequest): Promise<string | null> => {
     if (security?.roleOf(request) !== "worker") return null;
     // No replica is assigned to an empty ID.

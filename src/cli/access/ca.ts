@@ -10,11 +10,18 @@ import { show, timeText } from "../output.ts";
 
 const rotationWaitMs = 60_000;
 
-function describe({ pin, expires, usersOfPrevious: users, rotatingRecoveryKey }: AuthorityView): string {
+export function describeAuthority(view: AuthorityView): string {
+  const { pin, expires, usersOfPrevious: users, rotatingRecoveryKey } = view;
+  const exposed = view.exposed
+    ? "A demoted server has known the keys. The leader replaces them once no earlier rotation is unfinished, and every server has started.\n"
+    : "";
+  const unsaved = view.hasUnsavedRecoveryKey
+    ? "The recovery key is new. Run agent recovery-key, and store its output beside the old key, which earlier backups still need.\n"
+    : "";
   const rotation = rotatingRecoveryKey
     ? "The leader is still encrypting the secrets with the new recovery key. This needs a quorum and free space in the store.\n"
     : "";
-  const current = `CA sha256:${pin}, valid until ${timeText(expires)}\n${rotation}`;
+  const current = `CA sha256:${pin}, valid until ${timeText(expires)}\n${exposed}${rotation}${unsaved}`;
   if (users === null) return current;
   if (users.length === 0)
     return `${current}Nothing uses the previous CA any more; it is retired within seconds.\n`;
@@ -27,7 +34,7 @@ their old files expire: run agent credentials renew NAME, switch the clients to 
 export const handleStatus: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const view = await client.call("GET /argosy/v1/ca");
-  return show(given, terminal, view, () => describe(view));
+  return show(given, terminal, view, () => describeAuthority(view));
 };
 
 export const handleRotate: Handler = async (given, terminal) => {
@@ -44,14 +51,14 @@ export const handleRotate: Handler = async (given, terminal) => {
     given,
     terminal,
     view,
-    () => `${describe(view)}Take a new snapshot: earlier ones hold the previous CA.\n`,
+    () => `${describeAuthority(view)}Take a new snapshot: earlier ones hold the previous CA.\n`,
   );
 };
 
 export const handleRetire: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
   const view = await client.call("POST /argosy/v1/ca/retire");
-  return show(given, terminal, view, () => describe(view));
+  return show(given, terminal, view, () => describeAuthority(view));
 };
 
 export const handleRecoveryKey: Handler = async (given, terminal) => {

@@ -158,6 +158,22 @@ export const machine: Group = {
     },
     add,
     {
+      name: "role",
+      positionals: "<name> <role>",
+      summary: "Make a worker a server, or a server a worker, while its replicas keep running",
+      options: {
+        "keep-keys": explicitSwitch("Do not replace the recovery key and the CA, which a server has known"),
+        force: explicitSwitch("Demote it even if it has the only copy of a pushed image"),
+        ...connectionOptions,
+        ...outputOption,
+      },
+      examples: [
+        ["machine role h4 server", "Give h4 a copy of the store, and a vote"],
+        ["machine role h1 worker", "Delete them from h1, and replace the keys that it has known"],
+      ],
+      load: async () => (await import("./role.ts")).handleRole,
+    },
+    {
       name: "remove",
       positionals: "<name>",
       summary: "Remove a host from a cluster created by agent init, and revoke its certificate at once",

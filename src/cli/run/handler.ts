@@ -1,11 +1,14 @@
 /** `agent run`: flags -> configuration -> the agent, until it ends. */
 
+import { isSea } from "node:sea";
 import { type Remark, runAgent } from "../../agent/run-agent.ts";
+import { originalEnvironment } from "../../base/runtime-variables.ts";
 import { type AgentConfig, parseConfig } from "../../config/config.ts";
 import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/config-file.ts";
 import type { RunFlags } from "../../config/flags.ts";
 import { read } from "../../config/flags.ts";
 import { ConfigError } from "../../config/values.ts";
+import { systemClock } from "../../host/clock.ts";
 import { startThreadPool } from "../../host/thread-pool.ts";
 import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
@@ -19,11 +22,25 @@ export const handleRun: Handler = async (line) => {
   startThreadPool();
   const given = line.maybe("output") === "json" ? line.with({ "log-format": "json" }) : line;
   const first = readSettings(given);
+  await settleChangedRole(new HostFiles(configOf(given, first, null).dataDir));
   const { role, dataDir, name } = configOf(given, first, null);
   const stored = role === "server" ? await storedPeerUrls(dataDir, name) : null;
   const reload = (): AgentConfig => configOf(given, readSettings(given), stored);
-  return (await runAgent(configOf(given, first, stored), overridden(first), reload)).code;
+  const ending = await runAgent(configOf(given, first, stored), overridden(first), reload);
+  if (ending.isRestart) restartProcess();
+  return ending.code;
 };
+
+async function settleChangedRole(files: HostFiles): Promise<void> {
+  if (!files.isChangingRole()) return;
+  await (await import("../../trust/shell/own-role.ts")).settleRole(files, systemClock);
+}
+
+/** The process keeps its ID, so this needs no service manager. */
+function restartProcess(): void {
+  const words = isSea() ? process.argv.slice(2) : [...process.execArgv, ...process.argv.slice(1)];
+  process.execve!(process.execPath, [process.argv0, ...words], originalEnvironment());
+}
 
 /** The settings of `--config-file` that neither the command line nor the environment overrides. */
 function readSettings(given: Arguments): Setting[] {

@@ -1,6 +1,4 @@
 /** The routes by which hosts join, check in and are removed. Those below /self act on the host that the caller's certificate names. */
-import { once } from "node:events";
-import { connect } from "node:net";
 import type { FastifyRequest, RouteShorthandOptions } from "fastify";
 import { admins, hosts as anyHost, nobody, unlessFromHost, viewers } from "../../api/core/access.ts";
 import { pageOf } from "../../api/openapi/pages.ts";
@@ -13,6 +11,8 @@ import { fieldOf, releaseOf } from "../core/join.ts";
 import type { CheckIn, Hello, HostView, Joined } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { checkedName, hostsMax, portsOf } from "../core/records.ts";
+import { pendingChange } from "../core/role-change.ts";
+import { canConnect } from "../host/port-check.ts";
 import type { HostLink } from "../shell/host-link.ts";
 import type { Hosts } from "../shell/hosts.ts";
 import { hostListOf } from "../shell/known-hosts.ts";
@@ -37,11 +37,9 @@ interface Modules {
 /** Per host. A host checks in 40 times a minute, and more often while it joins or retries. */
 const checkInsPerMinute = 600;
 const renewalsPerMinute = 30;
-/** Time for three SYN packets. */
-const connectMs = 4000;
 
 const route = routesWith<Modules>();
-const betweenHosts = {
+export const betweenHosts = {
   internal: true,
   roles: anyHost,
   bodyLimit,
@@ -90,11 +88,13 @@ export const hostRoutes = {
       summary: "Get the calling host's record",
       ...betweenHosts,
       async handle(request, { hosts, assertRemovable }) {
-        const { name, role, address, joining } = await hosts.find(ownName(request), "linearizable");
+        const host = await hosts.find(ownName(request), "linearizable");
+        const { name, role, address, joining } = host;
+        const wantedRole = joining ? role : pendingChange(host)?.role;
         if ("removable" in request.query) await assertRemovable(name, "leaveData" in request.query);
         // The host sees for itself whether the connections arrive, so the response does not reveal what is at its address.
-        const hasTried = "connect" in request.query && joining !== undefined;
-        if (hasTried) await Promise.all(portsOf(role).map((port) => tryConnecting(address, port)));
+        const hasTried = "connect" in request.query && wantedRole !== undefined;
+        if (hasTried) await Promise.all(portsOf(wantedRole).map((port) => canConnect(address, port)));
         return { name, role, joined: !joining, ...(hasTried && { hasTried }) };
       },
     }),
@@ -227,13 +227,7 @@ function limitedTo(perMinute: number, clock: Clock): RouteShorthandOptions {
   };
 }
 
-async function tryConnecting(host: string, port: number): Promise<void> {
-  const socket = connect({ host, port });
-  await once(socket, "connect", { signal: AbortSignal.timeout(connectMs) }).catch(() => {});
-  socket.destroy();
-}
-
-function ownName(request: FastifyRequest): string {
+export function ownName(request: FastifyRequest): string {
   const name = hostNameOf(callerOf(request));
   if (name !== null) return name;
   throw new TrustError("trust.invalid", "this route needs the certificate of a host");

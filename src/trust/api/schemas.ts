@@ -117,6 +117,8 @@ export const authority = view<AuthorityView>("CertificateAuthority", {
   expires: time,
   usersOfPrevious: nullable(list(text("h2"), "Null unless the previous CA is still trusted")),
   rotatingRecoveryKey: flag(false, "True while the previous recovery key still decrypts data in the store"),
+  exposed: optional(flag(false, "True while a key that a demoted server has known is yet to be replaced")),
+  hasUnsavedRecoveryKey: optional(flag(false, "True until an admin has been given the new recovery key")),
 });
 
 export const token = view<TokenView>("Token", tokenFields);
@@ -137,6 +139,12 @@ export const host: Schema<HostView> = object(
     version: text("1.2.3"),
     state: choice("up", "down", "joining", "unknown"),
     lastContactMs: nullable(number(420, "Time since the leader last had contact with the host")),
+    roleChange: optional(
+      object({
+        role: choice("server", "worker"),
+        problem: optional(text("...", "Why the host has declined the role")),
+      }),
+    ),
   },
   "Host",
 );

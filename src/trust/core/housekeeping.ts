@@ -9,7 +9,9 @@ export const stalledJoinMs = 60_000;
 export type Chore =
   | { readonly type: "remove-host"; readonly host: HostRecord; readonly reason: string }
   | { readonly type: "delete"; readonly kind: "tokens" | "revoked"; readonly key: string }
-  | { readonly type: "retire-ca" };
+  | { readonly type: "retire-ca" }
+  | { readonly type: "rotate-recovery-key" }
+  | { readonly type: "rotate-ca" };
 
 export interface HousekeepingFacts {
   readonly now: number;
@@ -35,6 +37,10 @@ export function choresOf(state: TrustState, { now, pins, unreachableMs }: Housek
     if (now > at + certificateLifetimeMs + dayMs) chores.push({ type: "delete", kind: "revoked", key: id });
   if (state.authority.previous && usersOfOldCa(state, pins, now).length === 0)
     chores.push({ type: "retire-ca" });
+  // In this order, the new CA's key is never encrypted with a key that the demoted server has known.
+  const { isKeyExposed, isCaExposed, previous, previousKey } = state.authority;
+  if (isKeyExposed && !previousKey) chores.push({ type: "rotate-recovery-key" });
+  if (isCaExposed && !isKeyExposed && !previous) chores.push({ type: "rotate-ca" });
   return chores;
 }
 

@@ -4,7 +4,14 @@ import { plainJoinProblem } from "../../network/core/exposure.ts";
 import { parseIpv4 } from "../../network/core/ipv4.ts";
 import { formatKnownTo } from "../../previous-release/hosts.ts";
 import { TrustError } from "./errors.ts";
-import { checkedName, type HostRecord, hostsMax, type TokenRecord, type TrustState } from "./records.ts";
+import {
+  certificateIdOf,
+  checkedName,
+  type HostRecord,
+  hostsMax,
+  type TokenRecord,
+  type TrustState,
+} from "./records.ts";
 
 /** The body of POST /argosy/v1/join. The role comes from the token's record, never from here. */
 export interface JoinRequest {
@@ -45,6 +52,7 @@ const patterns = {
   publicKey: /^[\s\S]{1,1000}$/,
   encryptionKey: /^[\w-]{43}$/,
   certificate: /^[\s\S]{1,2000}$/,
+  problem: /^[ -~]{1,300}$/,
   signature: /^[\w+/=]{1,200}$/,
 };
 
@@ -167,7 +175,7 @@ export function hostsToReplace(
     if (host.role === "server" && token.role === "worker")
       throw conflict(`${host.name} is a server, and a worker token cannot replace it; ${advice}`);
     if (isUp(host)) throw conflict(`a host named ${host.name} is running at ${host.address}; ${advice}`);
-    if (token.role === "worker" && host.id !== request.hostId)
+    if (token.role === "worker" && certificateIdOf(host) !== request.hostId)
       throw conflict(`a host named ${host.name} exists, and a worker token cannot replace it; ${advice}`);
   }
   const others = hosts.filter((host) => !replaced.includes(host));

@@ -1,6 +1,6 @@
-/** Decides whether the cluster key may be rotated. */
+/** Decides whether the cluster key may be rotated, and what an admin has to know of the keys. */
 import { TrustError } from "./errors.ts";
-import type { TrustState } from "./records.ts";
+import type { AuthorityRecord, TrustState } from "./records.ts";
 
 /** The encryption keys of all servers. Throws TrustError if a server could not learn the new key, or the last rotation is unfinished. */
 export function recipientsOfNewKey({ authority, hosts }: TrustState): string[] {
@@ -17,4 +17,20 @@ export function recipientsOfNewKey({ authority, hosts }: TrustState): string[] {
       `cannot rotate the recovery key: these servers have not reported their encryption key: ${lacking.join(", ")}; start them, or remove them with agent machine remove NAME`,
     );
   return servers.map(({ encryptionKey }) => encryptionKey!);
+}
+
+/** Only a rotation by the leader leaves the key with no admin. */
+export function hasUnsavedKey({ serverKeys, isKeyHandedOut }: AuthorityRecord): boolean {
+  return serverKeys !== undefined && !isKeyHandedOut;
+}
+
+export function isExposed({ isKeyExposed, isCaExposed }: AuthorityRecord): boolean {
+  return Boolean(isKeyExposed || isCaExposed);
+}
+
+export function keyProblems(authority: AuthorityRecord): string[] {
+  const unsaved =
+    "the recovery key was replaced, and no new backup of the store can be restored without it; run agent recovery-key, and store its output";
+  const exposed = "a demoted server has known keys that are still in use; see agent ca status";
+  return [...(hasUnsavedKey(authority) ? [unsaved] : []), ...(isExposed(authority) ? [exposed] : [])];
 }

@@ -1,6 +1,6 @@
 /** The JSON bodies of the routes of a secured cluster. Certificates and keys are PEM. */
 import { hostTimings } from "../../units/core/host-timings.ts";
-import type { CredentialRecord, HostRole, RoleFields, TokenRecord } from "./records.ts";
+import type { CredentialRecord, HostRole, RoleChange, RoleFields, TokenRecord } from "./records.ts";
 
 export const checkInMs: number = hostTimings.checkIn;
 export const hostDownMs: number = hostTimings.down;
@@ -50,7 +50,12 @@ export type CheckedIn = Pick<Issued, "authorities" | "servers"> & {
   readonly intervalMs?: number;
   /** For a worker to send with its reports. It changes whenever this response may have. */
   readonly tag?: string;
+  /** The role that the host is to change to. */
+  readonly nextRole?: HostRole | undefined;
 };
+
+/** POST /argosy/v1/self/role/commit. */
+export type RoleCommitted = Pick<Joined, "role" | "servers" | "clusterKey">;
 
 /** POST /argosy/v1/self/member. IDs are hexadecimal. */
 export interface Enrolled {
@@ -68,6 +73,8 @@ export interface HostView extends RoleFields {
   readonly state: "up" | "down" | "joining" | "unknown";
   /** Milliseconds since the current leader last heard from it. */
   readonly lastContactMs: number | null;
+  /** Present while the host changes its role, or if it could not. */
+  readonly roleChange?: Pick<RoleChange, "role" | "problem"> | undefined;
 }
 
 export type TokenView = Retired &
@@ -89,4 +96,8 @@ export interface AuthorityView {
   readonly usersOfPrevious: readonly string[] | null;
   /** True while the previous recovery key still decrypts data in the store. */
   readonly rotatingRecoveryKey: boolean;
+  /** True while a key that a demoted server has known is yet to be replaced. */
+  readonly exposed?: boolean;
+  /** True if the recovery key has been replaced, and no admin has been given the new one. */
+  readonly hasUnsavedRecoveryKey?: boolean;
 }

@@ -51,13 +51,18 @@ export interface AuthorityRecord {
   /** The previous cluster key, encrypted with the current one. Set until all secrets are encrypted with the current one. */
   readonly previousKey?: string;
   /** An admin has been given the cluster key. Until then, no backup of the store could be restored after the loss of the servers. */
-  readonly isKeyHandedOut?: true;
+  readonly isKeyHandedOut?: true | undefined;
+  /** Each is set from the demotion of a server, which has known the key, until the key is replaced. */
+  readonly isKeyExposed?: true | undefined;
+  readonly isCaExposed?: true | undefined;
 }
 
 export interface HostRecord extends RoleFields {
   readonly name: string;
   /** Random, and part of the host's certificates, so that those of an earlier host of this name stay invalid. */
   readonly id: string;
+  /** Takes the place of `id` in the host's own certificates after a change of role. Those of its replicas keep `id`. */
+  readonly certificateId?: string | undefined;
   readonly address: string;
   readonly machineId: string;
   readonly version: string;
@@ -71,6 +76,21 @@ export interface HostRecord extends RoleFields {
   readonly allowsUnencrypted?: true | undefined;
   /** Present until the host has checked in and, if it is a server, has become a member. */
   readonly joining?: { readonly token: string; readonly since: number; readonly attemptHash?: string };
+  /** See role-change.ts. */
+  readonly roleChange?: RoleChange;
+}
+
+export interface RoleChange {
+  readonly role: HostRole;
+  /** The demotion replaces neither the cluster key nor the CA. */
+  readonly keepsKeys?: true;
+  readonly certificateId?: string;
+  /** Why the host has declined. */
+  readonly problem?: string | undefined;
+}
+
+export function certificateIdOf({ id, certificateId }: Pick<HostRecord, "id" | "certificateId">): string {
+  return certificateId ?? id;
 }
 
 export type CredentialRole =

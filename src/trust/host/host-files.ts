@@ -40,6 +40,9 @@ export class HostFiles {
   readonly tlsDirectory: string;
   /** Certificate and private key in one file, so that a renewal replaces both at once. */
   readonly identityPath: string;
+  /** During a change of role: the identity for the next role, and the response to the commit. */
+  readonly nextIdentityPath: string;
+  readonly nextRolePath: string;
   readonly authoritiesPath: string;
   readonly clusterKeyPath: string;
   readonly encryptionKeyPath: string;
@@ -51,6 +54,8 @@ export class HostFiles {
     this.attemptPath = join(this.dataDir, "setup-attempt");
     this.tlsDirectory = join(this.dataDir, "tls");
     this.identityPath = join(this.tlsDirectory, "host.pem");
+    this.nextIdentityPath = join(this.tlsDirectory, "next-host.pem");
+    this.nextRolePath = join(this.tlsDirectory, "next-role.json");
     this.authoritiesPath = join(this.tlsDirectory, "ca.pem");
     this.clusterKeyPath = join(this.dataDir, "cluster.key");
     this.encryptionKeyPath = join(this.tlsDirectory, "encryption.key");
@@ -89,6 +94,10 @@ export class HostFiles {
       );
   }
 
+  isChangingRole(): boolean {
+    return existsSync(this.nextIdentityPath) || existsSync(this.nextRolePath);
+  }
+
   clusterKey(): string {
     return this.#read(this.clusterKeyPath).trim();
   }
@@ -119,8 +128,8 @@ export class HostFiles {
   }
 
   /** Connects as this host, with whatever the files hold at that moment. */
-  dialing(logger: Logger): Dialing {
-    const tls = { caFile: this.authoritiesPath, certFile: this.identityPath, keyFile: this.identityPath };
+  dialing(logger: Logger, identityPath: string = this.identityPath): Dialing {
+    const tls = { caFile: this.authoritiesPath, certFile: identityPath, keyFile: identityPath };
     return dialing(
       { tls, flags: { caFile: "data-dir", certFile: "data-dir", keyFile: "data-dir" } },
       { logger },

@@ -26,6 +26,10 @@ export async function addUser(admin: AdminClient, name: string, role: string): P
   await admin.call("UserGrantRole", { user: name, role });
 }
 
+export async function revokeRole(admin: AdminClient, name: string, role: string): Promise<void> {
+  await unless("auth.role-not-granted", admin.call("UserRevokeRole", { name, role }));
+}
+
 export async function deleteUser(admin: AdminClient, name: string): Promise<void> {
   await unless("auth.user-not-found", admin.call("UserDelete", { name }));
 }

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { Server } from "../../server/server-types.ts";
 import { TrustError } from "../core/errors.ts";
 import { usersOfOldCa } from "../core/housekeeping.ts";
+import { hasUnsavedKey, isExposed } from "../core/key-rotation.ts";
 import type { AuthorityView, Hello, Issued, TokenView } from "../core/messages.ts";
 import {
   type AuthorityRecord,
@@ -92,6 +93,8 @@ export class Authority {
       expires: expiryOf(certificate),
       usersOfPrevious,
       rotatingRecoveryKey: previousKey !== undefined,
+      exposed: isExposed(state.authority),
+      hasUnsavedRecoveryKey: hasUnsavedKey(state.authority),
     };
   }
 
@@ -104,7 +107,8 @@ export class Authority {
         const problem = `the last rotation is not finished: the previous CA is still used by ${users.join(", ")}`;
         throw new TrustError("trust.conflict", `${problem}; see agent ca status`);
       }
-      return [["ca", "current", newAuthority(this.clusterKeyOf(state.authority), now, state.authority)]];
+      const rotated = newAuthority(this.clusterKeyOf(state.authority), now, state.authority);
+      return [["ca", "current", { ...rotated, isCaExposed: rotated.isKeyExposed }]];
     });
   }
 

@@ -118,7 +118,7 @@ export class ClusterKey {
   }
 
   /** Switches to a new key in one change, and returns it. `finishRotation` does the rest. */
-  async rotate(): Promise<string> {
+  async rotate({ isHandedOut = true } = {}): Promise<string> {
     // The secrets could not be encrypted again, and the old key would stay useful.
     const { errors } = await this.#modules.kv.status({});
     if (errors.some((error) => error.includes("NOSPACE")))
@@ -132,7 +132,8 @@ export class ClusterKey {
         recipientsOfNewKey(state).map((each) => [each, wrapForServer(key, each)]),
       );
       const rotated = withClusterKey(state.authority, this.of(state.authority), key);
-      return [["ca", "current", { ...rotated, serverKeys, isKeyHandedOut: true }]];
+      const isKeyHandedOut = isHandedOut || undefined;
+      return [["ca", "current", { ...rotated, serverKeys, isKeyHandedOut, isKeyExposed: undefined }]];
     });
     // The store has the key, and the file is written again later.
     await this.save().catch((error: unknown) => {

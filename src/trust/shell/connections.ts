@@ -7,6 +7,7 @@ import type { Consistency } from "../../records/update.ts";
 import type { HostStates } from "../../units/core/host-record.ts";
 import { type Identity, identityOf, userOf } from "../core/identity.ts";
 import type { TrustState } from "../core/records.ts";
+import { certificateIdsOf } from "../core/role-change.ts";
 import type { RecordStore } from "./record-store.ts";
 
 export interface ConnectionsStore {
@@ -80,8 +81,13 @@ export class Connections {
       throw error;
     }
     this.#revoked = new Set([...this.#revoked, ...state.revoked.map(({ id }) => id)]);
-    const current = new Set([...state.hosts, ...state.credentials, ...state.services].map(({ id }) => id));
-    const isCurrent = ({ id, host = id }: Identity): boolean => current.has(id) && current.has(host);
+    const current = new Set([
+      ...state.hosts.flatMap(certificateIdsOf),
+      ...[...state.credentials, ...state.services].map(({ id }) => id),
+    ]);
+    const hosts = new Set(state.hosts.map(({ id }) => id));
+    const isCurrent = ({ id, host }: Identity): boolean =>
+      current.has(id) && (host === undefined || hosts.has(host));
     for (const [socket, { identity, port }] of earlier)
       if (port === "client" && (!isCurrent(identity) || this.#isCutOff(identity, state.hosts)))
         socket.destroy();
@@ -101,6 +107,8 @@ export class Connections {
         (await records.get("services", name, consistency))?.id === id &&
         (await records.list("hosts", consistency)).some((each) => each.id === host)
       );
-    return (await records.get(kind === "credential" ? "credentials" : "hosts", name, consistency))?.id === id;
+    if (kind === "credential") return (await records.get("credentials", name, consistency))?.id === id;
+    const record = await records.get("hosts", name, consistency);
+    return record !== undefined && certificateIdsOf(record).includes(id);
   }
 }

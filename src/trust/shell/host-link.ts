@@ -20,6 +20,7 @@ import {
   serverCheckInMs,
   workerCheckInMs,
 } from "../core/messages.ts";
+import type { HostRole } from "../core/records.ts";
 import { newKeyPair, pinOf } from "../host/ca.ts";
 import type { HostFiles, HostSettings } from "../host/host-files.ts";
 
@@ -35,6 +36,8 @@ export interface HostLinkModules {
   readonly serversChanged?: (servers: readonly string[], previous: readonly string[]) => void;
   /** Only on a worker: the factor for its pauses (units/core/pace.ts). */
   readonly stretch?: () => number;
+  /** Called after each check-in, with the role that this host is to change to. */
+  readonly roleRequested?: ((role: HostRole | null) => void) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -212,6 +215,7 @@ export class HostLink {
     this.#contactAt = clock.now();
     this.#joined = response.joined;
     await this.#setServers(response.servers);
+    this.#modules.roleRequested?.(response.nextRole ?? null);
     const isRotated = signer !== response.authorities[0];
     if (isRotated || this.#isDue()) {
       await this.#renew(renew);

@@ -23,11 +23,13 @@ import {
 import type { Enrolled, Issued, Joined } from "../core/messages.ts";
 import {
   type AuthorityRecord,
+  certificateIdOf,
   type HostRecord,
   networkPrefix,
   peerUrlOf,
   type TrustState,
 } from "../core/records.ts";
+import { isArriving, serverIdsOf } from "../core/role-change.ts";
 import { roleOfHost } from "../core/roles.ts";
 import { isLeaseOf, subnetsPrefix } from "../core/worker-writes.ts";
 import { pinOf, randomHex, rejoiningHostId, sha256 } from "../host/ca.ts";
@@ -154,8 +156,9 @@ export class Hosts {
     await addUser(server.admin, userOf({ kind: role, name }), roleOfHost(role));
   }
 
-  certify(ca: AuthorityRecord, { role, name, id, address }: HostRecord, publicKey: string): Issued {
-    return this.#modules.authority.issue(ca, { identity: { kind: role, name, id }, publicKey, address });
+  certify(ca: AuthorityRecord, host: HostRecord, publicKey: string): Issued {
+    const identity = { kind: host.role, name: host.name, id: certificateIdOf(host) };
+    return this.#modules.authority.issue(ca, { identity, publicKey, address: host.address });
   }
 
   async renew(name: string, publicKey: string, consistency: Consistency): Promise<Issued> {
@@ -178,7 +181,7 @@ export class Hosts {
   async enroll(name: string): Promise<Enrolled> {
     const { admin, store, kv } = this.#modules.server;
     const host = await this.find(name, "linearizable");
-    if (!host.joining || this.memberOf(host)?.name) {
+    if (!(host.joining || isArriving(host)) || this.memberOf(host)?.name) {
       const problem = `server ${name} is already a member, but its data directory has lost the member's data`;
       throw new TrustError("trust.conflict", `${problem}; run agent reset and join again`);
     }
@@ -212,17 +215,20 @@ export class Hosts {
 
   async #detach(host: HostRecord, { keepsSubnet = false, keepsMember = false }: Removal): Promise<void> {
     const { server } = this.#modules;
-    if (!keepsMember) await this.#removeMember(host);
+    if (!keepsMember) await this.removeMember(host);
     await deleteUser(server.admin, userOf({ kind: host.role, name: host.name }));
     await releaseSubnet(server.kv, host, keepsSubnet);
   }
 
-  #removalOf({ id, name, role }: HostRecord): Change[] {
-    const revoked: Change = ["revoked", id, { id, at: this.#modules.clock.wallMs() }];
-    return [["hosts", name, null], ...(role === "server" ? [revoked] : [])];
+  #removalOf(host: HostRecord): Change[] {
+    const at = this.#modules.clock.wallMs();
+    return [
+      ["hosts", host.name, null],
+      ...serverIdsOf(host).map((id): Change => ["revoked", id, { id, at }]),
+    ];
   }
 
-  async #removeMember(host: HostRecord): Promise<void> {
+  async removeMember(host: HostRecord): Promise<void> {
     const { server, clock } = this.#modules;
     for (let attempt = 1; ; attempt++) {
       const member = this.memberOf(host);

@@ -13,10 +13,13 @@ import { replaceFile } from "../../host/replace-file.ts";
 import { checkServerName } from "../../host/tls/client-tls.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 import { workerServerName } from "../core/identity.ts";
-import { clientUrlOf, type HostRecord } from "../core/records.ts";
+import { certificateIdOf, clientUrlOf, type HostRecord } from "../core/records.ts";
 import type { HostAddress } from "../security.ts";
 
-export type KnownHost = Pick<HostRecord, "id" | "name" | "role" | "address" | "machineId" | "isWitness">;
+export type KnownHost = Pick<
+  HostRecord,
+  "id" | "certificateId" | "name" | "role" | "address" | "machineId" | "isWitness"
+>;
 
 /** GET /argosy/v1/self/peers. `hosts` is absent if the caller has the list with that digest. */
 export interface HostList {
@@ -36,8 +39,9 @@ export interface KnownHostsModules {
 const missPauseMs = 1000;
 
 export function hostListOf(records: readonly HostRecord[], knownDigest: unknown): HostList {
-  const hosts = records.map(({ id, name, role, address, machineId }) => ({
+  const hosts = records.map(({ id, certificateId, name, role, address, machineId }) => ({
     id,
+    certificateId,
     name,
     role,
     address,
@@ -48,13 +52,11 @@ export function hostListOf(records: readonly HostRecord[], knownDigest: unknown)
 }
 
 /** `tls` is for connections to servers. */
-export function addressOf(
-  { id, name, role, address, machineId, isWitness }: KnownHost,
-  tls: Dialing,
-): HostAddress {
+export function addressOf(host: KnownHost, tls: Dialing): HostAddress {
+  const { name, role, address, machineId, isWitness } = host;
   const toWorker: Dialing = () => ({
     ...tls(),
-    servername: workerServerName(id),
+    servername: workerServerName(certificateIdOf(host)),
     checkServerIdentity: checkServerName,
   });
   return { name, machineId, url: clientUrlOf(address), tls: role === "worker" ? toWorker : tls, isWitness };
@@ -91,7 +93,7 @@ export class KnownHosts {
 
   /** False unless the worker with this ID is in the cluster. Its connection is closed when it is removed. */
   async admit(socket: Socket, id: string): Promise<boolean> {
-    if (!(await this.find((host) => host.id === id)) || socket.destroyed) return false;
+    if (!(await this.find((host) => certificateIdOf(host) === id)) || socket.destroyed) return false;
     this.#open.set(socket, id);
     socket.once("close", () => this.#open.delete(socket));
     return true;
@@ -118,7 +120,7 @@ export class KnownHosts {
       if (!(error instanceof AgentError)) throw error;
       return logger.debug({ error }, "failed to fetch the host list");
     }
-    const ids = new Set(this.#list.hosts.map(({ id }) => id));
+    const ids = new Set(this.#list.hosts.map(certificateIdOf));
     for (const [socket, id] of this.#open) if (!ids.has(id)) socket.destroy();
     await replaceFile(this.#path, JSON.stringify(this.#list), { mode: 0o600 }).catch((error: unknown) =>
       logger.warn({ problem: messageOf(error) }, "failed to save the host list"),

@@ -16,8 +16,10 @@ import { type Chore, choresOf } from "../core/housekeeping.ts";
 import { type CheckedIn, type CheckIn, type HostView, serverCheckInMs } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
 import { type HostRecord, hostsMax, revokedServersMax, votersMax } from "../core/records.ts";
+import { isArriving, pendingChange } from "../core/role-change.ts";
 import { trustedCertificates, trustedPins } from "../host/ca.ts";
 import type { Authority } from "./authority.ts";
+import type { ClusterKey } from "./cluster-key.ts";
 import { type Hosts, spendToken } from "./hosts.ts";
 import type { RecordStore } from "./record-store.ts";
 
@@ -25,6 +27,7 @@ export interface RosterModules {
   readonly server: Pick<Server, "admin" | "identity" | "raft" | "store" | "shell" | "transport">;
   readonly records: RecordStore;
   readonly authority: Authority;
+  readonly clusterKey: Pick<ClusterKey, "rotate">;
   readonly hosts: Hosts;
   /** Sends a worker the servers' addresses. Never rejects. */
   readonly announce: (worker: HostRecord, servers: readonly string[]) => Promise<void>;
@@ -73,7 +76,8 @@ export class Roster {
     if (host.role === "worker") this.#workers.set(host.machineId, host.id);
     this.#checkedIn.set(host.machineId, host.id);
     this.contacts.checkIn(host.id, clock.now());
-    const joined = !host.joining || host.role === "worker" || (await this.#promote(host));
+    const isNew = host.joining !== undefined || isArriving(host);
+    const joined = !isNew || host.role === "worker" || (await this.#promote(host));
     const reported = {
       version,
       knownFormat,
@@ -85,7 +89,7 @@ export class Roster {
       host.knownFormat !== knownFormat ||
       host.issuer !== issuer ||
       host.encryptionKey !== reported.encryptionKey;
-    if ((host.joining && joined) || (hasChanged && this.#updates.admit(host.id, clock.now()))) {
+    if ((isNew && joined) || (hasChanged && this.#updates.admit(host.id, clock.now()))) {
       // A full store must not keep the host from learning about the servers and the CA.
       await this.#update(host, reported, joined).catch(this.#failed("update the record of a host"));
     }
@@ -94,6 +98,7 @@ export class Roster {
       authorities: trustedCertificates(await records.authority("local")),
       servers: authority.serverUrls,
       joined,
+      nextRole: pendingChange(host)?.role,
       revoked: revoked
         .toSorted((a, b) => a.at - b.at)
         .slice(-revokedServersMax)
@@ -138,7 +143,7 @@ export class Roster {
       !host.joining && this.contacts.awaitsCheckIn(this.#withRaftContact(host), clock.now());
     while (this.isLeader && hosts.some(isAwaited)) await sleep(clock, 100);
     return hosts.map((host) => {
-      const { name, role, isWitness, address, machineId, version } = host;
+      const { name, role, isWitness, address, machineId, version, roleChange } = host;
       const seenAt = this.isLeader ? this.#reportedContact(host) : undefined;
       const lastContactMs = seenAt === undefined ? null : Math.round(clock.now() - seenAt);
       return {
@@ -150,6 +155,7 @@ export class Roster {
         version,
         state: this.#stateOf(host),
         lastContactMs,
+        ...(roleChange && { roleChange: { role: roleChange.role, problem: roleChange.problem } }),
       };
     });
   }
@@ -226,11 +232,12 @@ export class Roster {
     });
   }
 
-  #update({ id }: HostRecord, reported: CheckIn, joined: boolean): Promise<void> {
+  #update({ id, role }: HostRecord, reported: CheckIn, joined: boolean): Promise<void> {
     return this.#modules.records.change((state) => {
-      const current = state.hosts.find((host) => host.id === id);
+      const current = state.hosts.find((host) => host.id === id && host.role === role);
       if (!current) return [];
-      const { joining: _joining, ...member } = current;
+      const { joining: _joining, roleChange, ...settled } = current;
+      const member = roleChange && !isArriving(current) ? { ...settled, roleChange } : settled;
       const record = { ...(joined ? member : current), ...reported };
       return [["hosts", record.name, record], ...(joined ? spendToken(state, current) : [])];
     });
@@ -251,8 +258,12 @@ export class Roster {
   }
 
   async #do(chore: Chore): Promise<void> {
-    const { records, authority, hosts, audit, logger } = this.#modules;
+    const { records, authority, clusterKey, hosts, audit, logger } = this.#modules;
     if (chore.type === "delete") return records.change(() => [[chore.kind, chore.key, null]]);
+    if (chore.type === "rotate-recovery-key" || chore.type === "rotate-ca") {
+      await (chore.type === "rotate-ca" ? authority.rotate() : clusterKey.rotate({ isHandedOut: false }));
+      return audit(chore.type);
+    }
     if (chore.type === "retire-ca") {
       await authority.retire({ onlyIfUnused: true });
       audit(chore.type);
