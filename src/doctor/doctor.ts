@@ -4,7 +4,7 @@ import { lacksRsyslogRule, rsyslogPath, rsyslogRule } from "../apps/runtime/rsys
 import { AgentError, errnoOf, isUsageError, messageOf } from "../base/errors.ts";
 import { certificateFiles, readValidity } from "../config/certificate-files.ts";
 import { clusterFacts } from "./cluster-facts.ts";
-import { type CheckResult, diagnose, withoutConfiguration } from "./core/checks.ts";
+import { type CheckResult, diagnose, uncheckedCluster, withoutConfiguration } from "./core/checks.ts";
 import { diskFacts, writeFacts } from "./disk-facts.ts";
 import { firewallFacts, kernelFacts, memoryFacts, portFacts, rebootsItself } from "./host-facts.ts";
 import { findAgent, type LocalAgent } from "./local-agent.ts";
@@ -54,7 +54,7 @@ export async function runChecks(
   ]);
   // Must run alone, because it changes the network namespace.
   const replica = await replicaFacts(local, diskFault !== undefined);
-  return diagnose({
+  const results = diagnose({
     ...{ now: Date.now(), role: config.role, isSecured, areFlagsAssumed, memory: memoryFacts(local, memory) },
     diskFault,
     rebootsItself: await rebootsItself(),
@@ -62,4 +62,5 @@ export async function runChecks(
       lacksRsyslogRule() && { missingRsyslogRule: { rule: rsyslogRule, path: rsyslogPath } }),
     ...{ ...cluster, fsync, disks, ports, certificates, kernel, firewall, programs, replica },
   });
+  return state === "new" && options.hasSelectedCluster ? [...results, uncheckedCluster] : results;
 }

@@ -39,6 +39,8 @@ export interface DoctorPorts {
 }
 
 export interface DoctorOptions {
+  /** True if the other commands reach a cluster through a context or credentials. */
+  readonly hasSelectedCluster?: boolean;
   readonly dataDir: string | undefined;
   /** The flags of `agent run`, for an agent that is stopped. */
   readonly runFlags: readonly string[];

@@ -11,6 +11,8 @@ import { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { truthOf } from "../compat/etcdctl/flags.ts";
 import { credentialsOf } from "../connect.ts";
+import { currentContext } from "../context/contexts.ts";
+import { contextOverride } from "../default-connection.ts";
 import { usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import { parse } from "../parse.ts";
@@ -23,6 +25,9 @@ export const handleDoctor: Handler = async (given, terminal) => {
     dataDir: given.maybe("data-dir"),
     runFlags: given.list("run-flag"),
     environment: terminal.environment,
+    hasSelectedCluster: Boolean(
+      currentContext(terminal.environment) ?? contextOverride(terminal.environment),
+    ),
     backend: given.maybe("backend"),
     tls: { caFile: given.maybe("cacert"), certFile: given.maybe("cert"), keyFile: given.maybe("key") },
   };

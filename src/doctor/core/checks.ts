@@ -25,6 +25,18 @@ export interface CheckResult {
   readonly skipped: readonly string[];
 }
 
+/** For a machine that is only a client, whose results could be taken for those of the cluster. */
+export const uncheckedCluster: CheckResult = {
+  id: "selected",
+  status: "skipped",
+  summary: "",
+  findings: [],
+  warnings: [],
+  skipped: [
+    "the selected cluster. This machine is not one of its hosts, and the checks above are only of this machine. Run agent status --check-all, or agent doctor on each host.",
+  ],
+};
+
 class Report {
   readonly findings: Finding[] = [];
   readonly warnings: Finding[] = [];
