@@ -347,6 +347,7 @@ async function securedCluster(t): Promise<DocumentedApi> {
       `${path} is paginated`,
     );
   }
+  await call(`PUT ${v1}/hosts/w1/role`, { role: "worker" });
   for (const path of [`tokens/${id}`, "credentials/shop", "secrets/db", "hosts/w1"])
     await call(`DELETE ${v1}/${path}`);
   for (const path of ["network/rotate-keys", "recovery-key", "recovery-key/rotate", "ca/retire", "ca/rotate"])
