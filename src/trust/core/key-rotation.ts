@@ -28,9 +28,21 @@ export function isExposed({ isKeyExposed, isCaExposed }: AuthorityRecord): boole
   return Boolean(isKeyExposed || isCaExposed);
 }
 
-export function keyProblems(authority: AuthorityRecord): string[] {
-  const unsaved =
-    "the recovery key was replaced, and no new backup of the store can be restored without it; run agent recovery-key, and store its output";
-  const exposed = "a demoted server has known keys that are still in use; see agent ca status";
-  return [...(hasUnsavedKey(authority) ? [unsaved] : []), ...(isExposed(authority) ? [exposed] : [])];
+const unsavedKey = {
+  id: "recovery-key",
+  problem: "the recovery key was replaced, and no new backup of the store can be restored without it",
+  advice: "run agent recovery-key, and store its output beside the old key",
+  command: "agent recovery-key",
+};
+
+const exposedKeys = {
+  id: "exposed-keys",
+  problem: "a demoted server has known keys that are still in use",
+  advice:
+    "renew the credentials and start the hosts that agent ca status lists, then run agent ca retire, which lets the leader replace the keys",
+  command: "agent ca retire",
+};
+
+export function keyProblems(authority: AuthorityRecord): (typeof unsavedKey)[] {
+  return [...(hasUnsavedKey(authority) ? [unsavedKey] : []), ...(isExposed(authority) ? [exposedKeys] : [])];
 }
