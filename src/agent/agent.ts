@@ -151,7 +151,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const overlayListeners: OverlayListener[] = [];
   const longRequests = new Scope();
   let problems: () => HostProblem[] = () => [];
-  const { units, runtime, dns, balancer, images, hostFault, leaderProblems } = await openSubsystems({
+  const subsystems = await openSubsystems({
     config,
     machineId,
     kv,
@@ -176,6 +176,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
     beforeDrain: (end) => longRequests.defer(end),
     left: () => network.leave().then(given.left),
   });
+  const { units, runtime, dns, balancer, images, hostFault, leaderProblems } = subsystems;
   certificateMetrics(metrics.registry, certificateFiles(config));
   const parts = {
     server,
@@ -209,7 +210,7 @@ async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope)
   const networks = new Map(places.map(({ name, prefix }) => [name, prefix]));
   routes.push(
     serveRoutes(openPortRoutes, { guard }),
-    serveRoutes(statusRoutes, { status }),
+    serveRoutes(statusRoutes, { status: subsystems.withMaintenance(status) }),
     serveRoutes(networkRoutes, { kv, network: network.operator, networkPrefix: places[0].prefix, networks }),
   );
   const api = await openApi(config, { ...ports, routes, servers, turn });

@@ -70,3 +70,14 @@ export function localTimeText(time: number): string {
   const shifted = new Date(time - 60_000 * new Date(time).getTimezoneOffset());
   return shifted.toISOString().slice(0, 19).replace("T", " ");
 }
+
+/** In its largest whole unit, such as `3d`. */
+export function ageText(ms: number): string {
+  const units = [
+    [86_400_000, "d"],
+    [3_600_000, "h"],
+    [60_000, "m"],
+  ] as const;
+  const [unitMs, unit] = units.find(([each]) => ms >= each) ?? [1000, "s"];
+  return `${Math.max(0, Math.floor(ms / unitMs))}${unit}`;
+}

@@ -82,8 +82,10 @@ async function start(
 /** What the rest of the agent may use and observe. */
 function viewOf(
   { options, parts, identity, meters, etcdVersion }: ServerContext,
-  { store, raft, shell, transport, pending, appends, snapshots, kv, v2, membership, diskMonitor }: Components,
+  components: Components,
 ): Omit<Server, keyof ReturnType<typeof createAccess> | "published"> {
+  const { store, raft, shell, transport, pending, appends, snapshots, kv, v2 } = components;
+  const { membership, survey, diskMonitor } = components;
   return {
     identity,
     kv,
@@ -93,6 +95,7 @@ function viewOf(
     raft,
     transport,
     pending,
+    survey,
     quotaBytes: options.limits.quotaBytes,
     etcdVersion,
     raftStatus: () => raftStatus(raft),

@@ -20,6 +20,7 @@ import type { ClusterIdentity } from "./identity.ts";
 import type { Member } from "./kv/member.ts";
 import type { ServerGate } from "./kv/server-gate.ts";
 import type { ServerMeters } from "./maintenance/server-meters.ts";
+import type { ServerSurvey } from "./membership/survey.ts";
 import type { AppendStatistics } from "./replication/append-statistics.ts";
 import type { PendingProposals } from "./replication/pending.ts";
 import type { RaftShell } from "./replication/raft-shell.ts";
@@ -72,6 +73,7 @@ export interface Server {
   readonly raft: Raft;
   readonly transport: PeerNetwork;
   readonly pending: PendingProposals;
+  readonly survey: ServerSurvey;
   /** This member's raft state, for /debug/vars. */
   readonly raftStatus: () => RaftStatus;
   readonly appends: AppendStatistics;

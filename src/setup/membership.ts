@@ -5,6 +5,7 @@ import { AgentError } from "../base/errors.ts";
 import { silent } from "../base/ports.ts";
 import { problemOfText } from "../base/problem.ts";
 import { systemClock as clock } from "../host/clock.ts";
+import { removalObstacle } from "../server/core/quorum.ts";
 import type { AgentStatus } from "../status/document.ts";
 import { clientUrlOf } from "../trust/core/records.ts";
 import { callHost } from "../trust/host/call.ts";
@@ -67,14 +68,15 @@ async function askServers(
     return stillListed(found[0]!.message, name, advice);
   }
   if (role === "server") {
-    const { members } = await callHost<AgentStatus>(found, { ...call, path: "/status" });
-    const voters = members.filter((member) => !member.isLearner && member.name !== name);
-    const down = voters.filter(({ reachable }) => reachable === false).map((member) => member.name);
-    if (down.length >= voters.length / 2 && members.some((each) => each.name === name && !each.isLearner))
+    // A server of the previous release lists none. It still checks the removal itself.
+    const { quorum } = await callHost<AgentStatus>(found, { ...call, path: "/status" });
+    const own = quorum?.servers.find((each) => each.name === name);
+    const obstacle = quorum && own && removalObstacle(quorum.servers, own.id);
+    if (obstacle)
       return stillListed(
-        "the remaining servers would have no quorum",
+        `the remaining servers would have no quorum, because ${obstacle.reason}`,
         name,
-        `first start or remove ${down.join(", ")}`,
+        `first ${obstacle.advice}`,
       );
   }
   return { type: "member", name, server: found };

@@ -3,8 +3,10 @@
  * text, since JSON numbers lose their low bits. agent/ fills it in through `StatusSource`.
  */
 
+import type { HostDrain } from "../apps/spec/drain.ts";
 import type { Problem } from "../base/problem.ts";
 import type { MemoryStatus } from "../host/memory-guard.ts";
+import type { QuorumStatus } from "../server/core/quorum.ts";
 import type { HostView } from "../trust/core/messages.ts";
 export interface AgentStatus {
   readonly self: {
@@ -25,7 +27,9 @@ export interface AgentStatus {
     readonly format?: number;
   };
   /** Servers and workers, including those that are down. A worker of a secured cluster lists only itself. */
-  readonly hosts: readonly HostView[];
+  readonly hosts: readonly HostStatus[];
+  /** Whether the cluster can lose a server. Absent on a worker, and with an external etcd. */
+  readonly quorum?: QuorumStatus;
   /** Of this agent. */
   readonly memory?: MemoryStatus | undefined;
   /** Unsafe settings of this agent. */
@@ -50,6 +54,15 @@ export interface StatusProblem extends Problem {
   /** Present if the leader lists it too. Without a `subject`, it stands for all problems of this kind. */
   readonly kind?: string;
   readonly subject?: string;
+}
+
+export interface HostStatus extends HostView {
+  /** Absent if unknown, as for a witness or a host that is down. */
+  readonly needsReboot?: boolean;
+  /** It is this host's turn in a reboot. */
+  readonly isRebooting?: boolean;
+  /** Absent unless it is drained. */
+  readonly drain?: HostDrain;
 }
 
 export interface MemberStatus {
@@ -79,6 +92,8 @@ export interface MachineStatus {
   /** What its replicas reserve with CPU= and Memory=. */
   readonly reserved?: Resources;
   readonly draining?: boolean;
+  /** An update has been installed that takes effect at the next boot. */
+  readonly needsReboot?: boolean | undefined;
 }
 
 export interface Resources {

@@ -14,7 +14,9 @@ import {
   text,
   where,
 } from "../api/openapi/schema.ts";
-import { host } from "../trust/api/schemas.ts";
+import type { HostDrain } from "../apps/spec/drain.ts";
+import { serverStates } from "../server/core/quorum.ts";
+import { hostFields } from "../trust/api/schemas.ts";
 import type { AgentStatus } from "./document.ts";
 
 const role = choice("server", "worker");
@@ -31,6 +33,48 @@ const problems = list(
     subject: optional(text("h1")),
   }),
 );
+
+const hostDrain: Schema<HostDrain> = object(
+  {
+    operation: nullable(integer(12, "The drain, or the reboot that it is part of")),
+    state: choice("draining", "drained", "unknown"),
+    maySwitchOff: flag(true, "True if that stops no project and leaves a quorum"),
+    text: text("h3 may be switched off"),
+    moving: list(
+      object({
+        unit: text("web.shop@1.service"),
+        waitsFor: optional(text("slot 2 of db on h2 is unhealthy")),
+      }),
+    ),
+    stays: list(object({ unit: text("db.wiki@1.service"), reason: text("its volume is on this host") })),
+  },
+  "HostDrain",
+);
+
+const host = object(
+  {
+    ...hostFields,
+    needsReboot: optional(flag(false, "Absent if unknown")),
+    isRebooting: optional(flag(true, "Present while it is this host's turn in a reboot")),
+    drain: optional(hostDrain),
+  },
+  "HostStatus",
+);
+
+const quorum = object({
+  spare: integer(1, "How many more servers can be lost, whichever they are"),
+  text: text("The cluster can lose one server."),
+  servers: list(
+    object({
+      id: memberId,
+      name: text("h1"),
+      role: choice("voter", "witness", "learner"),
+      state: choice(...serverStates),
+      isLeader: flag(true),
+      links: nullable(list(memberId, "The servers that it is connected to")),
+    }),
+  ),
+});
 
 const member = object(
   {
@@ -57,6 +101,7 @@ const machine = object(
     capacity: optional(resources),
     reserved: optional(resources),
     draining: optional(flag(false)),
+    needsReboot: optional(flag(false)),
   },
   "MachineStatus",
 );
@@ -87,6 +132,7 @@ export const status: Schema<AgentStatus> = object(
       format: optional(integer(5, "The format of the stored records. It rises after an upgrade.")),
     }),
     hosts: list(host),
+    quorum: optional(quorum),
     memory: optional(
       object({
         limitBytes: number(1_073_741_824),

@@ -1,5 +1,6 @@
 /** The machines and units in the status. */
 
+import { rebootRequiredFeature } from "../apps/spec/replica-unit.ts";
 import { UnitsError } from "../units/core/errors.ts";
 import { reservationOf } from "../units/core/replica.ts";
 import { drainingKey } from "../units/core/report.ts";
@@ -82,6 +83,7 @@ function statusOf(units: readonly UnitView[], cluster: KnownState): UnitsStatus 
           },
           reserved: reservationOf(assigned.get(machine.id) ?? []),
           draining: machine.draining || machine.metadata[drainingKey] === "true",
+          needsReboot: machine.offer?.features.includes(rebootRequiredFeature),
         }),
       ),
     units: units.map((unit): UnitStatus => {

@@ -181,6 +181,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     },
     roleOf: (request) => kindOf(callerOf(request)),
     witnesses: () => new Map(witnesses.map(({ name }) => [name, isConnected(name, server) === true])),
+    servers: () => hosts.servers(),
     credentials: async () => (await records.state("local")).credentials,
     hostAddresses: async () =>
       (await records.state("local")).hosts.map((host) => addressOf(host, modules.tls)),

@@ -8,6 +8,8 @@ import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
+import type { ServerFacts } from "../server/core/quorum.ts";
+import type { Server } from "../server/server-types.ts";
 import type { AdminClient } from "../store/admin.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { HostStates } from "../units/core/host-record.ts";
@@ -65,6 +67,8 @@ export interface Security {
   knownFormats?(): Promise<number[]>;
   /** Only on a server. Whether it is connected to each witness, by name. Witnesses run no units, and so send no reports. */
   witnesses?(): ReadonlyMap<string, boolean>;
+  /** Only on a server. See `serversOf`. */
+  servers?(): Promise<ServerFacts[]>;
   /** Only on a server. */
   credentials?(): Promise<readonly CredentialRecord[]>;
   /** Only on a server. */
@@ -102,6 +106,14 @@ export interface SecurityProblem {
   readonly advice: string;
   /** Ends the problem. */
   readonly command: string;
+}
+
+/** The input of server/core/quorum.ts, as of now. Empty on a worker, and with an external etcd. */
+export async function serversOf(agent: {
+  readonly server: Server | null;
+  readonly security: Pick<Security, "servers"> | null;
+}): Promise<ServerFacts[]> {
+  return agent.security?.servers?.() ?? agent.server?.survey.servers() ?? [];
 }
 
 export interface SecurityModules {

@@ -21,6 +21,7 @@ const modules = { kv: cluster.kv, clock: systemClock, logger: silent };
 const ports = {
   agentPorts: [],
   serverNames: () => [],
+  servers: async () => [],
   secretVersions: async () => new Map(),
   hasOverlay: async () => true,
 };

@@ -18,6 +18,7 @@ import {
 } from "../../src/upgrade/core/records.ts";
 import { type SeededRandom, seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";
+import { serversNamed } from "../support/servers.ts";
 
 /** Also its checksum. */
 type Build = "old" | "good" | "exits" | "hangs" | "no-overlay" | "does-not-run";
@@ -194,7 +195,10 @@ class World {
         lastContactMs: this.#random.below(1500),
         lastReportMs: this.#random.below(1500),
       })),
-      absentVoters: [],
+      servers: serversNamed(
+        this.hosts.filter(({ role }) => role === "server").map(({ name }) => name),
+        { down: this.hosts.filter((host) => !this.#isUp(host)).map(({ name }) => name) },
+      ),
       hasAlarm: false,
     };
   }

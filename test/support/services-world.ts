@@ -27,6 +27,7 @@ import { startMigrations } from "../../src/upgrade/shell/migrator.ts";
 import { FakeDisks } from "./fake-volume-hosts.ts";
 import { MemoryKv } from "./memory-kv.ts";
 import { openPorts, reachingIngress } from "./route-checks.ts";
+import { serversNamed } from "./servers.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 const ttlMs = 12_000;
@@ -99,6 +100,7 @@ export async function servicesWorld(
       clock,
       agentPorts: [2379],
       serverNames: () => ["h1"],
+      servers: async () => serversNamed(["h1"]),
       secretVersions: async () => secrets,
     };
     const operationPorts = {

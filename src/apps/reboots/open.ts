@@ -1,15 +1,18 @@
-/** Connects reboots to the API and the leader, and reboots this host when an operation orders that. */
+/** Connects reboots to the API, the leader and the status, and lets this host take its turn. */
 import { serveRoutes } from "../../api/serve-routes.ts";
-import { messageOf } from "../../base/errors.ts";
-import { Commands } from "../../host/command/commands.ts";
+import { lazy } from "../../base/lazy.ts";
 import { recordIn } from "../../records/core/record.ts";
+import type { StatusSource } from "../../status/document.ts";
+import { serversOf } from "../../trust/security.ts";
 import { incarnationOf } from "../../units/shell/incarnation.ts";
-import { type Operation, operationKeyPrefix } from "../operations/core/records.ts";
+import { type Operation, operationKeyPrefix, operationsIn } from "../operations/core/records.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import { rebootRoutes } from "./api/routes.ts";
-import { type RebootResult, windowKey } from "./core/reboot.ts";
+import { type Turn, turnIn, windowKey } from "./core/reboot.ts";
+import { withMaintenance } from "./shell/host-status.ts";
 
-export function openReboots({ services, units, config, machineId, logger, serve }: AppsContext): void {
+export function openReboots(context: AppsContext): { withMaintenance(status: StatusSource): StatusSource } {
+  const { services, units, server, security, clock } = context;
   const leader = services.addTask({
     name: "reboots",
     isNeededFor: (key) => key === windowKey,
@@ -17,23 +20,33 @@ export function openReboots({ services, units, config, machineId, logger, serve 
     open: async (controller) =>
       new (await import("./shell/reboots.ts")).Reboots(controller, services.modules),
   });
-  serve(serveRoutes(rebootRoutes, { leader }));
-  const isOrder = (key: string): boolean => {
-    const { kind, state, result } =
-      recordIn<Operation<unknown, RebootResult>>(units.view.registry.records, key).value ?? {};
-    return (
-      kind === "reboot" &&
-      state === "running" &&
-      result?.current?.machine === machineId &&
-      result.ends === incarnationOf(config.dataDir).incarnation
-    );
+  context.serve(serveRoutes(rebootRoutes, { leader }));
+  awaitTurn(context);
+  const mayAskLeader = server !== null || security === null;
+  return {
+    withMaintenance: (status) =>
+      withMaintenance(status, {
+        registry: () => units.view.registry,
+        servers: () => serversOf(context),
+        drains: async () => (mayAskLeader ? leader.call("drains") : {}),
+        clock,
+      }),
   };
-  units.view.onChange(({ records }) => {
-    if (![...records].some((key) => key.startsWith(operationKeyPrefix) && isOrder(key))) return;
-    logger.info({}, "rebooting this host");
-    new Commands()
-      .run("systemctl", ["reboot"])
-      .then(({ status, errors }) => status === 0 || Promise.reject(new Error(errors)))
-      .catch((error: unknown) => logger.error({ problem: messageOf(error) }, "failed to reboot"));
-  });
+}
+
+function awaitTurn(context: AppsContext): void {
+  const { units, config, machineId, fatal } = context;
+  const host = { machineId, incarnation: () => incarnationOf(config.dataDir).incarnation };
+  const turn = (): Turn | null =>
+    operationsIn(units.view.registry.records).flatMap((each) => turnIn(each, host) ?? [])[0] ?? null;
+  const own = lazy(async () => (await import("./host/open.ts")).openOwnReboot(context, turn));
+  const follow = (keys: Iterable<string>): void => {
+    for (const key of keys) {
+      if (!key.startsWith(operationKeyPrefix)) continue;
+      const { value } = recordIn<Operation>(units.view.registry.records, key);
+      if (value && turnIn(value, host)) own().then((reboot) => reboot.wake(), fatal);
+    }
+  };
+  follow(units.view.registry.records.keys());
+  units.view.onChange(({ records }) => follow(records));
 }

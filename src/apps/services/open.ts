@@ -7,6 +7,7 @@ import { ExtensionPoint } from "../../base/extension-point.ts";
 import type { AgentContext } from "../../context/context.ts";
 import { networkConfigKey } from "../../network/api/network-config.ts";
 import { callerOf } from "../../trust/api/respond.ts";
+import { serversOf } from "../../trust/security.ts";
 import { NodePeerHttp } from "../../units/shell/peer-http.ts";
 import type { UnitsModule } from "../../units/shell/units.ts";
 import { ServiceError } from "../spec/errors.ts";
@@ -71,7 +72,7 @@ export function openServices(context: Context): DeployExtensions & Services {
     logger: context.logger.child({ module: "services" }),
     agentPorts: listeners.map(({ port }) => port),
     serverNames,
-    witnesses: security?.witnesses,
+    servers: () => serversOf(context),
     storeId: server?.identity.clusterId.toString(16),
     secretVersions: (names) => secrets.currentVersions(names),
     hasSecret: (name, version) => secrets.has(name, version),

@@ -1,6 +1,7 @@
 /** `agent machine drain` and `undrain`. Draining is dynamic metadata, so that it shows in the list of machines (fleet.md 1.6). */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { HostDrain } from "../../apps/spec/drain.ts";
 import type { VolumeMove } from "../../apps/volumes/core/views.ts";
 import { messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
@@ -17,7 +18,8 @@ import { throughOutage } from "../response-errors.ts";
 import type { Terminal } from "../terminal.ts";
 import { each } from "../unit/each.ts";
 import { findMachine } from "./find.ts";
-import { type Occupant, occupantsOf, replicasOn } from "./occupants.ts";
+import { namesIn, optionalStatus } from "./names.ts";
+import { drainProgress, type Occupant, replicasOn, reportedDrain } from "./occupants.ts";
 import { knownVolumes, moveVolumesOff } from "./volumes.ts";
 
 const pollMs = 500;
@@ -29,8 +31,12 @@ interface Result {
   id?: string;
   name: string;
   draining?: boolean;
+  /** Absent if the cluster records no operation for it. */
+  operation?: number;
   /** Only with --wait. */
   drained?: boolean;
+  /** Only with --wait, if the leader has said. */
+  maySwitchOff?: boolean;
   staying?: readonly Occupant[];
   /** Only with --move-volumes. */
   volumes?: readonly VolumeMove[];
@@ -74,30 +80,44 @@ export const handleDrain: Handler = async (given, terminal) => {
     if (!given.flag("wait")) {
       // The drain has been accepted, so failing to list the replicas must not fail the command.
       printStaying((await unlessFailed(replicasOn(id, client))) ?? []);
-      return undefined;
+      const drain = await unlessFailed(recordedDrain(id, client));
+      if (!drain?.operation) return undefined;
+      result.operation = drain.operation;
+      return `To see when ${label} may be switched off, run agent operation follow ${drain.operation}`;
     }
     for (const end = performance.now() + timeoutMs; ; await sleep(pollMs)) {
-      const occupants = await throughOutage(() => occupantsOf(id, client));
+      const { occupants, isDrained, drain } = await throughOutage(() => drainProgress(id, client));
       const moving = occupants.filter(({ staysBecause }) => staysBecause === null).map(({ unit }) => unit);
       printWaiting(occupants);
       terminal.progress?.(`Draining ${label}; units left to move: ${moving.length}`);
-      if ((moving.length > 0 || (await holdsRequests(client))) && performance.now() < end) continue;
+      if (!isDrained && performance.now() < end) continue;
       printStaying(occupants);
       const unmoved = result.volumes?.filter(({ host }) => host === null).map(({ volume }) => volume) ?? [];
-      result.drained = moving.length === 0 && unmoved.length === 0;
-      if (result.drained) return `Machine ${label} is drained`;
-      if (moving.length === 0)
+      result.drained = isDrained && unmoved.length === 0;
+      if (drain) result.maySwitchOff = drain.maySwitchOff;
+      if (drain?.operation) result.operation = drain.operation;
+      if (result.drained) return `Machine ${drain?.text ?? `${label} is drained`}`;
+      if (isDrained)
         throw failure(
           `machine ${label} still has ${unmoved.join(", ")}; fix the errors above, and run this command again`,
         );
+      const state = moving.length > 0 ? `still runs ${moving.join(", ")}` : "is not drained";
       throw failure(
-        `machine ${label} still runs ${moving.join(", ")} after ${given.text("timeout")}; the drain continues, and agent service explain shows what it waits for`,
+        `machine ${label} ${state} after ${given.text("timeout")}; the drain continues, and agent service explain shows what it waits for`,
       );
     }
   });
   show(given, terminal, results, () => "");
   return code || later || Number(accepted.some((result) => result.volumes?.some(({ error }) => error)));
 };
+
+/** The leader starts the operation a moment after it has seen the metadata. */
+async function recordedDrain(machine: string, client: ApiClient): Promise<HostDrain | null> {
+  const drain = await reportedDrain(machine, client);
+  if (drain?.operation !== null) return drain;
+  await sleep(pollMs);
+  return reportedDrain(machine, client);
+}
 
 export const handleUndrain: Handler = async (given, terminal) => {
   const client = await connect(given, terminal);
@@ -111,28 +131,25 @@ async function setDraining(
   draining: boolean,
   { client, given, terminal }: CommandContext,
 ): Promise<{ code: number; results: Result[] }> {
-  const effect = draining
-    ? "is draining: it accepts no new units, and its units move if they fit elsewhere"
-    : "accepts units again";
   const fleet = new FleetApi(client);
-  const names = await fleet.names();
+  const status = await optionalStatus(client);
+  const names = namesIn(status);
   const faulty = draining ? [] : await faultyHosts(client);
   const results = given.list("machine").map((name): Result => ({ name }));
   const code = await eachResult(results, terminal, async (result) => {
     const id = await findMachine(result.name, client);
     await fleet.setMetadata(id, [[drainingKey, draining ? "true" : ""]]);
     Object.assign(result, { id, name: names.get(id) ?? "", draining });
+    const machine = `Machine ${result.name || id}`;
+    if (draining)
+      return `${machine} is draining: it accepts no new units, and its units move if they fit elsewhere`;
     if (faulty.includes(result.name))
-      return `Machine ${result.name} is listed as faulty, and returns as soon as its checks pass; see agent status`;
-    return `Machine ${result.name || id} ${effect}`;
+      return `${machine} is listed as faulty, and returns as soon as its checks pass; see agent status`;
+    if (status.hosts?.some(({ machineId, state }) => machineId === id && state === "down"))
+      return `${machine} is down, and accepts units again when it returns`;
+    return `${machine} accepts units again. Services with unevenly spread replicas move some back to it; volumes stay where they are.`;
   });
   return { code, results };
-}
-
-/** A service that has left the host may not serve on its next one yet. */
-async function holdsRequests(client: ApiClient): Promise<boolean> {
-  const listed = await unlessFailed(client.call("GET /argosy/v1/services"));
-  return listed?.services.some((each) => each.holdsRequests) ?? false;
 }
 
 /** Empty if the server has no list of problems, or cannot get it. */

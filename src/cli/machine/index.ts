@@ -66,7 +66,7 @@ export const machine: Group = {
   summary: "Manage the hosts of the cluster",
   examples: [
     ["machine add root@10.0.0.2", "Install the agent on a host, and join it to the cluster"],
-    ["machine list", "List the live hosts and their metadata"],
+    ["machine list", "List the hosts and their metadata"],
     ["machine ssh hello.service", "Open a shell on the host that runs a unit"],
     ["machine drain 3f2a", "Move a host's units to other hosts"],
     ["machine drain h3 --move-volumes", "Move its volumes too"],
@@ -74,11 +74,11 @@ export const machine: Group = {
   commands: [
     {
       name: "list",
-      summary: "List the live hosts",
+      summary: "List the hosts with their roles and states",
       options: { ...connectionOptions, ...outputOption },
       examples: [
         ["machine list", "Print the hosts as a table"],
-        ["machine list -o json", "Print the hosts as JSON"],
+        ["machine list -o json", "Print the hosts that can run units as JSON"],
       ],
       load: async () => (await import("./list.ts")).handleMachineList,
     },
@@ -129,7 +129,7 @@ export const machine: Group = {
       positionals: "[machine..]",
       options: {
         all: explicitSwitch("Reboot every host"),
-        "dry-run": { type: "boolean", describe: "Only say which projects would be down" },
+        "dry-run": { type: "boolean", describe: "Only say what would be down, or come back empty" },
         ...connectionOptions,
         ...outputOption,
       },
@@ -137,7 +137,7 @@ export const machine: Group = {
     {
       name: "reboot-window",
       positionals: "[schedule]",
-      summary: "Show or set the time at which hosts with /var/run/reboot-required are rebooted",
+      summary: "Show or set the time at which hosts that need a reboot get one",
       options: { ...connectionOptions, ...outputOption },
       examples: [
         ["machine reboot-window 'Sun 03:00 Europe/Berlin'", "Reboot them on Sunday nights"],

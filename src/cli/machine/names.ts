@@ -8,7 +8,10 @@ const timeoutMs = 2000;
 
 /** By machine ID. Empty if the status is unavailable. */
 export async function machineNames(client: ApiClient): Promise<ReadonlyMap<string, string>> {
-  const { machines = [], hosts = [] } = await optionalStatus(client);
+  return namesIn(await optionalStatus(client));
+}
+
+export function namesIn({ machines = [], hosts = [] }: Partial<AgentStatus>): ReadonlyMap<string, string> {
   return uniqueNames([...machines, ...hosts.map(({ machineId, name }) => ({ id: machineId, name }))]);
 }
 

@@ -1,4 +1,7 @@
+/** What still runs on a drained host. The leader says so in the status; for one of the previous release, the command works it out. */
+import type { HostDrain } from "../../apps/spec/drain.ts";
 import type { ApiClient } from "../client.ts";
+import { unlessFailed } from "../errors.ts";
 import { FleetApi, type FleetUnit, isGlobal } from "../fleet-api.ts";
 
 export interface Occupant {
@@ -7,6 +10,40 @@ export interface Occupant {
   readonly staysBecause: string | null;
   /** Why it cannot stop yet. */
   readonly waitsFor?: string;
+}
+
+export interface DrainProgress {
+  readonly occupants: readonly Occupant[];
+  /** All that can leave the host serves elsewhere. */
+  readonly isDrained: boolean;
+  /** Null if the leader has not said. */
+  readonly drain: HostDrain | null;
+}
+
+export async function drainProgress(machine: string, client: ApiClient): Promise<DrainProgress> {
+  const drain = await reportedDrain(machine, client);
+  if (drain) {
+    const occupants = [
+      ...drain.moving.map((each) => ({ ...each, staysBecause: null })),
+      ...drain.stays.map(({ unit, reason }) => ({ unit, staysBecause: reason })),
+    ];
+    return { occupants, isDrained: drain.state === "drained", drain };
+  }
+  const occupants = await occupantsOf(machine, client);
+  const haveLeft = occupants.every(({ staysBecause }) => staysBecause !== null);
+  return { occupants, isDrained: haveLeft && !(await holdsRequests(client)), drain: null };
+}
+
+export async function reportedDrain(machine: string, client: ApiClient): Promise<HostDrain | null> {
+  const status = await client.optional("GET /argosy/v1/status");
+  const drain = status?.hosts?.find(({ machineId }) => machineId === machine)?.drain;
+  return drain && drain.state !== "unknown" ? drain : null;
+}
+
+/** A service that has left the host may not serve on its next one yet. */
+async function holdsRequests(client: ApiClient): Promise<boolean> {
+  const listed = await unlessFailed(client.call("GET /argosy/v1/services"));
+  return listed?.services.some((each) => each.holdsRequests) ?? false;
 }
 
 /** None if the endpoint does not serve the routes of services. */
@@ -20,7 +57,7 @@ export async function replicasOn(machine: string, client: ApiClient): Promise<Oc
   }));
 }
 
-export async function occupantsOf(machine: string, client: ApiClient): Promise<Occupant[]> {
+async function occupantsOf(machine: string, client: ApiClient): Promise<Occupant[]> {
   const fleet = new FleetApi(client);
   const [replicas, units, states] = await Promise.all([
     replicasOn(machine, client),

@@ -19,7 +19,8 @@ export const handleReboot: Handler = async (given, terminal) => {
     body: { machines, dryRun: given.flag("dry-run") },
   });
   const lines = started.outages.length > 0 ? started.outages : ["No project will be down"];
-  for (const line of lines) forSteps(given, terminal).out(escaping`${line}\n`);
+  for (const line of [...lines, ...(started.emptied ?? [])])
+    forSteps(given, terminal).out(escaping`${line}\n`);
   if (started.operation !== null)
     resultOf(await followOperation(started.operation, { client, given, terminal }));
   return show(given, terminal, started, () => "");

@@ -77,8 +77,8 @@ export const handleStatus: Handler = async (given, terminal) => {
   });
   const volumes = columns(project.volumes, { VOLUME: ({ id }) => id, HOST: ({ host }) => host });
   const parts = [services, project.volumes.length > 0 && volumes, ...recordTexts(record)];
-  const { deploys, hostLoss, standby, releases } = record;
-  return show(given, terminal, { ...project, deploys, hostLoss, standby, releases }, () =>
+  const { survival, deploys, hostLoss, standby, releases } = record;
+  return show(given, terminal, { ...project, survival, deploys, hostLoss, standby, releases }, () =>
     parts.filter(Boolean).join("\n"),
   );
 };

@@ -2,9 +2,9 @@
 
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
-import type { AgentStatus, SubnetStatus } from "../../status/document.ts";
-import type { HostView } from "../../trust/core/messages.ts";
-import { metadataText } from "../machine/list.ts";
+import type { AgentStatus, HostStatus, SubnetStatus } from "../../status/document.ts";
+import { roleNameOf } from "../../trust/core/records.ts";
+import { hostStateText, metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "../unit/history.ts";
 import { problemLines } from "./problems.ts";
@@ -45,24 +45,34 @@ function memoryLine({ memory }: AgentStatus): string[] {
   return [`memory limit ${sizeText(memory.limitBytes)} (${memory.source}), ${clients}, ${index}`];
 }
 
-function hosts({ hosts: list }: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  const rows = list.map(({ name, role, isWitness, address, state, version }) => [
-    name,
-    isWitness ? "witness" : role,
-    address,
-    hostState({ name, state }, found),
-    version,
+function hosts(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
+  const rows = status.hosts.map((host) => [
+    host.name,
+    roleNameOf(host),
+    host.address,
+    hostState(host, found),
+    host.version,
   ]);
-  return list.length === 0 ? [] : [table(["HOST", "ROLE", "ADDRESS", "STATE", "VERSION"], rows)];
+  if (rows.length === 0) return [];
+  return [table(["HOST", "ROLE", "ADDRESS", "STATE", "VERSION"], rows), hostNotes(status)].filter(Boolean);
 }
 
-export function hostState(
-  { name, state }: Pick<HostView, "name" | "state">,
-  found: readonly ClusterProblem[],
-): string {
-  return state === "up" && found.some(({ kind, subject }) => kind === "host-faulty" && subject === name)
-    ? "faulty"
-    : state;
+/** The sentences below the table of hosts. */
+export function hostNotes({ hosts: list, quorum }: AgentStatus): string {
+  const outdated = list.filter((host) => host.needsReboot && !host.isRebooting).map(({ name }) => name);
+  const verb = outdated.length === 1 ? "needs" : "need";
+  const lines = [
+    ...list.flatMap(({ drain, isRebooting }) => (drain && !isRebooting ? `${drain.text}.` : [])),
+    outdated.length > 0 &&
+      `${outdated.join(", ")} ${verb} a reboot; run agent machine reboot ${outdated.join(" ")}`,
+    quorum?.text,
+  ];
+  return lines.flatMap((line) => (line ? `${printable(line)}\n` : [])).join("");
+}
+
+export function hostState(host: HostStatus, found: readonly ClusterProblem[]): string {
+  const isFaulty = found.some(({ kind, subject }) => kind === "host-faulty" && subject === host.name);
+  return hostStateText(host, isFaulty);
 }
 
 /** The line in place of an empty table. */

@@ -89,10 +89,11 @@ export function peerHandlers(
     call(_from, method, payload) {
       if (method === featuresCall.method)
         return Promise.resolve(encodeResult(utf8.encode(featuresCall.response)));
-      const { maintenance, membership, diskMonitor, kv } = server.get();
+      const { maintenance, membership, diskMonitor, survey, kv } = server.get();
       return (
         answerKnownFormat(method) ??
         diskMonitor.answerPeer(method) ??
+        survey.answerPeer(method) ??
         maintenance.answerPeer(method, payload) ??
         membership.answerPeer(method, payload) ??
         answerPeer(kv.leaderAnswers, method, payload)

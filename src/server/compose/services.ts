@@ -11,6 +11,7 @@ import { LeaseExpiry } from "../lease/lease-expiry.ts";
 import { hashKvOf } from "../maintenance/hash-kv.ts";
 import { Maintenance } from "../maintenance/maintenance.ts";
 import { Membership } from "../membership/membership.ts";
+import { ServerSurvey } from "../membership/survey.ts";
 import { StateMachine } from "../replication/state-machine.ts";
 import type { ServerContext } from "./context.ts";
 import type { Replication } from "./replication.ts";
@@ -23,12 +24,13 @@ export interface Services {
   readonly checkpoints: LeaseCheckpoints;
   readonly maintenance: Maintenance;
   readonly membership: Membership;
+  readonly survey: ServerSurvey;
   readonly stateMachine: StateMachine;
 }
 
 export function createServices(context: ServerContext, below: State & Replication): Services {
   const { parts, clock, meters } = context;
-  const { store, storage, pending } = below;
+  const { store, storage, pending, raft, shell, transport, diskMonitor } = below;
   const services = new ExtensionPoint<Services>();
   const keys = createKv(context, below, services);
   const leases = createLeaseTimers(context, store, keys.kv);
@@ -46,7 +48,9 @@ export function createServices(context: ServerContext, below: State & Replicatio
     compacted: (revision, previous) => maintenance.compactionHashes.compacted(revision, previous),
     pauses: parts.steps?.pauses,
   });
-  return services.provide({ ...keys, ...leases, maintenance, membership, stateMachine });
+  const isStalled = (): boolean => shell.isStalled || diskMonitor.isBehind || diskMonitor.isFull;
+  const survey = new ServerSurvey({ raft, store, transport, isStalled, clock });
+  return services.provide({ ...keys, ...leases, maintenance, membership, survey, stateMachine });
 }
 
 /** Reschedules the leader's lease timers. */

@@ -129,25 +129,23 @@ export const newToken = view<TokenView & { token: string }>("NewToken", {
 export const credential = view<CredentialView>("Credential", credentialFields);
 export const recoveryKey = object({ key: text(hex32.repeat(2)) });
 
-export const host: Schema<HostView> = object(
-  {
-    name: text("h1"),
-    role: choice("server", "worker"),
-    isWitness,
-    address: text("192.0.2.1"),
-    machineId,
-    version: text("1.2.3"),
-    state: choice("up", "down", "joining", "unknown"),
-    lastContactMs: nullable(number(420, "Time since the leader last had contact with the host")),
-    roleChange: optional(
-      object({
-        role: choice("server", "worker"),
-        problem: optional(text("...", "Why the host has declined the role")),
-      }),
-    ),
-  },
-  "Host",
-);
+export const hostFields: PropertiesOf<HostView> = {
+  name: text("h1"),
+  role: choice("server", "worker"),
+  isWitness,
+  address: text("192.0.2.1"),
+  machineId,
+  version: text("1.2.3"),
+  state: choice("up", "down", "joining", "unknown"),
+  lastContactMs: nullable(number(420, "Time since the leader last had contact with the host")),
+  roleChange: optional(
+    object({
+      role: choice("server", "worker"),
+      problem: optional(text("...", "Why the host has declined the role")),
+    }),
+  ),
+};
+export const host: Schema<HostView> = object(hostFields, "Host");
 
 export const hello = view<Hello>("JoinHello", {
   cluster,

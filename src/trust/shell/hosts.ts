@@ -7,6 +7,7 @@ import { sleep } from "../../base/sleep.ts";
 import { keylessValue, parseLeaseValue } from "../../network/core/lease.ts";
 import { readFormat } from "../../records/format.ts";
 import type { Consistency } from "../../records/update.ts";
+import { removalObstacle, type ServerFacts } from "../../server/core/quorum.ts";
 import type { Server } from "../../server/server-types.ts";
 import { type KvClient, KvError, type Member } from "../../store/kv.ts";
 import { registryKeys } from "../../units/core/registry.ts";
@@ -38,7 +39,7 @@ import type { Authority } from "./authority.ts";
 import type { Change, RecordStore } from "./record-store.ts";
 
 export interface HostsModules {
-  readonly server: Pick<Server, "kv" | "admin" | "store">;
+  readonly server: Pick<Server, "kv" | "admin" | "store" | "survey">;
   readonly records: RecordStore;
   readonly authority: Authority;
   readonly clock: Clock;
@@ -177,6 +178,17 @@ export class Hosts {
     return members.find(({ peerURLs }) => peerURLs.includes(peerUrlOf(address)));
   }
 
+  /** The input of server/core/quorum.ts, as of now. */
+  async servers(): Promise<ServerFacts[]> {
+    const { server, records } = this.#modules;
+    const witnesses = (await records.list("hosts", "local"))
+      .flatMap((host) => (host.isWitness && this.memberOf(host)) || [])
+      .map(({ ID }) => hex(ID));
+    return (await server.survey.servers()).map((each) =>
+      each.role === "voter" && witnesses.includes(each.id) ? { ...each, role: "witness" } : each,
+    );
+  }
+
   /** Adds a joining server as a learner. Its own agent asks for this, so a join that never starts one adds no member. */
   async enroll(name: string): Promise<Enrolled> {
     const { admin, store, kv } = this.#modules.server;
@@ -229,26 +241,34 @@ export class Hosts {
   }
 
   async removeMember(host: HostRecord): Promise<void> {
-    const { server, clock } = this.#modules;
     for (let attempt = 1; ; attempt++) {
       const member = this.memberOf(host);
-      if (!member) return;
-      try {
-        await server.admin.call("MemberRemove", { ID: member.ID });
-        return;
-      } catch (error) {
-        if (!(error instanceof KvError)) throw error;
-        if (error.code === "kv.member-not-found") return;
-        if (error.code !== "kv.unhealthy-cluster") throw error;
-        if (attempt === healthyAttemptsMax) {
-          const problem = `removing server ${host.name} would leave the cluster without a quorum`;
-          throw new TrustError(
-            "trust.conflict",
-            `${problem}; first start or remove the servers that are down`,
-          );
-        }
-        await sleep(clock, healthyPauseMs);
-      }
+      const problem = member && (await this.#tryRemoving(member));
+      if (!problem) return;
+      if (attempt === healthyAttemptsMax)
+        throw new TrustError(
+          "trust.conflict",
+          `removing server ${host.name} would leave the cluster without a quorum${problem}`,
+        );
+      await sleep(this.#modules.clock, healthyPauseMs);
+    }
+  }
+
+  /** Null if the member is gone. Otherwise, the cause and the remedy, as the end of a sentence. */
+  async #tryRemoving({ ID }: Member): Promise<string | null> {
+    const servers = await this.servers();
+    // The others lose no vote with a server that is down, however few they are.
+    const isDown = servers.some(({ id, state }) => id === hex(ID) && state === "down");
+    const obstacle = isDown ? null : removalObstacle(servers, hex(ID));
+    if (obstacle) return `, because ${obstacle.reason}; first ${obstacle.advice}`;
+    try {
+      await this.#modules.server.admin.call("MemberRemove", { ID });
+      return null;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (error.code === "kv.member-not-found") return null;
+      if (error.code === "kv.unhealthy-cluster") return "; first start or remove the servers that are down";
+      throw error;
     }
   }
 }

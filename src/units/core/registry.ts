@@ -144,6 +144,7 @@ export class Registry {
   /** Dynamic metadata by machine id; an empty text hides the key. */
   #metadata = new Map<string, Map<string, string>>();
   #undrains = new Map<string, number>();
+  #drains = new Map<string, number>();
   #records = new Map<string, StoredRecord>();
   /** By service, the machine that each replica with data outside a volume is tied to. */
   #ties = new Map<string, ReadonlyMap<string, string>>();
@@ -241,6 +242,11 @@ export class Registry {
     return Object.fromEntries([...merged].filter(([, value]) => value !== ""));
   }
 
+  /** The drained machines, each with the revision at which it was last drained. */
+  get drains(): ReadonlyMap<string, number> {
+    return this.#drains;
+  }
+
   /** The revision of the machine's last `agent machine undrain`, or 0. */
   undrainedAt(machine: string): number {
     return this.#undrains.get(machine) ?? 0;
@@ -282,6 +288,7 @@ export class Registry {
     this.#lastRelease = fresh.#lastRelease;
     this.#metadata = fresh.#metadata;
     this.#undrains = fresh.#undrains;
+    this.#drains = fresh.#drains;
     this.#defaultLost = fresh.#defaultLost;
     this.#engine = fresh.#engine;
     this.#format = fresh.#format;
@@ -339,6 +346,8 @@ export class Registry {
       this.#takeMetadata(first, third, change.value);
       if (third === drainingKey && change.value === "") this.#undrains.set(first, change.revision);
       else if (third === drainingKey) this.#undrains.delete(first);
+      if (third === drainingKey && change.value === "true") this.#drains.set(first, change.revision);
+      else if (third === drainingKey) this.#drains.delete(first);
       touched.metadata.add(first);
     } else if (kind === "services") {
       const key = change.key.slice(recordsPrefix.length);

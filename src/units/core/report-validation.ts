@@ -173,6 +173,7 @@ function validMachine(given: MachineDescription, { registry, host }: ReportConte
     ...(ingress && { ingress: validIngress(ingress, registry) }),
     ...(given.ingressAddress && { ingressAddress: validIngressAddress(given.ingressAddress) }),
     ...(given.checks && { checks: validChecks(given.checks, (text) => line(text, reportLimits.name)) }),
+    ...(given.rebootWaitsFor && { rebootWaitsFor: line(given.rebootWaitsFor, reportLimits.name) }),
     ...(fullDisks && {
       fullDisks: fullDisks.slice(0, reportLimits.disks).map(({ path, percent }) => ({
         path: line(path, reportLimits.name),

@@ -35,6 +35,8 @@ export interface MachineDescription {
   readonly fullDisks?: readonly { readonly path: string; readonly percent: number }[];
   /** Absent until the cluster has a service. */
   readonly checks?: HostChecks;
+  /** Only while it is this host's turn in a reboot: why it cannot reboot yet. */
+  readonly rebootWaitsFor?: string | undefined;
 }
 
 export const reportedDiskPercent = 85;
@@ -273,7 +275,7 @@ export function readReport(json: unknown): MachineReport | undefined {
   if (typeof ttlMs !== "number" || !(ttlMs > 0 && ttlMs <= ttlMsMax)) return undefined;
   if (!hasTexts(machine, ["id", "name", "primaryIp"]) || !/^[ -~]{1,128}$/.test(machine.id as string))
     return undefined;
-  if (typeof draining !== "boolean") return undefined;
+  if (typeof draining !== "boolean" || !areOptionalTexts(machine.rebootWaitsFor)) return undefined;
   if (!isObject(machine.metadata) || !isTexts(Object.values(machine.metadata))) return undefined;
   if (!isListOf(units, isUnitReport)) return undefined;
   if (machine.balancer !== undefined && !isBalancerReport(machine.balancer)) return undefined;

@@ -47,6 +47,7 @@ const optionalFields = [
   "ingressAddress",
   "fullDisks",
   "checks",
+  "rebootWaitsFor",
 ] as const;
 
 type OptionalFields = Pick<MachineDescription, (typeof optionalFields)[number]>;

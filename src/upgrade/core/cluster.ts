@@ -1,4 +1,5 @@
 /** What a server knows of the cluster, and whether that allows an upgrade. */
+import { lossObstacle, quorumText, type ServerFacts } from "../../server/core/quorum.ts";
 import type { HostView } from "../../trust/core/messages.ts";
 import type { Executable } from "./executable.ts";
 import type { HostReport } from "./records.ts";
@@ -16,8 +17,7 @@ export interface Cluster {
   readonly hosts: readonly HostFacts[];
   /** Of the hosts that were asked. Read before `hosts`, so that a contact never looks newer than an agent's start. */
   readonly responses: ReadonlyMap<string, Response>;
-  /** The names of voters that are not hosts of the cluster, or have no connection to this server. */
-  readonly absentVoters: readonly string[];
+  readonly servers: readonly ServerFacts[];
   readonly hasAlarm: boolean;
 }
 
@@ -40,8 +40,19 @@ export function healthProblem(cluster: Cluster, isRequired: (name: string) => bo
     if (reportOf(cluster, name)?.working.includes("store") === false)
       return `${name} cannot read the store; see agent status on it`;
   }
-  const [absent] = cluster.absentVoters;
-  return absent === undefined ? null : `the member ${absent} is unreachable; see agent member list`;
+  const absent = cluster.servers.find(
+    ({ name, role, state }) =>
+      role !== "learner" && (state === "down" || !cluster.hosts.some((host) => host.name === name)),
+  );
+  return absent ? `the member ${absent.name} is unreachable; see agent member list` : null;
+}
+
+/** Why this host must not restart now. A cluster with too few servers pauses for the restart, or it could never be upgraded. */
+export function quorumProblem({ servers }: Cluster, host: string): string | null {
+  const server = servers.find(({ name }) => name === host);
+  const obstacle = server && lossObstacle(servers, server.id);
+  if (!obstacle || obstacle.cause === "too-few") return null;
+  return quorumText(host, obstacle);
 }
 
 export function runsOneOf({ sha256 }: HostReport, executables: readonly Executable[]): boolean {

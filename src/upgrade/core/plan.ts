@@ -4,7 +4,15 @@
  *     stage on all hosts ─► snapshot ─► for each host: switch ─► healthy? ─► accept ─► succeeded
  *                                                                   └─ no: the host reverts ─► stopped
  */
-import { type Cluster, healthProblem, hostProblem, reportOf, runsOneOf, workingParts } from "./cluster.ts";
+import {
+  type Cluster,
+  healthProblem,
+  hostProblem,
+  quorumProblem,
+  reportOf,
+  runsOneOf,
+  workingParts,
+} from "./cluster.ts";
 import { type Action, stagingId, trialId, type Upgrade, type UpgradeHost } from "./records.ts";
 
 export interface Facts extends Cluster {
@@ -136,6 +144,9 @@ function beginSwitch(upgrade: Upgrade, { name }: UpgradeHost, facts: Facts): Ste
       type: "hand-over",
       to: successor.name,
     });
+  // After the handover, because only a leader that stays knows enough links while some servers run the previous release.
+  const missingQuorum = quorumProblem(facts, name);
+  if (missingQuorum) return blocked(upgrade, facts, missingQuorum);
   const current = { host: name, working: workingParts(hostOf(facts, name), report) };
   return write({ ...upgrade, current, switches: upgrade.switches + 1 }, `restarting ${name}`);
 }
@@ -164,7 +175,7 @@ function watchCurrent(
   if (upgrade.state !== "running") return trial ? wait : write(idle, `${name} did not restart`);
   if (!trial) {
     // Another server may have failed since this host was chosen.
-    const problem = restartProblem(upgrade, name, facts);
+    const problem = restartProblem(upgrade, name, facts) ?? quorumProblem(facts, name);
     const order: Step = { type: "order", action: "switch", hosts: [name] };
     return blocked(upgrade, facts, problem ?? `${name} has not restarted`, problem ? wait : order);
   }

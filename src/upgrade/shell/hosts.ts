@@ -1,13 +1,12 @@
 /** A server's requests to the hosts of its cluster. */
 import { AgentError } from "../../base/errors.ts";
-import { MemberId } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
 import { callAgent } from "../../host/agent-client.ts";
 import type { Server } from "../../server/server-types.ts";
 import { AlarmAction } from "../../store/wire/admin-messages.ts";
 import { hostDownMs } from "../../trust/core/messages.ts";
-import type { HostAddress, Security } from "../../trust/security.ts";
+import { type HostAddress, type Security, serversOf } from "../../trust/security.ts";
 import { stretchFor } from "../../units/core/pace.ts";
 import type { MachineView } from "../../units/core/service.ts";
 import type { Cluster, Response } from "../core/cluster.ts";
@@ -16,7 +15,7 @@ import { type Action, parseReport } from "../core/records.ts";
 export interface HostsModules {
   readonly server: Server;
   readonly clock: Clock;
-  readonly security: Pick<Security, "hostAddresses" | "status">;
+  readonly security: Pick<Security, "hostAddresses" | "servers" | "status">;
   machines(): Promise<readonly MachineView[]>;
 }
 
@@ -46,20 +45,16 @@ export async function observe(
     throw error;
   });
   const reportedMs = new Map(machines.map(({ id, lastReportMs }) => [id, lastReportMs]));
-  const voters = server.store.members.list().filter(({ isLearner }) => !isLearner);
-  const isConnected = (id: bigint): boolean =>
-    id === server.identity.memberId || server.transport.active().has(MemberId(id));
+  const servers = await serversOf(modules);
   const { alarms } = await server.admin.call("Alarm", { action: AlarmAction.GET, memberID: 0n, alarm: 0 });
   return {
     responses,
     hosts: hosts.map((host) => ({
       ...host,
-      isVoter: voters.some(({ name }) => name === host.name),
+      isVoter: servers.some(({ name, role }) => name === host.name && role !== "learner"),
       lastReportMs: reportedMs.get(host.machineId) ?? null,
     })),
-    absentVoters: voters
-      .filter(({ ID, name }) => !isConnected(ID) || !hosts.some((host) => host.name === name))
-      .map(({ name }) => name),
+    servers,
     hasAlarm: alarms.length > 0,
   };
 }

@@ -431,6 +431,7 @@ export class Host {
           }),
         agentPorts: [],
         serverNames: () => [],
+        servers: () => server.survey.servers(),
         secretVersions: async () => new Map(),
         hasOverlay: async () => true,
         hasFiles: async () => [],
@@ -500,7 +501,7 @@ export class Host {
       return outcome();
     });
     life.volumes = leadVolumes(life.services!, (controller) =>
-      openOperations(controller, { ...modules, hosts }),
+      openOperations(controller, { ...modules, hosts, servers: () => server.survey.servers() }),
     );
   }
 

@@ -18,6 +18,7 @@ import type { FindHost } from "../../../src/units/shell/ports.ts";
 import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { FakePools } from "../../support/fake-pools.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
+import { serversNamed } from "../../support/servers.ts";
 import { fakeValuesKey } from "../../support/values-key.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { FakeRestic } from "./backups.ts";
@@ -40,6 +41,10 @@ export class World {
   readonly clock = new VirtualClock();
   readonly hosts = [1, 2, 3, 4].map((number) => new Host(number, this));
   readonly serverNames = ["h1"];
+  readonly servers = async () => {
+    const down = this.hosts.filter(({ isReachable }) => !isReachable).map(({ name }) => name);
+    return serversNamed(this.serverNames, { down });
+  };
   readonly events: ProcessEvent[] = [];
   readonly store = new Store((delta) => {
     this.changedAt = this.clock.now();
@@ -206,7 +211,7 @@ export class World {
   /** From now on, every leader runs reboots. */
   openReboots(): Reboots {
     const { controller, clock } = this;
-    this.reboots ??= new Reboots(controller, { clock, logger: silent, serverNames: () => this.serverNames });
+    this.reboots ??= new Reboots(controller, { clock, logger: silent, servers: this.servers });
     return this.reboots;
   }
 
@@ -245,7 +250,7 @@ export class World {
           throw new ServiceError("services.unavailable", "the image is missing");
       });
     const hosts = { ...this.pools.extend(this.disks.hosts(on), on), pullImage };
-    const volumes = openOperations(controller, { clock, logger: silent, serverNames, hosts });
+    const volumes = openOperations(controller, { clock, logger: silent, servers: this.servers, hosts });
     this.volumes = volumes;
     this.backups = new BackupOperations(volumes.leader, {
       clock,
@@ -257,6 +262,7 @@ export class World {
     const ports = {
       clock,
       serverNames,
+      servers: this.servers,
       agentPorts: [2379],
       secrets: { currentVersions: async () => new Map(), list: async () => [] },
       secretVersions: async () => new Map([[secretName, this.secretVersion]]),
@@ -277,6 +283,6 @@ export class World {
     };
     this.services = new Operations(controller, ports);
     this.projects = leadProjects(controller, ports);
-    this.reboots = this.reboots && new Reboots(controller, { clock, logger: silent, serverNames });
+    this.reboots = this.reboots && new Reboots(controller, { clock, logger: silent, servers: this.servers });
   }
 }

@@ -1,5 +1,6 @@
 /** The status on one screen. */
 import { test } from "tap";
+import { survivalOf } from "../../../src/apps/projects/core/status.ts";
 import { screen } from "../../../src/cli/status/screen.ts";
 import { summary } from "../../../src/cli/status/summary.ts";
 import { table } from "../../../src/cli/table.ts";
@@ -70,6 +71,10 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
     role: "server",
     address: `10.0.0.${index + 1}`,
     state: name === "h3" ? "down" : "up",
+    ...(name === "h2" && {
+      needsReboot: true,
+      drain: { state: "draining", text: "h2 is draining: a has not moved" },
+    }),
   }));
   const members = hosts.map(({ name }) => ({
     name,
@@ -82,6 +87,7 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
     ...sampleStatus,
     hosts,
     members,
+    quorum: { text: "The cluster cannot lose another server." },
     warnings: [],
     problems: [own.problem],
     findings: { problems: [own], warnings: [] },
@@ -107,16 +113,19 @@ test("a terminal gets problems, projects and hosts once each", async (t) => {
         name: "shop",
         health: "healthy",
         release,
-        hostLoss: [{ host: "h1", outcome: "restarts" }],
-        standby: { lastDrill: { time: 3_600_000, problem: null } },
+        survival: survivalOf(
+          [{ host: "h1", outcome: "restarts" }],
+          { time: 3_600_000, problem: null },
+          7_200_000,
+        ),
       },
-      { name: "wiki", health: "down", hostLoss: [{ host: "h3", outcome: "stops" }] },
+      { name: "wiki", health: "down", survival: survivalOf([{ host: "h3", outcome: "stops" }]) },
       {
         name: "pics",
         health: "healthy",
-        hostLoss: [{ host: "h1", outcome: "restarts", unprotected: ["a:/b@h1"] }],
+        survival: survivalOf([{ host: "h1", outcome: "restarts", unprotected: ["a:/b@h1"] }]),
       },
-      { name: "old", health: "no services", hostLoss: [] },
+      { name: "old", health: "no services", survival: survivalOf([]) },
     ],
     routes: [{ service: "web.shop", url: "https://shop.example.com" }],
     usage: [
@@ -133,13 +142,15 @@ PROJECT  STATE        RELEASE     SURVIVES A HOST                               
 shop     healthy      14, 2h ago  yes, drilled 1h ago                                      https://shop.example.com
 wiki     down         -           no: it needs h3                                          -
 pics     healthy      -           keeps running, but has data without a standby or backup  -
-old      no services  -           -                                                        -
+old      no services  -           it runs on no host                                       -
 
-HOST  ROLE            ADDRESS   STATE  CPU  MEMORY  DISK
-h1    server, leader  10.0.0.1  up     12%  25%     -
-h2    server          10.0.0.2  up     -    -       -
-h3    server          10.0.0.3  down   -    -       -
+HOST  ROLE            ADDRESS   STATE                         CPU  MEMORY  DISK
+h1    server, leader  10.0.0.1  up                            12%  25%     -
+h2    server          10.0.0.2  up, draining, needs a reboot  -    -       -
+h3    server          10.0.0.3  down                          -    -       -
 
+h2 is draining: a has not moved.
+h2 needs a reboot; run agent machine reboot h2
 The cluster cannot lose another server.
 `,
   );

@@ -10,6 +10,7 @@ import { cancel, resume, start } from "../../../src/upgrade/core/commands.ts";
 import { type HostReport, parseReport, permits } from "../../../src/upgrade/core/records.ts";
 import { inspectFile, inspectFiles, saveExecutable } from "../../../src/upgrade/host/executable-file.ts";
 import { tryExecutable } from "../../../src/upgrade/host/installation.ts";
+import { serversNamed } from "../../support/servers.ts";
 
 /** An ELF file of 1000 bytes that ends in its section header table. */
 function elf(machine: number): Buffer {
@@ -114,7 +115,7 @@ function clusterWith(
       ["s", report],
       ["h", response],
     ]),
-    absentVoters: [],
+    servers: [],
     hasAlarm: false,
     ...rest,
   };
@@ -142,7 +143,11 @@ test("clusters", async (t) => {
     [clusterWith({ role: "server", state: "down" }), /h is down; start or remove it/, false],
     [clusterWith({ role: "server", state: "joining" }), /h is still joining/, false],
     [clusterWith({ role: "server" }, { ...report, working: [] }), /h cannot read the store/, false],
-    [clusterWith({}, report, { absentVoters: ["m"] }), /the member m is unreachable/, false],
+    [
+      clusterWith({}, report, { servers: serversNamed(["m"], { down: ["m"] }) }),
+      /the member m is unreachable/,
+      false,
+    ],
     [clusterWith({}, report, { hasAlarm: true }), /alarm/, false],
   ] as const) {
     t.throws(() => start(null, request, cluster), message);

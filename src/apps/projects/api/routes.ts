@@ -77,6 +77,12 @@ const summary: PropertiesOf<ProjectSummary> = {
     object({ service: name, host: text("h1"), paths: list(text("/var/lib/mysql")) }),
     "The data in the `VOLUME` paths of images",
   ),
+  survival: optional(
+    object({
+      survives: flag(true, "Whether it survives the loss of any one host. False if that is unknown."),
+      text: text("yes, drilled 3d ago", "For display"),
+    }),
+  ),
 };
 
 const deploy = view<DeployView>("ProjectDeploy", {

@@ -1,9 +1,9 @@
 /** What would happen to a project if one host were lost. */
 
-import { hostStatesIn } from "../../../units/core/host-record.ts";
-import { isUnreachable } from "../../../units/core/host-state.ts";
+import type { ServerFacts } from "../../../server/core/quorum.ts";
 import { belongsToHost, directoriesOf, directoryBackupsIn } from "../../services/core/directories.ts";
 import { lossesOf } from "../../services/core/fast-failover.ts";
+import { quorumObstacleOn } from "../../services/core/maintenance.ts";
 import { type Cluster, hostName, type Replica, replicasOf } from "../../services/core/observe.ts";
 import type { ServiceState, Version } from "../../services/core/records.ts";
 import { isUp, replicaSetOf } from "../../services/core/replica-set.ts";
@@ -36,33 +36,19 @@ const outcomes: readonly HostLoss["outcome"][] = ["continues", "restarts", "wait
 /** One entry for each host that has a replica or a volume of the project, and for each server that the majority depends on. */
 export function hostLossOf(
   states: readonly ServiceState[],
-  serverNames: readonly string[],
+  servers: readonly ServerFacts[],
   cluster: Surveyed,
-  witnesses: ReadonlyMap<string, boolean> = new Map(),
 ): HostLoss[] {
   const { catalog, table } = cluster;
   const running = states.flatMap((state) => {
     const version = catalog.goalVersion(state);
     return version && !state.removing ? { state, version, replicas: replicasOf(state.name, cluster) } : [];
   });
-  const unreachable = [...table.machines.keys()].filter((id) => isUnreachable(id, cluster));
-  const lost = hostStatesIn(catalog.registry.records).hosts.filter(({ gone }) => gone);
-  const down = [
-    ...new Set([
-      ...unreachable,
-      ...lost.map(({ id }) => id),
-      ...table.lost(cluster.now).map(({ machine }) => machine.id),
-    ]),
-  ]
-    .map((id) => hostName(id, cluster))
-    .concat([...witnesses].flatMap(([name, isUp]) => (isUp ? [] : name)))
-    .filter((name) => serverNames.includes(name));
-  const hasSpare = serverNames.length - down.length - 1 > serverNames.length / 2;
-  const majorityAdvice = `${down.length > 0 ? `bring ${down.join(", ")} back` : "run three or more servers"}, because nothing fails over without a majority of ${down.length > 0 ? "the servers" : "them"}`;
-  const vital = [...table.machines.values()]
-    .map(({ report }) => report.machine)
-    .filter(({ name }) => !hasSpare && serverNames.includes(name) && !down.includes(name))
-    .map(({ id }) => id);
+  const majorityAdviceOn = (machine: string): string | null => {
+    const obstacle = quorumObstacleOn(machine, servers, cluster);
+    return obstacle && `${obstacle.advice}, because nothing fails over without a majority of the servers`;
+  };
+  const vital = [...(table.joined?.ids ?? table.machines.keys())].filter(majorityAdviceOn);
   const directories = running.flatMap(({ state }) => directoriesOf(state, cluster));
   const backups = directoryBackupsIn(catalog);
   const used = running.flatMap(({ version, replicas }) => [
@@ -71,14 +57,9 @@ export function hostLossOf(
   ]);
   used.push(...directories.map(({ machine }) => machine));
   const losses = [...new Set([...used, ...(used.length > 0 ? vital : [])])].map((machine): HostLoss => {
+    const majorityAdvice = majorityAdviceOn(machine);
     const effects = running.flatMap(({ state, version, replicas }) => {
-      const effect = effectOn(
-        state,
-        version,
-        replicas,
-        { machine, majorityAdvice: vital.includes(machine) ? majorityAdvice : null },
-        cluster,
-      );
+      const effect = effectOn(state, version, replicas, { machine, majorityAdvice }, cluster);
       return effect ? { ...effect, service: state.name } : [];
     });
     const unique = (texts: readonly string[]): string[] => [...new Set(texts)];

@@ -1,5 +1,5 @@
 /** The bodies of the project routes, and the one rule for a project's health. */
-import { shortDurationText } from "../../../base/duration.ts";
+import { ageText, shortDurationText } from "../../../base/duration.ts";
 import type { LiveRelease, ReleaseList } from "../../releases/core/views.ts";
 import type { Drill, Source } from "../../services/core/project-record.ts";
 import type { ServiceSummary } from "../../services/core/views.ts";
@@ -27,6 +27,15 @@ export interface ProjectSummary extends ProjectHealth {
   readonly volumes: readonly string[];
   /** The data in the VOLUME paths of images. */
   readonly imageData: readonly ImageDataView[];
+  /** Absent if the leader runs an earlier release. */
+  readonly survival?: Survival;
+}
+
+/** Whether the project survives the loss of any one host. It does not if that is unknown. */
+export interface Survival {
+  readonly survives: boolean;
+  /** Such as `yes, drilled 3d ago` or `no: it needs h3`. */
+  readonly text: string;
 }
 
 export interface ImageDataView {
@@ -106,7 +115,25 @@ export function promiseFacts({ promise, state }: ProjectStandbyView): Record<str
   };
 }
 
-export const unprotectedText = "has data without a standby or backup";
+const unprotectedText = "has data without a standby or backup";
+
+export const unknownSurvival: Survival = { survives: false, text: "unknown: a host does not respond" };
+
+export function survivalOf(losses: readonly HostLoss[], drill: Drill | undefined, wallMs: number): Survival {
+  if (losses.length === 0) return { survives: false, text: "it runs on no host" };
+  const fatal = losses.filter(({ outcome }) => outcome === "stops" || outcome === "waits");
+  const isUnprotected = losses.some(({ unprotected }) => unprotected);
+  if (fatal.length > 0) {
+    const needs = `no: it needs ${fatal.map(({ host }) => host).join(", ")}`;
+    return { survives: false, text: isUnprotected ? `${needs}, and ${unprotectedText}` : needs };
+  }
+  if (isUnprotected) return { survives: false, text: `keeps running, but ${unprotectedText}` };
+  if (!drill) return { survives: true, text: "yes" };
+  const ago = `${ageText(wallMs - drill.time)} ago`;
+  return drill.problem === null
+    ? { survives: true, text: `yes, drilled ${ago}` }
+    : { survives: false, text: `in doubt: its drill failed ${ago}` };
+}
 
 /** Such as `stops db.shop, web.shop`. */
 export function lossOutcomeText({ outcome, services, unprotected }: HostLoss): string {

@@ -14,6 +14,7 @@ import { Drills } from "./drills.ts";
 import { Expiry } from "./expiry.ts";
 import { ProjectProcedures } from "./procedures.ts";
 import { Projects, type RemovalOptions, type RollbackOptions } from "./projects.ts";
+import { Surveys } from "./survey.ts";
 
 const projectCommandNames = [
   "projects",
@@ -50,25 +51,34 @@ export class ProjectCommands {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
   readonly #grant: Grant | undefined;
+  readonly #surveys: Surveys;
   readonly #projects: Projects;
 
-  constructor(controller: Controller, ports: OperationPorts, grant?: Grant) {
+  constructor(
+    controller: Controller,
+    ports: OperationPorts,
+    grant?: Grant,
+    surveys: Surveys = new Surveys(controller, ports),
+  ) {
+    this.#surveys = surveys;
     this.#controller = controller;
     this.#ports = ports;
     this.#grant = grant;
-    this.#projects = new Projects(controller, ports, grant);
+    this.#projects = new Projects(controller, ports, grant, surveys);
   }
 
   async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
     const command = projectCommandNames.find((each) => each === operation);
     if (!command) throw forbidden("this command needs the operator role");
-    const commands = new ProjectCommands(this.#controller, this.#ports, grant);
+    const commands = new ProjectCommands(this.#controller, this.#ports, grant, this.#surveys);
     return Reflect.apply(commands[command], commands, args);
   }
 
   async projects(): Promise<{ projects: ProjectSummary[] }> {
     return {
-      projects: this.#projects.list(await summariesOf(this.#controller, this.#ports.clock, this.#grant)),
+      projects: await this.#projects.list(
+        await summariesOf(this.#controller, this.#ports.clock, this.#grant),
+      ),
     };
   }
 

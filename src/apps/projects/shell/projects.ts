@@ -74,9 +74,18 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
 import { defaultProject, projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
-import { hostLossOf } from "../core/host-loss.ts";
-import { type DeployView, healthOf, type ProjectStatus, type ProjectSummary } from "../core/status.ts";
-import { survey } from "./survey.ts";
+import { hostLossOf, type Surveyed } from "../core/host-loss.ts";
+import {
+  type DeployView,
+  type HostLoss,
+  healthOf,
+  type ProjectStatus,
+  type ProjectSummary,
+  type Survival,
+  survivalOf,
+  unknownSurvival,
+} from "../core/status.ts";
+import { Surveys } from "./survey.ts";
 
 export interface RemovalOptions {
   readonly volumes?: boolean;
@@ -100,20 +109,38 @@ export interface RollbackOptions {
 export class Projects {
   readonly #controller: Controller;
   readonly #ports: OperationPorts;
+  readonly #surveys: Surveys;
   readonly #grant: Grant | undefined;
 
-  constructor(controller: Controller, ports: OperationPorts, grant: Grant | undefined) {
+  constructor(
+    controller: Controller,
+    ports: OperationPorts,
+    grant: Grant | undefined,
+    surveys: Surveys = new Surveys(controller, ports),
+  ) {
+    this.#surveys = surveys;
     this.#controller = controller;
     this.#ports = ports;
     this.#grant = grant;
   }
 
-  list(all: readonly ServiceSummary[]): ProjectSummary[] {
+  async list(all: readonly ServiceSummary[]): Promise<ProjectSummary[]> {
     const [services, volumes] = [Map.groupBy(all, ({ name }) => projectOf(name)), this.#volumes()];
-    return [...new Set([...services.keys(), ...volumes.keys()])]
+    const summaries = [...new Set([...services.keys(), ...volumes.keys()])]
       .filter((name) => hasProject(this.#grant, name))
       .sort()
       .map((name) => this.#summaryOf(name, services.get(name) ?? [], volumes.get(name) ?? []));
+    if (summaries.length === 0) return [];
+    const [servers, surveyed] = await Promise.all([
+      this.#ports.servers(),
+      Promise.all(summaries.map(({ name }) => this.#surveys.forList(name))),
+    ]);
+    return summaries.map((summary, index) => {
+      const cluster = surveyed[index];
+      if (!cluster) return { ...summary, survival: unknownSurvival };
+      const losses = hostLossOf(statesIn(summary.name, cluster.catalog), servers, cluster);
+      return { ...summary, survival: survivalIn(summary.name, losses, cluster) };
+    });
   }
 
   #summaryNamed(project: string): ProjectSummary {
@@ -130,17 +157,18 @@ export class Projects {
 
   async status(project: string): Promise<ProjectStatus> {
     const summary = this.#summaryNamed(project);
-    const cluster = await survey(project, this.#controller, this.#ports);
+    const [servers, cluster] = await Promise.all([this.#ports.servers(), this.#surveys.fresh(project)]);
     const { lastDrill, drillEveryMs } = storedProject(project, cluster.catalog);
     const record = cluster.catalog.standby(project);
     const hasRole = record && (record.standby !== null || settingOf(latestSpecsOf(project, cluster.catalog)));
     const [move] = operationsOn(project, this.#controller, "pool-move");
-    const { serverNames, witnesses } = this.#ports;
+    const hostLoss = hostLossOf(statesIn(project, cluster.catalog), servers, cluster);
     const isDue = !move?.log.length && misplacedVolumes(project, cluster).length > 0;
     return {
       ...summary,
       ...(isDue && { poolMove: move ? "running" : "due" }),
-      hostLoss: hostLossOf(statesIn(project, cluster.catalog), serverNames(), cluster, witnesses?.()),
+      survival: survivalIn(project, hostLoss, cluster),
+      hostLoss,
       standby: hasRole
         ? {
             primary: hostName(record.primary, cluster),
@@ -427,6 +455,11 @@ export class Projects {
       ),
     };
   }
+}
+
+function survivalIn(project: string, losses: readonly HostLoss[], { catalog, wallMs }: Surveyed): Survival {
+  const drill = catalog.standby(project)?.standby ? storedProject(project, catalog).lastDrill : undefined;
+  return survivalOf(losses, drill, wallMs);
 }
 
 function viewOf({ time, cause, user, source, undo }: DeployRecord): DeployView {

@@ -1,4 +1,5 @@
 /** Asks the hosts what the status of a project depends on. */
+import { Instant } from "../../../base/ids.ts";
 import { replicasOf } from "../../services/core/observe.ts";
 import { statesIn } from "../../services/core/project-commands.ts";
 import type { Controller } from "../../services/shell/controller.ts";
@@ -9,11 +10,47 @@ import type { Surveyed } from "../core/host-loss.ts";
 /** A further host counts as unfit. */
 const askedMax = 10;
 
-export async function survey(
-  project: string,
-  controller: Controller,
-  ports: OperationPorts,
-): Promise<Surveyed> {
+/** Dashboards poll the list of projects, which must neither keep the hosts busy nor wait for one that is down. */
+const listMs = { reuse: 5000, wait: 2000 } as const;
+
+type Responses = Pick<Surveyed, "failoverObstacle" | "unfit">;
+
+export class Surveys {
+  readonly #controller: Controller;
+  readonly #ports: OperationPorts;
+  readonly #recent = new Map<string, { readonly at: number; readonly responses: Promise<Responses> }>();
+
+  constructor(controller: Controller, ports: OperationPorts) {
+    this.#controller = controller;
+    this.#ports = ports;
+  }
+
+  async fresh(project: string): Promise<Surveyed> {
+    const responses = await survey(project, this.#controller, this.#ports);
+    this.#recent.delete(project);
+    return { ...this.#controller.cluster, ...responses };
+  }
+
+  /** Null if the hosts take too long. */
+  async forList(project: string): Promise<Surveyed | null> {
+    const { clock } = this.#ports;
+    for (const [name, { at }] of this.#recent) {
+      if (clock.now() - at < listMs.reuse) break;
+      this.#recent.delete(name);
+    }
+    const recent = this.#recent.get(project) ?? {
+      at: clock.now(),
+      responses: survey(project, this.#controller, this.#ports),
+    };
+    this.#recent.set(project, recent);
+    const timeout = Promise.withResolvers<null>();
+    const timer = clock.at(Instant(clock.now() + listMs.wait), () => timeout.resolve(null));
+    const responses = await Promise.race([recent.responses, timeout.promise]).finally(() => timer.cancel());
+    return responses && { ...this.#controller.cluster, ...responses };
+  }
+}
+
+async function survey(project: string, controller: Controller, ports: OperationPorts): Promise<Responses> {
   const { cluster } = controller;
   const { catalog, table } = cluster;
   const unfitFor = async (
@@ -40,5 +77,5 @@ export async function survey(
     catalog.standby(project)?.state === "current" ? ports.failoverObstacle?.(project) : null,
     Promise.all(unfit),
   ]);
-  return { ...controller.cluster, failoverObstacle, unfit: new Map(lists) };
+  return { failoverObstacle, unfit: new Map(lists) };
 }

@@ -31,6 +31,7 @@ export const rebootRoutes = {
       response: object({
         operation: nullable(operationId),
         outages: list(text("wiki will be down while h3 reboots")),
+        emptied: optional(list(text("cache.shop@1.service on h3 will come back empty: it has no volume"))),
       }),
       event: ({ body }) => (body.dryRun ? [] : "reboot started"),
       handle: ({ body, raw }, { leader }) =>

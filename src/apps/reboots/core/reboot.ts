@@ -1,14 +1,15 @@
 /** Rebooting hosts one at a time: the records, and what each step waits for. See docs/reference/reboots.md. */
 import type { RecordKey } from "../../../records/core/record.ts";
+import { quorumText, type ServerFacts } from "../../../server/core/quorum.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
-import { operationsIn } from "../../operations/core/records.ts";
+import type { Operation } from "../../operations/core/records.ts";
 import { replicasOn, summaryOf } from "../../services/core/describe.ts";
-import { isDrainedHost } from "../../services/core/member-stops.ts";
+import { memberObstacle, moveObstacle, quorumObstacleOn } from "../../services/core/maintenance.ts";
 import { type Cluster, eligibleHosts, hostName, replicasOf } from "../../services/core/observe.ts";
-import { awaitedMember } from "../../services/core/replica-set.ts";
+import { keepsData } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import { rebootFeature } from "../../spec/replica-unit.ts";
-import { isRunning } from "../../spec/volumes.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
 
 export const stepMs: number = 15 * 60_000;
 export const windowKey: RecordKey<{ readonly schedule: string; readonly setAt: number }> = "reboot-window";
@@ -35,30 +36,39 @@ export function offers(machine: string, feature: string, { table }: Cluster): bo
   return table.machines.get(machine)?.report.machine.offer?.features.includes(feature) === true;
 }
 
-/** Why the cluster cannot do without the host now. `witnesses` says which of those are up. */
+/** `ordered`: the leader has drained the host, and told it to reboot. */
+export type Turn = "draining" | "ordered";
+
+/** Null unless the operation is about to reboot this boot of the host. */
+export function turnIn(
+  { kind, state, result }: Operation,
+  host: { readonly machineId: string; incarnation(): string },
+): Turn | null {
+  if (kind !== "reboot" || state !== "running") return null;
+  const { current, ends } = (result ?? {}) as Partial<RebootResult>;
+  if (current?.machine !== host.machineId) return null;
+  if (!ends) return "draining";
+  return ends === host.incarnation() ? "ordered" : null;
+}
+
+/** Why the host cannot be rebooted now. */
 export function hostObstacle(
   machine: string,
-  servers: readonly string[],
+  servers: readonly ServerFacts[],
   cluster: Cluster,
-  witnesses: ReadonlyMap<string, boolean> = new Map(),
 ): string | undefined {
-  const nameOf = (id: string): string => cluster.table.joined?.nameOf(id) ?? hostName(id, cluster);
-  const name = nameOf(machine);
+  const name = hostName(machine, cluster);
   if (!isReporting(machine, cluster)) return `${name} is down`;
-  const { table, catalog, wallMs } = cluster;
-  // A host goes on reporting while it shuts down, even if its operation has been cancelled.
-  const ending = operationsIn(catalog.registry.records)
-    .filter(({ kind, finishedAt }) => kind === "reboot" && wallMs - (finishedAt ?? wallMs) < stepMs)
-    .map(({ result }) => (result as RebootResult).ends);
-  const liveServers = [...table.machines]
-    .filter(([id, { report }]) => isReporting(id, cluster) && !ending.includes(report.incarnation))
-    .flatMap(([id]) => (servers.includes(nameOf(id)) ? id : []));
   if (!offers(machine, rebootFeature, cluster))
     return `the agent of ${name} does not run as root under systemd`;
-  const up = liveServers.length + [...witnesses.values()].filter(Boolean).length;
-  return servers.includes(name) && up - Number(liveServers.includes(machine)) <= servers.length / 2
-    ? `${up} of ${servers.length} servers are up, so the cluster has no quorum without ${name}`
-    : undefined;
+  const obstacle = quorumObstacleOn(machine, servers, cluster);
+  return obstacle ? quorumText(name, obstacle) : undefined;
+}
+
+/** What the host itself waits for, such as a package upgrade. */
+export function localObstacle(machine: string, cluster: Cluster): string | undefined {
+  const waitsFor = cluster.table.descriptionOf(machine)?.rebootWaitsFor;
+  return waitsFor && `${hostName(machine, cluster)} cannot reboot yet: ${waitsFor}`;
 }
 
 export function standbyObstacle(machine: string, { catalog }: Cluster): string | undefined {
@@ -72,29 +82,14 @@ export function standbyObstacle(machine: string, { catalog }: Cluster): string |
   return project && `the standby of ${project} is not ready`;
 }
 
-/** What has yet to leave the drained host or to serve on its next one, or a member that must be up before one on this host stops. */
+/** The plan has not announced the outage of a project with a standby, so its data must leave even if the standby has been lost. */
 export function drainObstacle(machine: string, cluster: Cluster): string | undefined {
-  const { catalog, table } = cluster;
-  for (const { service, slot, unit, tiedBy } of replicasOn(machine, cluster)) {
-    if (tiedBy === null) return `${unit} has not moved`;
-    const member = slot && awaitedMember(catalog.state(service)!, slot, cluster);
-    if (member && member.replica?.machine !== machine) return member.text;
-  }
-  const volume = catalog
-    .allVolumes()
-    .find((each) => each.machine === machine && (each.subvolume || isRunning(each.task)));
-  if (volume) return `${projectOf(volume.owner)} has not moved its data`;
-  const ready = [...table.machines].filter(
-    ([, { report }]) => report.machine.ingressAddress?.state === "ready",
+  const pooled = cluster.catalog.allVolumes().find((each) => each.machine === machine && each.subvolume);
+  return (
+    moveObstacle(machine, cluster) ??
+    memberObstacle(machine, cluster) ??
+    (pooled && `${projectOf(pooled.owner)} has not moved its data`)
   );
-  const isHolder = table.descriptionOf(machine)?.ingressAddress?.isHeld;
-  if (
-    isHolder &&
-    ready.some(([id]) => id !== machine && isReporting(id, cluster) && !isDrainedHost(id, catalog))
-  )
-    return "the ingress address has not moved";
-  const held = [...catalog.names].find((name) => catalog.endpoints(name)?.hold);
-  return held && `${held} is starting`;
 }
 
 export function unhealthyServices(cluster: Cluster): string[] {
@@ -114,4 +109,30 @@ export function outagesOf(machine: string, cluster: Cluster): string[] {
     if (!cause || replicasOf(service, cluster).some((each) => each.machine !== machine)) return [];
     return `${projectOf(service)} will be down while ${hostName(machine, cluster)} reboots; ${service} cannot move, because ${cause}`;
   });
+}
+
+/** A line for each replica on the host that may hold something which a new container will not have. */
+export function emptiedOn(machine: string, cluster: Cluster): string[] {
+  return replicasOn(machine, cluster).flatMap(({ service, unit, version, health }) => {
+    const spec = cluster.catalog.version(service, version)?.spec;
+    if (!spec?.container || spec.mode !== "service" || health === "succeeded") return [];
+    const hasImageData = cluster.catalog.state(service)?.imageData !== undefined;
+    const cause = emptyCause(spec, hasImageData);
+    return cause ? `${unit} on ${hostName(machine, cluster)} will come back empty: ${cause}` : [];
+  });
+}
+
+const scratchPaths = /^\/(tmp|run|dev|var\/(tmp|run|cache|log))(\/|$)/;
+
+/** A service with a route or with several replicas is taken to keep its state elsewhere, unlike a single cache or queue behind it. */
+function emptyCause(spec: ServiceSpec, hasImageData: boolean): string | undefined {
+  const { container, cachePaths = [], routes = [], replicas } = spec;
+  const inMemory = [
+    ...(container?.tmpfs ?? []).map((mount) => mount.split(":")[0]!),
+    ...(container?.remoteVolumes ?? []).flatMap(({ type, target }) => (type === "tmpfs" ? target : [])),
+  ];
+  const paths = [...cachePaths, ...inMemory.filter((path) => !scratchPaths.test(path))];
+  if (paths.length > 0) return `it does not keep ${paths.join(", ")}`;
+  const hasStorage = keepsData(spec) || hasImageData || (container?.remoteVolumes ?? []).length > 0;
+  return !hasStorage && replicas === 1 && routes.length === 0 ? "it has no volume" : undefined;
 }

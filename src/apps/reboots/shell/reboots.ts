@@ -8,16 +8,20 @@ import { put } from "../../../units/core/registry-writes.ts";
 import { drainingKey } from "../../../units/core/report.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { nextTick } from "../../services/core/job.ts";
+import { drainOf, releasedRequestsMs } from "../../services/core/maintenance.ts";
 import { isDrainedHost } from "../../services/core/member-stops.ts";
 import { hostName } from "../../services/core/observe.ts";
 import type { Write } from "../../services/core/writes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import type { LeaderAccessModules } from "../../services/shell/leader-access.ts";
+import type { HostDrain } from "../../spec/drain.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { rebootRequiredFeature } from "../../spec/replica-unit.ts";
 import {
   drainObstacle,
+  emptiedOn,
   hostObstacle,
+  localObstacle,
   offers,
   outagesOf,
   type RebootRequest,
@@ -29,10 +33,9 @@ import {
 } from "../core/reboot.ts";
 
 type Reboot = RunningOperation<RebootRequest, RebootResult>;
-type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "serverNames" | "witnesses">;
+type Modules = Pick<LeaderAccessModules, "clock" | "logger" | "servers">;
 
-/** For the requests that the host's proxy has held until the end of the drain. */
-const releasedRequestsMs = 3000;
+const checkMs = 500;
 const windowMs = 2 * 3_600_000;
 const windowCheckMs = 30_000;
 
@@ -52,14 +55,24 @@ export class Reboots {
     machines: readonly string[],
     dryRun: boolean,
     user?: string,
-  ): Promise<{ operation: number | null; outages: string[] }> {
+  ): Promise<{ operation: number | null; outages: string[]; emptied: string[] }> {
     await this.#controller.ready;
+    const servers = await this.#modules.servers();
     return this.#controller.change((cluster, write) => {
-      const problem = machines.map((id) => this.#obstacle(id)).find(Boolean);
+      const problem = machines.map((id) => hostObstacle(id, servers, cluster)).find(Boolean);
       if (problem) throw conflict(`cannot reboot: ${problem}; see agent status`);
       const outages = [...new Set(machines.flatMap((id) => outagesOf(id, cluster)))];
-      return { operation: dryRun ? null : this.#begin(write, { machines }, user), outages };
+      const emptied = machines.flatMap((id) => emptiedOn(id, cluster));
+      return { operation: dryRun ? null : this.#begin(write, { machines }, user), outages, emptied };
     });
+  }
+
+  /** By machine ID. */
+  async drains(): Promise<Record<string, HostDrain>> {
+    const servers = await this.#modules.servers();
+    const { cluster } = this.#controller;
+    const machines = [...cluster.catalog.registry.drains.keys()];
+    return Object.fromEntries(machines.map((id) => [id, drainOf(id, servers, cluster)]));
   }
 
   /** An empty schedule removes the window, and null only reads it. */
@@ -75,9 +88,13 @@ export class Reboots {
     });
   }
 
-  #obstacle(machine: string): string | undefined {
-    const { serverNames, witnesses } = this.#modules;
-    return hostObstacle(machine, serverNames(), this.#controller.cluster, witnesses?.());
+  /** `further` is checked last, so that it is current when the servers have responded. */
+  async #obstacle(machine: string, further: typeof drainObstacle): Promise<string | undefined> {
+    const servers = await this.#modules.servers();
+    const { cluster } = this.#controller;
+    return (
+      hostObstacle(machine, servers, cluster) ?? further(machine, cluster) ?? localObstacle(machine, cluster)
+    );
   }
 
   #begin(write: Write, request: RebootRequest, user?: string): number {
@@ -92,18 +109,18 @@ export class Reboots {
   /** Once per window, and not while a host is down, because the same update may have broken it. */
   async #useWindow(): Promise<void> {
     await this.#controller.ready;
-    await this.#controller.change((cluster, write) => {
+    await this.#controller.change(async (cluster, write) => {
       const { catalog, table, now, wallMs } = cluster;
       const { schedule, setAt = 0 } = recordIn(catalog.registry.records, windowKey).value ?? {};
       const opened =
         typeof schedule === "string" ? nextTick(schedule, Math.max(setAt, wallMs - windowMs)) : null;
       if (opened === null || opened > wallMs || table.lost(now).length > 0) return;
       const last = this.#controller.operations.all().findLast(({ kind }) => kind === "reboot");
-      const machines = [...table.machines.keys()].filter(
-        (id) => offers(id, rebootRequiredFeature, cluster) && !this.#obstacle(id),
-      );
-      if (machines.length > 0 && (!last || (last.finishedAt ?? wallMs) < opened))
-        this.#begin(write, { machines, until: opened + windowMs });
+      const outdated = [...table.machines.keys()].filter((id) => offers(id, rebootRequiredFeature, cluster));
+      if (outdated.length === 0 || (last && (last.finishedAt ?? wallMs) >= opened)) return;
+      const servers = await this.#modules.servers();
+      const machines = outdated.filter((id) => !hostObstacle(id, servers, cluster));
+      if (machines.length > 0) this.#begin(write, { machines, until: opened + windowMs });
     });
   }
 
@@ -121,10 +138,7 @@ export class Reboots {
     const name = hostName(machine, controller.cluster);
     try {
       if (!operation.record.result.current) {
-        await this.#await(
-          operation,
-          () => this.#obstacle(machine) ?? standbyObstacle(machine, controller.cluster),
-        );
+        await this.#await(operation, () => this.#obstacle(machine, standbyObstacle));
         await controller.change((cluster, write) => {
           const wasDrained = isDrainedHost(machine, cluster.catalog);
           const current = { machine, wasDrained, unhealthy: unhealthyServices(cluster) };
@@ -133,7 +147,7 @@ export class Reboots {
         });
       }
       const isDrained = (): Promise<void> =>
-        this.#await(operation, () => this.#obstacle(machine) ?? drainObstacle(machine, controller.cluster));
+        this.#await(operation, () => this.#obstacle(machine, drainObstacle));
       await isDrained();
       await sleep(this.#modules.clock, releasedRequestsMs, operation.signal);
       await isDrained();
@@ -154,7 +168,10 @@ export class Reboots {
     await this.#await(operation, () => {
       const { incarnation = ends } = controller.cluster.table.machines.get(machine)?.report ?? {};
       const isBack = incarnation !== ends && isReporting(machine, controller.cluster);
-      return isBack ? undefined : `${name} has not come back from its reboot`;
+      if (isBack) return undefined;
+      const isWaiting =
+        isReporting(machine, controller.cluster) && localObstacle(machine, controller.cluster);
+      return isWaiting || `${name} has not come back from its reboot`;
     });
     await this.#undrain(operation);
     await this.#await(operation, () => {
@@ -173,15 +190,18 @@ export class Reboots {
   }
 
   /** Resolves when there is no obstacle. Rejects with ServiceError if one lasts. */
-  async #await(operation: Reboot, obstacleNow: () => string | undefined): Promise<void> {
+  async #await(
+    operation: Reboot,
+    obstacleNow: () => string | undefined | Promise<string | undefined>,
+  ): Promise<void> {
     const { clock } = this.#modules;
-    const end = clock.now() + stepMs;
-    await operation.until(() => {
-      const obstacle = obstacleNow();
-      if (obstacle && clock.now() > end)
+    for (const end = clock.now() + stepMs; ; await sleep(clock, checkMs, operation.signal)) {
+      const obstacle = await obstacleNow();
+      operation.signal.throwIfAborted();
+      if (!obstacle) return;
+      if (clock.now() > end)
         throw conflict(`after ${stepMs / 60_000} minutes, ${obstacle}; see agent status`);
-      if (obstacle) operation.show(`waiting: ${obstacle}`);
-      return !obstacle;
-    });
+      operation.show(`waiting: ${obstacle}`);
+    }
   }
 }

@@ -1,6 +1,6 @@
 /** What this host offers to replicas. */
 
-import { existsSync, readFileSync, readlinkSync } from "node:fs";
+import { readFileSync, readlinkSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
@@ -14,6 +14,7 @@ import { poolFeature } from "../../spec/standby.ts";
 import { volumesFeature } from "../../spec/volumes.ts";
 import { missingFeatures } from "../core/requirements.ts";
 import { HostInspector } from "./host-facts.ts";
+import { needsReboot } from "./needs-reboot.ts";
 import type { ReplicaHostModules, ReplicaHostOptions } from "./replica-host.ts";
 
 /** As OCI names it. */
@@ -48,7 +49,7 @@ export function watchOffer(
     // An agent that serves only the store runs no programs for this.
     const mayGetReplicas = attacher?.hasSubnet() || hasServices();
     if (mayGetReplicas && clock.now() >= inspectAt) void inspect();
-    const offer = { ...offerOf(options, attacher), ...(missing.length > 0 && { missing }) };
+    const offer = { ...offerOf(options, attacher, clock.wallMs()), ...(missing.length > 0 && { missing }) };
     if (JSON.stringify(offer) !== last) changed(offer);
     last = JSON.stringify(offer);
     const expected = attacher ? ["overlay", "podman"] : [];
@@ -74,7 +75,11 @@ export function watchOffer(
   };
 }
 
-function offerOf({ driver }: ReplicaHostOptions, attacher: OverlayAttacher | null): HostOffer {
+function offerOf(
+  { driver }: ReplicaHostOptions,
+  attacher: OverlayAttacher | null,
+  wallMs: number,
+): HostOffer {
   const commands = new Commands();
   const has = (program: string): boolean => commands.find(program) !== null;
   const canPrepare = process.geteuid?.() === 0 && (driver === "embedded" || sharesMountsWithSystemd());
@@ -83,7 +88,7 @@ function offerOf({ driver }: ReplicaHostOptions, attacher: OverlayAttacher | nul
     overlay: canPrepare && attacher?.hasSubnet() === true && has("unshare"),
     systemd: canPrepare && driver === "systemd",
     [rebootFeature]: canPrepare && driver === "systemd",
-    [rebootRequiredFeature]: existsSync("/var/run/reboot-required"),
+    [rebootRequiredFeature]: needsReboot(wallMs),
     [poolFeature]: canPrepare && has("btrfs") && has("mkfs.btrfs"),
   };
   return {

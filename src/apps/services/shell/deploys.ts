@@ -3,6 +3,7 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { formats } from "../../../base/format.ts";
 import type { Clock } from "../../../base/ports.ts";
+import type { ServerFacts } from "../../../server/core/quorum.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
@@ -74,8 +75,8 @@ export interface OperationPorts extends PathSearchPorts, VolumePorts {
   readonly storeId?: string | undefined;
   readonly agentPorts: readonly number[];
   readonly serverNames: () => readonly string[];
-  /** Whether each is up, by name. */
-  readonly witnesses?: (() => ReadonlyMap<string, boolean>) | undefined;
+  /** Asks the servers for their states and links. */
+  readonly servers: () => Promise<readonly ServerFacts[]>;
   /** Absent names do not exist. Rejects in a cluster without secrets. */
   readonly secretVersions: (names: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   readonly secrets: SecretStore;

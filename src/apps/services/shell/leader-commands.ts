@@ -74,6 +74,7 @@ export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
   ],
   operations: ["list", "watch"],
   hosts: ["settings"],
+  reboots: ["drains"],
   volumes: ["list", "status", "restorePoints"],
   backups: ["status", "job", "watch", "list", "loadErrors"],
   routes: ["list", "settings"],

@@ -214,7 +214,7 @@ export const volumeRoutes = {
     }),
     route("POST /argosy/v1/machines/:id/drain", {
       summary: "Drain a machine, and start moving its volumes to other hosts",
-      description: "The operation ends when the volumes have moved. Other replicas leave by themselves.",
+      description: "The operation ends when the volumes and all replicas that can move have left.",
       roles: operators,
       body: closed({ force }, {}),
       response: object({ operation: operationId }),

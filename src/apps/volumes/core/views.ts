@@ -121,8 +121,15 @@ export interface VolumeMove {
   readonly error?: string;
 }
 
+export interface DrainRequest {
+  readonly machine: string;
+  readonly force: boolean;
+}
+
 export interface DrainResult extends TaskProgress {
   readonly volumes: readonly VolumeMove[];
+  /** It only waits for the replicas now. A drain that moves no volumes starts like this. */
+  readonly isDoneWithVolumes?: true;
 }
 
 export function phaseText({ kind, phase, host }: Pick<TaskView, "kind" | "phase" | "host">): string {

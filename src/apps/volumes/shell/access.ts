@@ -10,8 +10,10 @@ import {
   streamFromAgent,
 } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
+import { recordIn } from "../../../records/core/record.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
+import { isActive, type Operation, operationKeyPrefix } from "../../operations/core/records.ts";
 import { recordsOf } from "../../replicas/core/volume-gate.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { namesUnder, recordKeys } from "../../services/core/records.ts";
@@ -24,6 +26,7 @@ import { type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";
 import type { VolumeOperations } from "./operations.ts";
 import type { VolumeHosts } from "./ports.ts";
+import { recordDrains } from "./record-drains.ts";
 
 export interface VolumeAccessModules {
   readonly services: LeaderAccess;
@@ -40,14 +43,21 @@ export function leadVolumes(
   services: LeaderAccess,
   open: LeaderTask<VolumeOperations>["open"],
 ): LeaderCommands<VolumeOperations> {
+  services.onLead((controller) => recordDrains(controller, services.modules));
   return services.addTask({
     name: "volumes",
     isNeededFor: (key, catalog) =>
       key.startsWith(recordKeys.volumes("")) ||
+      isRunningDrain(key, catalog) ||
       (key.startsWith(statePrefix) && needsVolumeWork(key.slice(statePrefix.length), catalog)),
-    operationKinds: ["drain"],
     open,
   });
+}
+
+function isRunningDrain(key: string, { registry }: Catalog): boolean {
+  if (!key.startsWith(operationKeyPrefix)) return false;
+  const { value } = recordIn<Operation>(registry.records, key);
+  return value?.kind === "drain" && isActive(value);
 }
 
 function needsVolumeWork(service: string, catalog: Catalog): boolean {

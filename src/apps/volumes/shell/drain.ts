@@ -1,27 +1,38 @@
-/** Drains a host, and moves its volumes. */
+/** The operation of a drain: it moves the volumes if that was asked for, and waits until the replicas have left. */
+import { formats } from "../../../base/format.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
 import { put } from "../../../units/core/registry-writes.ts";
 import { drainingKey } from "../../../units/core/report.ts";
+import type { Operation } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
+import { drainOf, moveObstacle, releasedRequestsMs } from "../../services/core/maintenance.ts";
 import { isDrainedHost } from "../../services/core/member-stops.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { isImportedAway } from "../../services/core/slots/losses.ts";
 import { healthText, isBackUp } from "../../services/core/verdict.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
+import { type Controller, freesSpace } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import { volumeId } from "../../spec/volumes.ts";
+import { isRunning, volumeId } from "../../spec/volumes.ts";
 import { outcomeLines } from "../core/describe.ts";
-import { type DrainResult, noTask, type TaskStart } from "../core/views.ts";
+import { type DrainRequest, type DrainResult, noTask, type TaskStart } from "../core/views.ts";
 import type { TaskRecorder, VolumeLeader } from "./leader.ts";
 import { finishTask } from "./task-operation.ts";
 
-export interface DrainRequest {
-  readonly machine: string;
-  readonly force: boolean;
-}
-
 export type Drain = RunningOperation<DrainRequest, DrainResult>;
 type Move = (id: string, record: TaskRecorder) => Promise<TaskStart>;
+
+/** A drain fails if the same thing is in its way for this long, unless data is being copied. The host stays drained. */
+const stuckMs = 15 * 60_000;
+/** Leaves space in the log for the last line. The status lists all that stay. */
+const listedMax = 100;
+
+/** The drains that are moving volumes or waiting for their turn, oldest first. */
+export function volumeDrains({ operations }: Controller): Operation<DrainRequest, DrainResult>[] {
+  return operations
+    .active<DrainRequest, DrainResult>("drain")
+    .filter(({ result }) => !result.isDoneWithVolumes);
+}
 
 /** Returns the ID of the operation, which may have been running already. */
 export function beginDrain(
@@ -36,12 +47,12 @@ export function beginDrain(
     if (!table.machines.has(machine) && !table.nameOf(machine) && !isDrainedHost(machine, catalog))
       throw new ServiceError("services.not-found", "no machine has that ID; run agent machine list -o json");
     write.add([put(registryKeys.metadata(machine, drainingKey), "true")]);
-    const same = operations
+    const own = operations
       .active<DrainRequest, DrainResult>("drain")
-      .find(
-        (each) =>
-          each.state === "running" && each.request.machine === machine && each.request.force === force,
-      );
+      .filter((each) => each.state === "running" && each.request.machine === machine);
+    for (const waiting of own.filter(({ result }) => result.isDoneWithVolumes))
+      operations.end(write, waiting, "cancelled", "a drain that moves the volumes replaced it");
+    const same = own.find((each) => !each.result.isDoneWithVolumes && each.request.force === force);
     const result: DrainResult = { ...noTask, volumes: [] };
     const subject = hostName(machine, cluster);
     return (
@@ -50,12 +61,55 @@ export function beginDrain(
   });
 }
 
-/** One replica at a time, so that only one is down, and the scheduler sees each result before it chooses the next host. */
 export async function drain(operation: Drain, leader: VolumeLeader, move: Move): Promise<void> {
+  if (!operation.record.result.isDoneWithVolumes) {
+    await moveVolumes(operation, leader, move);
+    if (leader.cluster.catalog.registry.format < formats.outages) return;
+    await operation.update({ isDoneWithVolumes: true });
+  }
+  const { request, subject } = operation.record;
+  const { controller, modules } = leader;
+  await awaitReplicas(operation, leader);
+  const servers = await modules.servers();
+  await controller.change((cluster, write) => {
+    if (!isDrainedHost(request.machine, cluster.catalog))
+      return controller.operations.end(write, operation.record, "cancelled", `${subject} was undrained`);
+    const { stays, text } = drainOf(request.machine, servers, cluster);
+    const lines = stays
+      .slice(0, listedMax)
+      .map(({ unit, reason }) => `${unit} stays on ${subject}: ${reason}`);
+    operation.save(write, {}, ...lines, text);
+  }, freesSpace);
+}
+
+/** Resolves when all that can leave the host has left it, or the host is no longer drained. */
+function awaitReplicas(operation: Drain, leader: VolumeLeader): Promise<boolean> {
+  const { machine } = operation.record.request;
+  let last = { obstacle: undefined as string | undefined, since: leader.cluster.now };
+  return operation.until(() => {
+    const { cluster } = leader;
+    if (!isDrainedHost(machine, cluster.catalog)) return true;
+    const obstacle = moveObstacle(machine, cluster);
+    const isCopying = cluster.catalog
+      .allVolumes()
+      .some((each) => each.machine === machine && isRunning(each.task));
+    if (obstacle !== last.obstacle || isCopying) last = { obstacle, since: cluster.now };
+    if (obstacle === undefined) return cluster.now - last.since >= releasedRequestsMs;
+    if (cluster.now - last.since > stuckMs)
+      throw conflict(
+        `after ${stuckMs / 60_000} minutes, ${obstacle}; the host stays drained, see agent status`,
+      );
+    operation.show(`waiting: ${obstacle}`);
+    return false;
+  });
+}
+
+/** One replica at a time, so that only one is down, and the scheduler sees each result before it chooses the next host. */
+async function moveVolumes(operation: Drain, leader: VolumeLeader, move: Move): Promise<void> {
   const { id: own, subject, request } = operation.record;
   const { catalog } = leader.cluster;
   await operation.untilDone(() => {
-    const [first] = leader.controller.operations.active("drain");
+    const [first] = volumeDrains(leader.controller);
     if (first?.id === own || operation.signal.aborted) return true;
     operation.show(`waiting for the drain of ${first?.subject}`);
     return false;

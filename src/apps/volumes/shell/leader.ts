@@ -8,6 +8,7 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
+import type { ServerFacts } from "../../../server/core/quorum.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import { isActive } from "../../operations/core/records.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
@@ -54,7 +55,7 @@ export interface VolumeModules {
   readonly hosts: VolumeHosts;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly serverNames: () => readonly string[];
+  readonly servers: () => Promise<readonly ServerFacts[]>;
 }
 
 /** What a task's procedure works with. */

@@ -3,6 +3,7 @@ import { test } from "tap";
 import { Reboots } from "../../../../src/apps/reboots/shell/reboots.ts";
 import { isDrainedHost } from "../../../../src/apps/services/core/member-stops.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { serversNamed } from "../../../support/servers.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
 const offer = { features: ["overlay", "systemd", "volumes", "reboot"] };
@@ -10,8 +11,10 @@ const names = ["h1", "h2", "h3"];
 
 async function rebootWorld(t) {
   const world = await servicesWorld(t, Object.fromEntries(names.map((name) => [name, { offer }])));
-  const open = () =>
-    new Reboots(world.controller(), { clock: world.clock, logger: silent, serverNames: () => names });
+  const network = { down: [], leaving: [], cut: [], witnesses: [] };
+  const servers = async () => serversNamed(names, network);
+  const open = () => new Reboots(world.controller(), { clock: world.clock, logger: silent, servers });
+  const { powerOff } = world;
   let reboots = open();
   const last = () =>
     world
@@ -20,6 +23,11 @@ async function rebootWorld(t) {
       .findLast(({ kind }) => kind === "reboot");
   return Object.assign(world, {
     last,
+    network,
+    powerOff(name) {
+      network.down.push(name);
+      powerOff(name);
+    },
     async run(command, ...args) {
       const result = reboots[command](...args);
       result.catch(() => {});
@@ -35,6 +43,7 @@ async function rebootWorld(t) {
     async restart(name) {
       world.powerOff(name);
       await world.pass(5000);
+      network.down = [];
       await world.addHost(name, { offer, incarnation: `${name} again` });
       await world.pass(10_000);
     },
@@ -50,7 +59,7 @@ test("hosts reboot one at a time, after their replicas have left, also with a ne
   const outages = [
     `default will be down while ${world.hostsOf("db")} reboots; db cannot move, because its volume is on this host`,
   ];
-  t.same(await world.run("reboot", names, true), { operation: null, outages });
+  t.same(await world.run("reboot", names, true), { operation: null, outages, emptied: [] });
   await world.drain("h3");
   t.match(await world.run("reboot", names, false), { operation: Number, outages });
   await t.rejects(world.run("reboot", ["h2"], false), /a reboot is running/);
@@ -77,7 +86,7 @@ test("it stops at a host that does not come back", async (t) => {
   t.same(world.drained(), ["h2"]);
   await t.rejects(
     world.run("reboot", ["h3"], false),
-    /2 of 3 servers are up, so the cluster has no quorum without h3/,
+    /the cluster has no quorum without h3, because h2 is down; bring h2 back/,
   );
 });
 
@@ -132,6 +141,7 @@ test("a server that is still shutting down after a cancellation does not count",
   await world.run("reboot", ["h2"], false);
   await world.pass(5000);
   t.equal(world.ordered(), "h2");
+  world.network.leaving.push("h2");
   void world.controller().operations.cancel(world.last().id);
   await world.pass(1000);
   await t.rejects(world.run("reboot", ["h3"], false), /no quorum without h3/);
@@ -184,6 +194,34 @@ test("the holder of the ingress address waits until that has moved", async (t) =
   await world.pass(20_000);
   t.equal(world.ordered(), null);
   holds("h2", false);
+  await world.pass(5000);
+  t.equal(world.ordered(), "h2");
+});
+
+test("a broken link to the witness keeps the other server up, also if it breaks during the drain", async (t) => {
+  const world = await rebootWorld(t);
+  world.network.witnesses.push("h3");
+  await world.run("reboot", ["h1"], false);
+  world.network.cut.push("h2-h3");
+  await world.pass(20_000);
+  t.equal(world.ordered(), null);
+  await t.rejects(world.run("reboot", ["h1"], true), /without h1, because h2 and h3 cannot reach each other/);
+  await t.resolves(world.run("reboot", ["h2"], true));
+  world.network.cut = [];
+  await world.pass(5000);
+  t.equal(world.ordered(), "h1");
+});
+
+test("the order waits for a package upgrade, and the operation says so", async (t) => {
+  const world = await rebootWorld(t);
+  world.describe("h2", { rebootWaitsFor: "apt-get is changing packages" });
+  await world.run("reboot", ["h2"], false);
+  await world.pass(20_000);
+  t.same(
+    [world.ordered(), world.controller().operations.progressOf(world.last()).step],
+    [null, "waiting: h2 cannot reboot yet: apt-get is changing packages"],
+  );
+  world.describe("h2", { rebootWaitsFor: undefined });
   await world.pass(5000);
   t.equal(world.ordered(), "h2");
 });

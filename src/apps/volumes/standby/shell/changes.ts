@@ -10,7 +10,7 @@ import { copyLike } from "../../core/commands.ts";
 import { groupOf, isLive, targetFor, usersOfAll } from "../../core/groups.ts";
 import { advance } from "../../core/tasks.ts";
 import { noTask, type TaskProgress } from "../../core/views.ts";
-import type { DrainRequest } from "../../shell/drain.ts";
+import { volumeDrains } from "../../shell/drain.ts";
 import { fillFromCopies } from "../../shell/kept-copies.ts";
 import type { TaskRecorder, TaskRequest, VolumeLeader } from "../../shell/leader.ts";
 import { finishTask } from "../../shell/task-operation.ts";
@@ -111,11 +111,7 @@ export class Changes {
     const step = urgentStep(this.#project, cluster);
     // A drain with --move-volumes moves them itself.
     if (step?.type === "handover")
-      return controller.operations
-        .active<DrainRequest, unknown>("drain")
-        .some(({ request }) => request.machine === primary)
-        ? null
-        : step;
+      return volumeDrains(controller).some(({ request }) => request.machine === primary) ? null : step;
     if (step && step.type !== "wait") return step;
     const report = rounds.reports.get(primary);
     const volumes = pooledVolumes(this.#project, cluster.catalog);

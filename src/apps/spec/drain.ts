@@ -1,0 +1,14 @@
+/** How far the drain of a host has come. The leader decides it, and the status shows it. */
+export interface HostDrain {
+  /** The drain, or the reboot that it is part of. Null until the leader has recorded it, and once the record has expired. */
+  readonly operation: number | null;
+  /** `unknown` if the leader does not respond. */
+  readonly state: "draining" | "drained" | "unknown";
+  /** True if that stops no project and leaves a quorum. */
+  readonly maySwitchOff: boolean;
+  /** One sentence, such as `h3 may be switched off`. */
+  readonly text: string;
+  /** The units that have yet to leave. `waitsFor` says why one cannot stop yet. */
+  readonly moving: readonly { readonly unit: string; readonly waitsFor?: string }[];
+  readonly stays: readonly { readonly unit: string; readonly reason: string }[];
+}
