@@ -77,6 +77,9 @@ test("changing a host's role", { skip: notBuilt, timeout: 300_000 }, async (t) =
       t.match(await must("status", "h2"), /recovery key was replaced/);
       t.not(await must("recovery-key", "h2"), before.key);
       t.match(await json("ca status", "h2"), { exposed: false, hasUnsavedRecoveryKey: false });
+      t.match(await must("status", "h2"), /a demoted server has known a key/);
+      await must("ca retire", "h2");
+      t.notMatch(await must("status", "h2"), /demoted server|recovery key/);
       t.match(await must("secret list", "h2"), /db/);
     },
   );

@@ -37,12 +37,12 @@ const unsavedKey = {
 
 const exposedKeys = {
   id: "exposed-keys",
-  problem: "a demoted server has known keys that are still in use",
-  advice:
-    "renew the credentials and start the hosts that agent ca status lists, then run agent ca retire, which lets the leader replace the keys",
+  problem: "a demoted server has known a key that the cluster still trusts",
+  advice: "renew the credentials and start the hosts that agent ca status lists, then run agent ca retire",
   command: "agent ca retire",
 };
 
 export function keyProblems(authority: AuthorityRecord): (typeof unsavedKey)[] {
-  return [...(hasUnsavedKey(authority) ? [unsavedKey] : []), ...(isExposed(authority) ? [exposedKeys] : [])];
+  const trustsExposedKey = isExposed(authority) || authority.previous?.isExposed;
+  return [...(hasUnsavedKey(authority) ? [unsavedKey] : []), ...(trustsExposedKey ? [exposedKeys] : [])];
 }

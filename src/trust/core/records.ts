@@ -45,7 +45,12 @@ export interface AuthorityRecord {
   /** The CA's private key, encrypted with the cluster key. */
   readonly sealedKey: string;
   /** Set from a rotation until nothing depends on the old CA. `cross` is the new CA signed by the old one. */
-  readonly previous?: { readonly certificate: string; readonly cross: string };
+  readonly previous?: {
+    readonly certificate: string;
+    readonly cross: string;
+    /** A demoted server has known its key. */
+    readonly isExposed?: true | undefined;
+  };
   /** Set by a rotation of the cluster key: the new key for each server, by the `encryptionKey` that it is encrypted to. */
   readonly serverKeys?: Readonly<Record<string, string>>;
   /** The previous cluster key, encrypted with the current one. Set until all secrets are encrypted with the current one. */

@@ -108,7 +108,8 @@ export class Authority {
         throw new TrustError("trust.conflict", `${problem}; see agent ca status`);
       }
       const rotated = newAuthority(this.clusterKeyOf(state.authority), now, state.authority);
-      return [["ca", "current", { ...rotated, isCaExposed: rotated.isKeyExposed }]];
+      const previous = { ...rotated.previous!, isExposed: rotated.isCaExposed };
+      return [["ca", "current", { ...rotated, previous, isCaExposed: rotated.isKeyExposed }]];
     });
   }
 
