@@ -55,6 +55,16 @@ test("a server with a hung or full disk steps aside only if the others can go on
   t.match(text, /scenarios 8/, "every scenario ran");
 });
 
+test("the cluster commits without each server that is called safe", async (t) => {
+  const seeds = ["--seed", process.env.ARGOSY_SEED ?? "1", "--count", "8"];
+  const { code, text } = await node("./cluster/run.ts", "--losses", ...seeds);
+  t.equal(code, 0, text);
+  for (const count of ["safeDespiteFaults", "refusedForLinks", "safeRemovals"])
+    t.match(text, new RegExp(`${count} [1-9]`), "the checks had something to check");
+  const witness = await node("./cluster/run.ts", "--losses", "--seed", "48");
+  t.equal(witness.code, 0, `a witness passes over a server that reaches no majority: ${witness.text}`);
+});
+
 test("certificates under faults", async (t) => {
   const seed = process.env.ARGOSY_SEED ?? "1";
   const { code, text } = await node("./cluster/run.ts", "--certificates", "--seed", seed, "--minutes", "2");

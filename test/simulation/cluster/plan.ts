@@ -79,6 +79,8 @@ export interface Plan {
   readonly bursts?: boolean;
   /** The scenarios of disks.ts are the only faults. */
   readonly disks?: boolean;
+  /** The rounds of losses.ts are the only faults. */
+  readonly losses?: boolean;
   /** Clients use gRPC with short deadlines, and repeat requests as etcd's Go client does (go-clients.ts). */
   readonly goClients?: boolean;
   /** When the faults end. */
@@ -98,6 +100,7 @@ export interface PlanOptions {
   readonly failover?: boolean;
   readonly bursts?: boolean;
   readonly disks?: boolean;
+  readonly losses?: boolean;
   readonly goClients?: boolean;
 }
 
@@ -110,6 +113,7 @@ export function planOf(seed: number, options: PlanOptions = {}): Plan {
     return { ...planOf(seed, { ...options, bursts: false }), bursts: true, units: 0, network: false };
   if (options.goClients) return goClientPlanOf(seed, options);
   if (options.disks) return diskPlanOf(seed);
+  if (options.losses) return lossPlanOf(seed);
   if (options.failover) return failoverPlanOf(seed, options);
   if (options.partial) {
     // An eviction needs some quiet seconds.
@@ -200,6 +204,14 @@ function diskPlanOf(seed: number): Plan {
     disks: true,
     faults: [],
   };
+}
+
+/** The run ends with its last round. A client's writes leave the logs unequal when a server is lost. */
+function lossPlanOf(seed: number): Plan {
+  const plan = servicePlanOf(seed, { minutes: 30 });
+  const members = seededRandom(seed ^ 0x1055).pick([3, 3, 4, 5, 5]);
+  const size = { members, hosts: members, heartbeatMs: 200 };
+  return { ...plan, ...size, thinkMs: [0, 1000], services: false, losses: true, faults: [] };
 }
 
 /** Five members, so that the loss of two leaves a quorum. */

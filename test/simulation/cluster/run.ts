@@ -35,6 +35,8 @@ const { values } = parseArgs({
     bursts: { type: "boolean", default: false },
     /** The scenarios of disks.ts. */
     disks: { type: "boolean", default: false },
+    /** The rounds of losses.ts. */
+    losses: { type: "boolean", default: false },
     /** Short deadlines, and the retry rules of etcd's Go client. */
     "go-client": { type: "boolean", default: false },
     quiet: { type: "boolean", default: false },
@@ -71,6 +73,7 @@ nextTurn(() => {
             failover: values.failover,
             partial: values.partial,
             disks: values.disks,
+            losses: values.losses,
             bursts: values.bursts,
             goClients: values["go-client"],
             fraction: Number(values.fraction),
@@ -132,6 +135,7 @@ function fail(seed: number, { plan, violation, atMs, story }: Outcome): void {
       : ` --minutes ${values.minutes ?? plan.durationMs / 60_000}`) +
     (values.failover ? " --failover" : "") +
     (values.partial ? " --partial" : "") +
+    (values.losses ? " --losses" : "") +
     (values.bursts ? " --bursts" : "") +
     (values["go-client"] ? " --go-client" : "") +
     (values["one-offs"] ? " --one-offs" : "") +

@@ -24,6 +24,7 @@ import { FailoverScenarios } from "./failover.ts";
 import { Faults } from "./faults.ts";
 import { GoClients } from "./go-clients.ts";
 import { Host } from "./host.ts";
+import { LossScenarios } from "./losses.ts";
 import { SimNetwork } from "./network.ts";
 import { Operator } from "./operator.ts";
 import { PartialFailures } from "./partial-failures.ts";
@@ -76,6 +77,7 @@ class World {
   readonly #partial: PartialFailures | null;
   readonly #failover: FailoverScenarios | null;
   readonly #disks: DiskScenarios | null;
+  readonly #losses: LossScenarios | null;
   readonly #goClients: GoClients | null;
   readonly #bursts = new Bursts(this.#turns, () => this.#leader());
   #workload: Workload | null = null;
@@ -153,6 +155,9 @@ class World {
       ? new FailoverScenarios({ ...common, random: seededRandom(plan.seed ^ 0xfa11), faults: this.#faults })
       : null;
     this.#disks = plan.disks ? new DiskScenarios({ ...common, faults: this.#faults }) : null;
+    this.#losses = plan.losses
+      ? new LossScenarios({ ...common, random: seededRandom(plan.seed ^ 0x7055), network: this.#network })
+      : null;
     this.#goClients = plan.goClients
       ? new GoClients({ ...common, random: seededRandom(plan.seed ^ 0x60c2) })
       : null;
@@ -186,8 +191,8 @@ class World {
     try {
       this.#begin();
       // Without faults, a run ends with its scenarios.
-      if (this.#failover && this.#plan.faults.length === 0)
-        this.#until(durationMs, () => this.#failover!.isOver);
+      const scenarios = this.#failover ?? this.#losses;
+      if (scenarios && this.#plan.faults.length === 0) this.#until(durationMs, () => scenarios.isOver);
       else this.#runUntil(durationMs);
       const problems = this.#finish();
       if (problems.length > 0) this.#violate(problems.join("; "));
@@ -222,6 +227,7 @@ class World {
         ...this.#failover?.counts,
         ...this.#partial?.counts,
         ...this.#disks?.counts,
+        ...this.#losses?.counts,
         ...this.#deployer?.counts,
         ...this.#deployer?.volumes.counts,
         ...this.#deployer?.images.counts,
@@ -251,6 +257,7 @@ class World {
       this.#residents.start();
       this.#v2?.start();
       void this.#disks?.run();
+      void this.#losses?.run();
       if (plan.bursts) this.#bursts.start(plan.faults);
       if (this.#failover) void this.#failover.run().then(() => this.#deployer!.start());
       else this.#deployer?.start();

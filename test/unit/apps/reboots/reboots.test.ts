@@ -1,5 +1,6 @@
 /** The leader's part of a reboot. test/lab/planned.test.ts reboots real hosts. */
 import { test } from "tap";
+import { readServiceFiles } from "../../../../src/apps/formats/read.ts";
 import { Reboots } from "../../../../src/apps/reboots/shell/reboots.ts";
 import { isDrainedHost } from "../../../../src/apps/services/core/member-stops.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -224,4 +225,26 @@ test("the order waits for a package upgrade, and the operation says so", async (
   world.describe("h2", { rebootWaitsFor: undefined });
   await world.pass(5000);
   t.equal(world.ordered(), "h2");
+});
+
+test("the plan names the replicas that come back empty", async (t) => {
+  const world = await rebootWorld(t);
+  for (const name of names) world.offer(name, { features: [...offer.features, "podman"] });
+  await world.pass(1000);
+  const compose = `name: shop
+volumes: { data: {} }
+services:
+  cache: { image: memcached }
+  queue: { image: box, tmpfs: [/tmp, /var/spool], volumes: ["data:/data"] }
+  worker: { image: box, tmpfs: [/tmp], deploy: { replicas: 2 } }
+`;
+  const file = `${t.testdir({ "compose.yaml": compose })}/compose.yaml`;
+  const { specs } = await readServiceFiles([file], { environment: {} });
+  await world.deploy(...specs.map((each) => ({ ...each, rollout: spec(each.name).rollout })));
+  const { emptied } = await world.run("reboot", names, true);
+  t.match(emptied.sort(), {
+    length: 2,
+    0: /^cache@1.service on h\d will come back empty: it has no volume$/,
+    1: /^queue@1.service on h\d will come back empty: it does not keep \/var\/spool$/,
+  });
 });
