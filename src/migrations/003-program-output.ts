@@ -1,7 +1,7 @@
 /** Removes the output of programs, which may contain a secret, from states and events. Release 0.2.0 stored it with a replica's problem. */
 import { withoutProgramOutput } from "../apps/replicas/core/program-output.ts";
-import { eventsOf, orderOf } from "../apps/services/core/events.ts";
 import { recordKeys, type ServiceState } from "../apps/services/core/records.ts";
+import { eventsOf, orderOf, ringPrefix } from "./event-ring.ts";
 import type { Rewrite, StoredCluster } from "./migration.ts";
 
 export function migrateProgramOutput({ catalog }: StoredCluster): Rewrite[] {
@@ -10,7 +10,7 @@ export function migrateProgramOutput({ catalog }: StoredCluster): Rewrite[] {
     return problems.some(hasOutput) ? { key: recordKeys.state(state.name), value: scrubbed(state) } : [];
   });
   const events = [...catalog.registry.records].flatMap(([key, record]) => {
-    const stored = key.startsWith("events/") ? eventsOf(record) : [];
+    const stored = key.startsWith(ringPrefix) ? eventsOf(record) : [];
     if (!stored.some(({ message }) => hasOutput(message))) return [];
     // The ring is ordered by revision, which the rewrite would change.
     const revision = orderOf(record);

@@ -14,6 +14,7 @@ export interface StoredCluster {
 /** The new value of a record. The key is relative to the services' prefix. */
 export interface Rewrite {
   readonly key: string;
+  /** Null deletes the record. */
   readonly value: unknown;
   /** Changes of other keys, in the same transaction. */
   readonly operations?: readonly Init<RequestOp>[];

@@ -1,13 +1,15 @@
 /** Every migration that there has been, and the transactions that apply them. None is ever deleted, because old stores keep opening. */
+
 import { storeKey } from "../apps/services/core/records.ts";
 import type { Init, TxnRequest } from "../store/kv.ts";
 import { type Registry, recordsPrefix, registryKeys } from "../units/core/registry.ts";
-import { put, unchanged, unchangedBelow } from "../units/core/registry-writes.ts";
+import { put, remove, unchanged, unchangedBelow } from "../units/core/registry-writes.ts";
 import { migrateSlots } from "./001-slots.ts";
 import { migrateProjects } from "./002-projects.ts";
 import { migrateProgramOutput } from "./003-program-output.ts";
 import { migrateToSlotsOnly } from "./005-slots-only.ts";
 import { migratePrivateValues } from "./007-private-values.ts";
+import { migrateEventLog } from "./010-event-log.ts";
 import type { Migration, Rewrite, StoredCluster } from "./migration.ts";
 
 /** The Nth leads to format N (base/format.ts). */
@@ -21,10 +23,10 @@ export const migrations: readonly Migration[] = [
   // Format 6 only adds optional fields.
   () => [],
   migratePrivateValues,
-  // Formats 8 to 10 only add optional fields.
+  // Formats 8 and 9 only add optional fields.
   () => [],
   () => [],
-  () => [],
+  migrateEventLog,
 ];
 
 /** The next transactions on the way to the format `target`. The store's format rises only when no record of an older one is left. */
@@ -56,7 +58,10 @@ export function isMigrated(cluster: StoredCluster, target: number): boolean {
 function rewrite({ key, value, operations = [] }: Rewrite, { records }: Registry): Init<TxnRequest> {
   return {
     compare: [unchanged(storeKey(key), records.get(key)?.revision ?? 0)],
-    success: [put(storeKey(key), JSON.stringify(value)), ...operations],
+    success: [
+      value === null ? remove(storeKey(key)) : put(storeKey(key), JSON.stringify(value)),
+      ...operations,
+    ],
   };
 }
 

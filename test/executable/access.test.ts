@@ -121,7 +121,7 @@ const routes = [
   ["AW", "", "", /^\/argosy\/v1\/self\/secrets\/:unit\/:name\/:version$/],
   ["AOV", "A", "", /^\/argosy\/v1\/ingress$/],
   ["", "A", "", /^\/argosy\/v1\/engine\/routes$/],
-  ["A", "", "server", /^\/argosy\/v1\/host-(proxy|usage(\/history)?)$/],
+  ["A", "", "server", /^\/argosy\/v1\/host-(proxy|usage(\/(history|recent|copy))?)$/],
   ["AOV", "", "", /^\/argosy\/v1\/(usage(\/history)?|problems)$/],
   ["", "AO", "", /^\/argosy\/v1\/problems\/acknowledge$/],
   ["AO", "A", "", /^\/argosy\/v1\/alerts(\/:name(\/test)?)?$/],

@@ -282,8 +282,9 @@ const scenarios = {
   },
   async "standby-unfit"(t) {
     const site = await standby(t);
-    site.world.lacksImages.add(site.project.standby.id);
-    return [site, (command) => drainNamedHost(site, command)];
+    for (const { id } of site.world.hosts.filter((host) => host !== site.project.primary))
+      site.world.lacksImages.add(id);
+    return [site, () => site.world.lacksImages.clear()];
   },
   "standby-space": withLowSpace(0),
   "standby-history": withLowSpace(3_600_000),
@@ -374,7 +375,7 @@ const commands = {
   "backup-failed": "backup run",
   "standby-waiting": "volume promote db.shop/db",
   "standby-stale": "machine drain",
-  "standby-unfit": "machine drain",
+  "standby-unfit": "machine add",
   "standby-space": "deploy -p shop",
   "standby-history": "problem acknowledge standby-history:shop",
   "standby-drill": "project drill shop",
@@ -514,7 +515,7 @@ test("the data of a drained host is never given up", async (t) => {
   await site.run();
   await site.drain("h2");
   await site.wait(5000);
-  site.crash("h2");
+  site.powerOff("h2");
   site.facts.hosts[1].state = "down";
   await site.wait(120_000);
   const texts = findingsOf(site).map(({ message, advice }) => `${message}; ${advice}`);

@@ -3,7 +3,6 @@
 import { leadProjects, type ProjectCommands } from "../../src/apps/projects/shell/commands.ts";
 import { Secrets } from "../../src/apps/secrets/shell/store.ts";
 import { StoredValuesKey } from "../../src/apps/secrets/shell/values-key.ts";
-import { eventsAfter } from "../../src/apps/services/core/events.ts";
 import { Controller } from "../../src/apps/services/shell/controller.ts";
 import { Directory } from "../../src/apps/services/shell/directory.ts";
 import { commandOf } from "../../src/apps/services/shell/leader-commands.ts";
@@ -28,6 +27,7 @@ import { FakeDisks } from "./fake-volume-hosts.ts";
 import { MemoryKv } from "./memory-kv.ts";
 import { openPorts, reachingIngress } from "./route-checks.ts";
 import { serversNamed } from "./servers.ts";
+import { storedEvents } from "./stored-events.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 const ttlMs = 12_000;
@@ -339,7 +339,7 @@ export async function servicesWorld(
         .flatMap(([unit, { host }]) => (unit.startsWith(`${name}@`) ? host : []))
         .sort()
         .join(" "),
-    events: (name) => eventsAfter(view.registry, 0, name).events.map(({ message }) => message),
+    events: (name) => storedEvents(kv.store, name).map(({ message }) => message),
     drain: (machine, value = "true") => kv.txn(writeMetadata([{ machine, key: "argosy.draining", value }])),
     endpoints: (name) => new Directory(view).services.get(name),
     /** Reports that the host's balancer is up to date. */

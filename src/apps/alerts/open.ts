@@ -12,6 +12,8 @@ import type { StatusProblem } from "../../status/document.ts";
 import { plainHosts } from "../../status/plain-hosts.ts";
 import { sharedProblems } from "../../status/shared-problems.ts";
 import type { HostView } from "../../trust/core/messages.ts";
+import { hostTimings } from "../../units/core/host-timings.ts";
+import { isUnreachable } from "../../units/shell/peer-http.ts";
 import type { OpenIngress } from "../ingress/open.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import type { Secrets } from "../secrets/shell/store.ts";
@@ -65,6 +67,12 @@ export function openAlerts(context: Context): OpenAlerts {
         logger: context.logger.child({ module: "alerts" }),
         clusterId: server ? hex(server.identity.clusterId) : "",
         secrets: security && secrets,
+        machineId: context.machineId,
+        async isUnreachable(machine) {
+          const { url } =
+            (await context.hostAddresses()).find(({ machineId }) => machineId === machine) ?? {};
+          return url !== undefined && isUnreachable(url, hostTimings.probe);
+        },
         facts: () => factsOf(context, network),
       });
     },

@@ -29,6 +29,7 @@ import {
   watchSteps,
 } from "./report.ts";
 import { machineFits } from "./requirements.ts";
+import { validRouteHistory } from "./route-history.ts";
 import { replicaHealths } from "./state.ts";
 
 /** What the servers of a secured cluster know about a host from its record and its subnet leases. */
@@ -241,7 +242,17 @@ function validBalancer(
 }
 
 function validIngress(
-  { revision, requests, connections, problem, rejectedRoutes, traffic, routeChecks, probes }: IngressReport,
+  {
+    revision,
+    requests,
+    connections,
+    problem,
+    rejectedRoutes,
+    traffic,
+    history,
+    routeChecks,
+    probes,
+  }: IngressReport,
   registry: Registry,
 ): IngressReport {
   const addresses = (list: readonly string[]): string[] =>
@@ -256,6 +267,7 @@ function validIngress(
         .map((id) => line(id, reportLimits.url)),
     }),
     ...(traffic && { traffic: validTraffic(traffic) }),
+    ...(history && { history: validRouteHistory(history, (text) => line(text, reportLimits.url)) }),
     ...(probes && { probes: validProbes(probes) }),
     ...(routeChecks && {
       routeChecks: routeChecks.slice(0, reportLimits.trafficEntries).map((each) => ({

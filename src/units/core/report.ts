@@ -7,6 +7,7 @@
 import { isObject } from "../../base/json.ts";
 import type { HostChecks } from "./host-checks.ts";
 import type { HostOffer } from "./replica.ts";
+import type { RouteHistory } from "./route-history.ts";
 import type { SystemdState } from "./state.ts";
 
 export interface MachineDescription {
@@ -67,6 +68,7 @@ export interface IngressReport {
   readonly rejectedRoutes?: readonly string[];
   /** Absent without recent requests. */
   readonly traffic?: TrafficReport;
+  readonly history?: RouteHistory;
   /** From a host that should run a proxy, for each rollout with new or changed routes. */
   readonly routeChecks?: readonly RouteCheck[];
   /** Absent unless the host runs a proxy through which it can request routes. */

@@ -1,7 +1,6 @@
 /** Program output that release 0.2.0 has stored. */
 import { test } from "tap";
 import { withoutProgramOutput } from "../../../src/apps/replicas/core/program-output.ts";
-import { eventsAfter } from "../../../src/apps/services/core/events.ts";
 import { storeKey } from "../../../src/apps/services/core/records.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { servicesWorld, spec } from "../../support/services-world.ts";
@@ -41,14 +40,10 @@ test("a new leader rewrites what an older one has stored, and keeps the order of
   await put("events/101", [{ time: 2, service: "job", message: "last" }]);
   await world.kv.deleteRange({ key: utf8.encode("/_coreos.com/fleet/format") });
   await world.pass();
-  const before = eventsAfter(world.view.registry, 0, undefined);
+  const before = world.events("job");
 
   await world.replaceLeader();
-  const page = eventsAfter(world.view.registry, 0, undefined);
-  t.same(
-    page.events.slice(-2).map(({ message }) => message),
-    ["failed to pull image a", "last"],
-  );
+  t.same(world.events("job"), [...before, "failed to pull image a", "last"]);
   t.same(leaking(world), []);
-  t.same([page.cursor, page.events.length], [before.cursor, before.events.length]);
+  t.notOk(world.view.registry.records.has("events/100"), "the ring has moved to the timeline");
 });

@@ -3,8 +3,15 @@
 import { assertKnownFormat, type RecordKey, type Versioned } from "../../../records/core/record.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import { labelPattern } from "../../spec/names.ts";
+import type { OutageRecord, OutageStep } from "./route-outages.ts";
 import type { Change } from "./tracker.ts";
-import { type AlertFormat, type AlertView, alertFormats, type ClusterProblem } from "./views.ts";
+import {
+  type AlertFormat,
+  type AlertView,
+  alertFormats,
+  type ClusterProblem,
+  type OutageView,
+} from "./views.ts";
 
 export const alertsKey: RecordKey<AlertState> = "/_argosy/alerts";
 
@@ -27,6 +34,7 @@ export interface Message extends Change {
   readonly time: number;
   /** How many further problems did not fit. */
   readonly omitted: { readonly firing: number; readonly resolved: number };
+  readonly outages?: readonly OutageView[];
   /** The targets that have not received it yet. */
   readonly to: readonly string[];
 }
@@ -47,6 +55,9 @@ export interface AlertState {
   readonly lastId: number;
   /** Oldest first, and one for each ID. */
   readonly acknowledged?: readonly Acknowledgement[];
+  readonly outages?: OutageRecord;
+  /** Outages that have ended and are in no message yet. */
+  readonly untold?: readonly OutageView[];
 }
 
 export const emptyState: AlertState = { format: 1, targets: [], announced: [], outbox: [], lastId: 0 };
@@ -61,6 +72,8 @@ export function stateOf(record: Versioned<AlertState>): AlertState {
     const isValid =
       targets.every(({ name, format }) => typeof name === "string" && alertFormats.includes(format)) &&
       announced.every(isProblem) &&
+      isOutageRecord(state.outages) &&
+      (state.untold ?? []).every(({ message }) => typeof message === "string") &&
       (state.acknowledged ?? []).every(({ id }) => typeof id === "string") &&
       outbox.every(
         ({ to, firing, resolved, omitted }) =>
@@ -71,6 +84,15 @@ export function stateOf(record: Versioned<AlertState>): AlertState {
     // Reported below, like any other shape.
   }
   throw conflict(`the alert settings are damaged; run agent del ${alertsKey} and add the alerts again`);
+}
+
+function isOutageRecord(record: OutageRecord | undefined): boolean {
+  if (record === undefined) return true;
+  const { rates, spans, gaps, causes, recordedUntil } = record;
+  return (
+    [...spans, ...gaps, ...causes].every(({ route }) => typeof route === "string") &&
+    [...Object.values(rates).flat(), ...recordedUntil].every(Array.isArray)
+  );
 }
 
 function isProblem({ id, severity, subject, message, command, since }: ClusterProblem): boolean {
@@ -131,22 +153,36 @@ export function withAcknowledged(state: AlertState, added: readonly Acknowledgem
   return { ...state, acknowledged: [...others, ...added].slice(-alertLimits.acknowledged) };
 }
 
-export function withChange(state: AlertState, change: Change, wallMs: number): AlertState {
+export function withOutages(state: AlertState, { record, ended }: OutageStep): AlertState {
+  const untold = receiversOf(state).length > 0 ? [...(state.untold ?? []), ...ended] : [];
+  return { ...state, outages: record, untold: untold.slice(-alertLimits.problemsPerMessage) };
+}
+
+/** The message leads with the outages that have ended since the last one and, if it announces a problem, with those that last. */
+export function withChange(
+  state: AlertState,
+  change: Change,
+  wallMs: number,
+  ongoing: readonly OutageView[] = [],
+): AlertState {
   const changed = new Set([...change.firing, ...change.resolved].map(({ id }) => id));
   const announced = [...state.announced.filter(({ id }) => !changed.has(id)), ...change.firing];
-  return withMessage({ ...state, announced }, change, receiversOf(state), wallMs);
+  const { untold = [], ...rest } = state;
+  const outages = [...untold, ...(change.firing.length > 0 ? ongoing : [])];
+  return withMessage({ ...rest, announced }, { ...change, outages }, receiversOf(state), wallMs);
 }
 
 /** A full outbox drops its oldest message. */
 function withMessage(
   state: AlertState,
-  { firing, resolved }: Change,
+  { firing, resolved, outages = [] }: Change & Pick<Message, "outages">,
   to: readonly string[],
   time: number,
 ): AlertState {
   const max = alertLimits.problemsPerMessage;
   const message: Message = {
     ...{ id: state.lastId + 1, time, to },
+    ...(outages.length > 0 && { outages: outages.slice(0, max) }),
     firing: firing.slice(0, max),
     resolved: resolved.slice(0, max),
     omitted: { firing: Math.max(0, firing.length - max), resolved: Math.max(0, resolved.length - max) },

@@ -47,8 +47,8 @@ export function requestOf(
   cluster: string,
 ): WebhookRequest {
   if (format === "heartbeat") return { method: "GET", headers: {} };
-  const { id, time, firing, resolved, omitted } = message;
-  const status = firing.length > 0 ? "firing" : resolved.length > 0 ? "resolved" : "test";
+  const { id, time, firing, resolved, omitted, outages = [] } = message;
+  const status = firing.length > 0 ? "firing" : resolved.length + outages.length > 0 ? "resolved" : "test";
   const title = titleOf(message);
   const lines = linesOf(message);
   const text = (escaped: (line: string) => string = (line) => line): string =>
@@ -67,6 +67,7 @@ export function requestOf(
         time,
         title,
         text: text(),
+        outages,
         firing,
         resolved,
         omitted,
@@ -91,19 +92,24 @@ export function requestOf(
   }
 }
 
-function titleOf({ firing, resolved, omitted }: Omit<Message, "to">): string {
+function titleOf({ firing, resolved, omitted, outages = [] }: Omit<Message, "to">): string {
   const [started, ended] = [firing.length + omitted.firing, resolved.length + omitted.resolved];
-  const problems = (count: number): string => `${count} problem${count === 1 ? "" : "s"}`;
-  if (started === 0) return ended === 0 ? "Argosy: test message" : `Argosy: ${problems(ended)} resolved`;
-  return `Argosy: ${problems(started)}${ended > 0 ? `, ${ended} resolved` : ""}`;
+  const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
+  const parts = [
+    outages.length > 0 && counted(outages.length, "outage"),
+    started > 0 && counted(started, "problem"),
+    ended > 0 && `${started > 0 ? ended : counted(ended, "problem")} resolved`,
+  ];
+  return `Argosy: ${parts.filter(Boolean).join(", ") || "test message"}`;
 }
 
-function linesOf({ firing, resolved, omitted }: Omit<Message, "to">): string[] {
+function linesOf({ firing, resolved, omitted, outages = [] }: Omit<Message, "to">): string[] {
   // A message that the previous release has stored has no advice.
   const started = ({ severity, message, advice, command }: ClusterProblem): string =>
     `${severity.toUpperCase()}: ${message}; ${advice ?? `run ${command}`}`;
   const more = omitted.firing + omitted.resolved;
   const lines = [
+    ...outages.map(({ message }) => `OUTAGE: ${message}`),
     ...firing.map(started),
     // The cause and the advice after the colon no longer apply.
     ...resolved.map(({ message }) => `RESOLVED: ${message.split(": ")[0]}`),

@@ -34,12 +34,15 @@ import {
 import { type Change, Tracker } from "../core/tracker.ts";
 import type { AlertView, ClusterProblem, NewAlert, Overview, PlannedWork } from "../core/views.ts";
 import { guessFormat, parseWebhookUrl } from "../core/webhooks.ts";
+import { OutageRecorder, type OutageRecorderModules, type OutageSources } from "./outage-recorder.ts";
 import { Sender, type SenderModules } from "./sender.ts";
 import { AlertStore } from "./store.ts";
 
-export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "signal"> {
+export interface AlertOperationModules
+  extends Omit<SenderModules, "secrets" | "signal">,
+    OutageRecorderModules {
   readonly kv: KvClient;
-  readonly timeline: Pick<TimelineStore, "add" | "read" | "start" | "settle">;
+  readonly timeline: Pick<TimelineStore, "add" | "read" | "start" | "settle" | "writesOf">;
   /** Null on a cluster that cannot encrypt the URLs. */
   readonly secrets: Pick<Secrets, "readInternal" | "writeInternal" | "prune"> | null;
   /** Rejects with AgentError. */
@@ -50,12 +53,15 @@ export interface AlertOperationModules extends Omit<SenderModules, "secrets" | "
 const periodMs = { alerting: 5000, idle: 30_000 } as const;
 const retryMs = { first: periodMs.alerting, max: periodMs.alerting } as const;
 const sliceMs = 3;
+/** The least time between two messages that have only outages. */
+const outageMessageMs = 5 * 60_000;
 
 export class AlertOperations {
   readonly #controller: Pick<Controller, "cluster" | "signal">;
   readonly #modules: AlertOperationModules;
   readonly #store: AlertStore;
   readonly #sender: Sender | null;
+  readonly #recorder: OutageRecorder;
   readonly #tracker = new Tracker();
   readonly #restarts = new RestartLog();
   readonly #outages = new OutageLog();
@@ -64,6 +70,7 @@ export class AlertOperations {
   readonly #loop: TaskLoop;
   #findings: Observation["findings"] = [];
   #facts: Omit<Facts, "cluster"> = { hosts: [] };
+  #outagesToldAt = Number.NEGATIVE_INFINITY;
   #isLoaded = false;
   #problemLog: ProblemLog | null = null;
   #changedAt = Number.NEGATIVE_INFINITY;
@@ -77,6 +84,7 @@ export class AlertOperations {
     this.#controller = controller;
     this.#modules = modules;
     this.#store = new AlertStore(kv, modules.clock);
+    this.#recorder = new OutageRecorder(this.#store, modules);
     this.#sender = secrets && new Sender(this.#store, { ...modules, secrets, signal: controller.signal });
     controller.onRecords((keys) => {
       if (keys.size === 0) return;
@@ -98,7 +106,7 @@ export class AlertOperations {
 
   async overview(): Promise<Overview> {
     const problems = await this.problems();
-    return { problems, outages: [], planned: this.#plannedWork() };
+    return { problems, outages: await this.#recorder.recent(this.#sources()), planned: this.#plannedWork() };
   }
 
   /** It also ends what the same failure has caused, such as the other rollouts of a release. */
@@ -118,6 +126,10 @@ export class AlertOperations {
     await this.#store.update((state) => withAcknowledged(state, ended));
     this.#loop.wake();
     return problem;
+  }
+
+  #sources(): OutageSources {
+    return { cluster: this.#controller.cluster, hosts: this.#facts.hosts, problems: this.#tracker.problems };
   }
 
   #plannedWork(): PlannedWork[] {
@@ -216,6 +228,7 @@ export class AlertOperations {
       await this.#observing.run();
       if (this.#sender) await this.#announce();
       this.#problemLog ??= await this.#readProblemLog();
+      if (this.#isLoaded) await this.#recorder.record(() => this.#sources(), this.#controller.signal);
     } finally {
       if (!this.#controller.signal.aborted) this.#sender?.advance();
     }
@@ -224,7 +237,12 @@ export class AlertOperations {
 
   get #isIdle(): boolean {
     const isQuiet = this.#modules.clock.now() - this.#changedAt >= periodMs.idle;
-    return isQuiet && this.#store.state.targets.length === 0 && !this.#problemLog?.isWaiting;
+    return (
+      isQuiet &&
+      this.#store.state.targets.length === 0 &&
+      !this.#problemLog?.isWaiting &&
+      !this.#recorder.hasTraffic
+    );
   }
 
   async #readProblemLog(): Promise<ProblemLog> {
@@ -261,16 +279,21 @@ export class AlertOperations {
   async #announce(): Promise<void> {
     const { signal } = this.#controller;
     const { clock } = this.#modules;
-    const changeOf = (state: AlertState): Change | null =>
-      receiversOf(state).length > 0 && !signal.aborted
-        ? this.#tracker.change(state.announced, clock.now())
-        : null;
+    const changeOf = (state: AlertState): Change | null => {
+      if (receiversOf(state).length === 0 || signal.aborted) return null;
+      const areOutagesDue = state.untold?.length && clock.now() - this.#outagesToldAt >= outageMessageMs;
+      return (
+        this.#tracker.change(state.announced, clock.now()) ??
+        (areOutagesDue ? { firing: [], resolved: [] } : null)
+      );
+    };
     if (this.#isLoaded && !changeOf(this.#store.state)) return;
     let change: Change | null = null;
     await this.#store.update(
       (state) => {
         change = changeOf(state);
-        return change ? withChange(state, change, Math.floor(clock.wallMs())) : state;
+        if (change && state.untold?.length) this.#outagesToldAt = clock.now();
+        return change ? withChange(state, change, Math.floor(clock.wallMs()), this.#recorder.ongoing) : state;
       },
       { survivesFullStore: true },
     );

@@ -39,7 +39,10 @@ export class AlertStore {
    * `change` runs again if another write came first. With `survivesFullStore`, a change that the store has no space for is kept in memory
    * and saved later, because that alarm must be announced too.
    */
-  update(change: (state: AlertState) => AlertState, { survivesFullStore = false } = {}): Promise<void> {
+  update(
+    change: (state: AlertState, write: RecordWrite) => AlertState,
+    { survivesFullStore = false } = {},
+  ): Promise<void> {
     let next: AlertState;
     const commit = (write: RecordWrite): Promise<boolean> => this.#commit(write, next, survivesFullStore);
     return this.#queue.run(() =>
@@ -47,7 +50,7 @@ export class AlertStore {
         const record = await readRecord(this.#kv, alertsKey);
         if (record.revision !== this.#revision)
           [this.#state, this.#revision, this.#isUnsaved] = [stateOf(record), record.revision, false];
-        next = change(this.#state);
+        next = change(this.#state, write);
         if (next !== this.#state || this.#isUnsaved) write.set(record, next);
       }),
     );

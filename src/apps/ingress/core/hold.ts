@@ -2,7 +2,8 @@
  * Lets requests wait while their service is stopped on purpose. A map has UNTIL/MILLISECONDS/,CALLER,CALLER, for each such backend, and
  * a Lua action polls it. After UNTIL, a backend that has servers no longer waits, so a hold ends also without the agent or a quorum.
  *
- * Requests wait in the frontend, so a route's counts of failures and hangs never include them.
+ * Requests wait in the frontend, so a route's counts of failures and hangs never include them. The action counts those that it turns
+ * away in the same map, for the record of outages.
  */
 import { ifHasLua } from "./lua.ts";
 import { digest, proxyFiles } from "./names.ts";
@@ -84,6 +85,10 @@ export function holdScript(directory: string, connections: number): string {
 local second, counts, earlier, released, route_max = 0, {}, {}, {}, nil
 local function is_true(sample) return sample == 1 or sample == true end
 local function waiting(key) return math.max(counts[key] or 0, earlier[key] or 0) end
+local function reject(route)
+  local key = "${rejectionsKey("")}" .. route
+  core.set_map("${directory}/${holdsFile}", key, tostring((tonumber(holds:lookup(key) or "") or 0) + 1))
+end
 
 core.register_action("hold", { "http-req" }, function(txn)
   local route, began, counted = txn:get_var("txn.route"), txn.f:date(0, "ms"), nil
@@ -95,9 +100,9 @@ core.register_action("hold", { "http-req" }, function(txn)
     local last, ms, callers = (holds:lookup(route) or ""):match("^(%d+)/(%d+)/(.*)$")
     if not last or is_true(txn.f:stopping()) or callers:find(caller, 1, true) then break end
     if now >= tonumber(last) and txn.f:be_conn_free(route) < 0 then break end
-    if now - began >= tonumber(ms) then return end
+    if now - began >= tonumber(ms) then return reject(route) end
     if now // 1000 ~= second then second, counts, earlier = now // 1000, {}, now // 1000 == second + 1 and counts or {} end
-    if not counted and (waiting(route) >= route_max or waiting("") >= 4 * route_max) then return end
+    if not counted and (waiting(route) >= route_max or waiting("") >= 4 * route_max) then return reject(route) end
     if counted ~= second then counted, counts[route], counts[""] = second, (counts[route] or 0) + 1, (counts[""] or 0) + 1 end
     txn:set_var("txn.held_ms", now + 25 - tonumber(last) + tonumber(ms))
     core.msleep(25)
@@ -110,6 +115,18 @@ core.register_action("hold", { "http-req" }, function(txn)
   txn:unset_var("txn.held")
 end)
 `;
+}
+
+/** In the map, and in the tallies. */
+export function rejectionsKey(backend: string): string {
+  return `rejected/${backend}`;
+}
+
+/** The held requests that were turned away, by their key. `shown` is the output of `show map`. */
+export function rejectionsIn(shown: string): Map<string, number> {
+  return new Map(
+    Array.from(shown.matchAll(/^0x\S+ (rejected\/\S+) (\d+)$/gm), (row) => [row[1]!, Number(row[2])]),
+  );
 }
 
 /** The wanted entries by backend, and the commands that lead there. `shown` is the output of `show map`. */

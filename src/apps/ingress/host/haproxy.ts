@@ -11,7 +11,7 @@ import {
 } from "../core/certificates.ts";
 import type { ProxyConfig } from "../core/config.ts";
 import { lacksGateVariable } from "../core/gate.ts";
-import { holdChanges, holdsFile } from "../core/hold.ts";
+import { holdChanges, holdsFile, rejectionsIn } from "../core/hold.ts";
 import { timesMap } from "../core/latency.ts";
 import { proxyFiles } from "../core/names.ts";
 import {
@@ -34,7 +34,7 @@ import {
   withoutServers,
   withServers,
 } from "../core/servers.ts";
-import type { Tallies, TimedCounts } from "../core/state.ts";
+import { noRequests, type Tallies, type TimedCounts } from "../core/state.ts";
 import {
   type ImageProgram,
   otherUnit,
@@ -99,6 +99,8 @@ export class Haproxy {
   #outgoing: { readonly config: string | null; readonly counts: Map<string, TimedCounts> } | null = null;
   /** Of the current worker. Null if they must be read again. */
   #servers: Map<string, Map<string, boolean>> | null = null;
+  /** `ended` until the last rejections have been read. */
+  #holds: "active" | "ended" | "none" = "none";
   #disabledAtLastSweep = new Set<string>();
 
   constructor(modules: HaproxyModules) {
@@ -166,7 +168,16 @@ export class Haproxy {
     const output = await this.#api.worker("show info", "show stat -1 1 -1");
     this.lastVersion = supportedVersion(output);
     const { clock } = this.#modules;
-    return this.#meter.read(parseActivity(output), clock.now(), clock.wallMs());
+    const added = await this.#meter.read(parseActivity(output), clock.now(), clock.wallMs());
+    return this.#holds === "none" ? added : new Map([...added, ...(await this.#takeRejections())]);
+  }
+
+  async #takeRejections(): Promise<Tallies> {
+    if (this.#holds === "ended") this.#holds = "none";
+    const map = `${this.#modules.files.path}/${holdsFile}`;
+    const counts = [...rejectionsIn(await this.#api.worker(`show map ${map}`))];
+    await this.#api.worker(...counts.map(([key]) => `del map ${map} ${key}`));
+    return new Map(counts.map(([key, count]) => [key, { ...noRequests, requests: count, failures: count }]));
   }
 
   async setServers(all: WantedServers): Promise<void> {
@@ -356,6 +367,8 @@ export class Haproxy {
     const shown = await this.#api.worker(`show map ${files.path}/${holdsFile}`);
     const { text, commands } = holdChanges(wanted, shown, files.path, clock.wallMs());
     for (const command of commands) await this.#api.worker(command);
+    if (text !== "") this.#holds = "active";
+    else if (commands.length > 0) this.#holds = "ended";
     if (text !== "" || commands.length > 0) await files.write(holdsFile, text);
   }
 

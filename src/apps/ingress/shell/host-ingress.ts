@@ -6,6 +6,7 @@ import type { Clock, Timer } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import type { IngressReport, RouteCheck, TrafficReport } from "../../../units/core/report.ts";
 import { reportLimits } from "../../../units/core/report-validation.ts";
+import type { RouteHistory } from "../../../units/core/route-history.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
 import { certificatesPrefix, servedCertificates, thumbprintIn } from "../../certificates/core/served.ts";
 import { refreshedImage, toolKey } from "../../images/core/tools.ts";
@@ -16,6 +17,7 @@ import { ofRollout, routesToReach } from "../../spec/route-check.ts";
 import { type ActiveWatch, activeWatchIn } from "../../spec/route-watch.ts";
 import { bypassedProjects, lacksGateProblem } from "../core/gate.ts";
 import { checkRoutes } from "../core/route-check.ts";
+import { RouteHistoryLog } from "../core/route-history.ts";
 import type { ProxyPort, ProxyState, ResponseTimes, Target } from "../core/state.ts";
 import { RouteTable, runsProxy } from "../core/table.ts";
 import { hasNewFailure, TrafficLog } from "../core/traffic.ts";
@@ -72,6 +74,8 @@ export class HostIngress {
   #report: IngressReport | undefined;
   #trafficLog = new TrafficLog();
   #traffic: TrafficReport | undefined;
+  #historyLog = new RouteHistoryLog();
+  #history: RouteHistory | undefined;
   #isClosed = false;
 
   constructor(machine: string, modules: HostIngressModules) {
@@ -90,6 +94,7 @@ export class HostIngress {
     modules.proxy.onRequests((added) => {
       modules.gate.setBypassed(bypassedProjects(this.table.routes, modules.proxy.status));
       this.#traffic = this.#trafficLog.update(added, this.table.routes, modules.clock.now());
+      this.#history = this.#historyLog.update(added, this.table.routes, modules.clock.wallMs());
       const isAwaited = [...this.#watches.values()].some(({ step }) => step === "after");
       if (this.#report)
         this.#send(this.#report, isAwaited || hasNewFailure(this.#report.traffic, this.#traffic));
@@ -194,6 +199,7 @@ export class HostIngress {
       else if (state?.routes.some(({ route }) => route.gate)) await gate.start();
       if (state !== undefined) await proxy.apply(state);
       if (state === null) [this.#trafficLog, this.#traffic] = [new TrafficLog(), undefined];
+      if (state === null) [this.#historyLog, this.#history] = [new RouteHistoryLog(), undefined];
       if (this.table.routes.length > 0) this.#after("apply", refreshMs, () => this.refresh());
     }
     this.#revision = revision;
@@ -304,6 +310,7 @@ export class HostIngress {
       ...(problem && { problem }),
       ...(rejectedRoutes.length > 0 && { rejectedRoutes }),
       ...(this.#traffic && { traffic: this.#traffic }),
+      ...(this.#history && { history: this.#history }),
       ...(this.#routeChecks.length > 0 && { routeChecks: this.#routeChecks }),
       ...(program && { probes: this.#prober.results }),
     };

@@ -10,12 +10,10 @@ import type { Writer } from "../../spec/mounts.ts";
 import { isRouteWatch, type RouteWatch } from "../../spec/route-watch.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { volumeKeyPrefix } from "../../spec/volumes.ts";
-import type { JobRun, RolloutPhase, RolloutView, ServiceEvent } from "./views.ts";
+import type { JobRun, RolloutPhase, RolloutView } from "./views.ts";
 
 /** Both have the same fields. A controller leaves a state of another format alone. */
 const recordFormats = [1, 2] as const;
-/** Event records form a ring of this many keys. */
-export const eventSlots = 500;
 
 export const recordKeys = {
   state: (service: string): string => `state/${service}`,
@@ -26,7 +24,6 @@ export const recordKeys = {
   address: (address: string): string => `addresses/${address}`,
   removed: (service: string): RecordKey<Remains> => `removed/${service}`,
   volumes: (owner: string): string => volumeKeyPrefix + owner,
-  events: (slot: number): string => `events/${slot}`,
 };
 
 /** The rest of each key that has this prefix. */
@@ -217,8 +214,6 @@ export interface Remains extends Pick<ServiceState, "nextSerial" | "provenance" 
   /** The pushed tags that `--build` has named after it. */
   readonly builtTags?: readonly string[];
 }
-
-export type EventRecord = readonly ServiceEvent[];
 
 /** The version with the present number of replicas, on which it depends whether a host path is its data. */
 export function withReplicas(version: Version, replicas: Target["replicas"]): Version {

@@ -54,7 +54,8 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
     add(
       "standby-unfit",
       `${project} would not start on its standby ${hostName(standby, cluster)}: ${record.obstacle}`,
-      repairOf(project, standby, cluster),
+      // The standby would have moved if another host were fit.
+      remedy("agent machine add", "fix the cause or, to give the standby another host,"),
     );
   if (record.shortUntil && wallMs < record.shortUntil)
     add(

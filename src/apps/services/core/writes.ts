@@ -17,13 +17,12 @@ import {
 } from "../../../units/core/registry-writes.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
 import { projectOf } from "../../spec/names.ts";
-import type { EntryKind, TimelineEntry } from "../../timeline/core/entries.ts";
+import { type EntryKind, pairsOf, type TimelineEntry, timelineWrites } from "../../timeline/core/entries.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Replica } from "./observe.ts";
 import type { Plan } from "./plan.ts";
 import { recordKeys, type ServiceState, storeKey, type Version } from "./records.ts";
 import { remainsAt } from "./remains.ts";
-import type { ServiceEvent } from "./views.ts";
 import type { VolumeRecords } from "./volume-records.ts";
 
 /** What a command changes of one service. */
@@ -38,9 +37,7 @@ export interface Edit {
 export class Write extends RecordWrite {
   readonly #catalog: Catalog;
   readonly #time: number;
-  readonly events: ServiceEvent[] = [];
-  /** The events that also go to the timeline. */
-  readonly kept: TimelineEntry[] = [];
+  readonly events: TimelineEntry[] = [];
 
   constructor(catalog: Catalog, time: number) {
     super();
@@ -147,25 +144,21 @@ export class Write extends RecordWrite {
 
   /** Without a kind, the event is routine. */
   event(service: string, message: string, kind?: EntryKind): this {
-    const event = { time: this.#time, service, message };
-    this.events.push(event);
-    if (kind) this.kept.push({ ...event, kind, project: projectOf(service) });
+    this.events.push({ time: this.#time, kind, service, project: projectOf(service), message });
     return this;
   }
 
   projectEvent(project: string, message: string): void {
-    this.kept.push({ time: this.#time, message, kind: "change", project });
+    this.events.push({ time: this.#time, message, kind: "change", project });
   }
 
   override get isEmpty(): boolean {
     return this.success.length + this.events.length === 0;
   }
 
-  request(claim: number, eventSlot: number): Init<TxnRequest> {
-    const events =
-      this.events.length > 0
-        ? [put(storeKey(recordKeys.events(eventSlot)), JSON.stringify(this.events))]
-        : [];
+  /** `nextId` names the keys of the events. */
+  request(claim: number, nextId: () => string): Init<TxnRequest> {
+    const events = timelineWrites(pairsOf(this.events, this.#time, nextId));
     return { compare: [claimed(claim), ...this.compare], success: nested([...this.success, ...events]) };
   }
 

@@ -23,11 +23,11 @@ import { conflict, ServiceError } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 import { standbyOwner } from "../../spec/standby.ts";
+import { entryId } from "../../timeline/core/entries.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { Catalog } from "../core/catalog.ts";
-import { nextEventSlot } from "../core/events.ts";
 import { type Cluster, hostName, type PrimaryContact } from "../core/observe.ts";
-import { eventSlots, namesUnder, recordKeys } from "../core/records.ts";
+import { namesUnder, recordKeys } from "../core/records.ts";
 import { planService } from "../core/rollout.ts";
 import type { ValuesCipher } from "../core/sealed-values.ts";
 import { Timeline } from "../core/timeline.ts";
@@ -53,7 +53,7 @@ export interface ControllerModules {
   readonly kv: KvClient;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly timeline?: Pick<TimelineStore, "add">;
+  readonly timeline?: Pick<TimelineStore, "written">;
   /** The raft cluster ID, which a restored snapshot does not keep. */
   readonly storeId?: string | undefined;
   /** Starts the migrations. Resolves when the records are those of `lowestFormat`, or the leadership has ended. */
@@ -95,7 +95,7 @@ export class Controller implements EngineCompanion {
   /** Services whose plan is being written. Each is planned again afterwards. */
   readonly #writing = new Set<string>();
   readonly #listeners: ((keys: ReadonlySet<string>) => void)[] = [];
-  #eventSlot: number | null = null;
+  #eventKeys = 0;
   #turn: Timer | null = null;
   #isInformed = false;
   #machinesChanged = true;
@@ -301,14 +301,13 @@ export class Controller implements EngineCompanion {
   async #commit(write: Write, options: WriteOptions): Promise<boolean> {
     const { kv, logger } = this.#modules;
     const { view, claim } = this.#context;
-    const slot = this.#eventSlot ?? nextEventSlot(view.registry);
-    if (write.events.length > 0) this.#eventSlot = (slot + 1) % eventSlots;
+    const nextId = (): string => entryId(`c${view.registry.revision}`, ++this.#eventKeys);
     // Not aborted with the leadership: the claim fences the write, and only the response shows whether a command may be repeated.
-    const response = await kv.txn(write.request(claim(), slot), options);
+    const response = await kv.txn(write.request(claim(), nextId), options);
     if (!response.succeeded) return false;
     for (const { service, message } of write.events)
       logger.info({ service, event: message }, "service event");
-    this.#modules.timeline?.add(write.kept);
+    if (write.events.length > 0) this.#modules.timeline?.written();
     await view.reached(response.header!.revision);
     return true;
   }

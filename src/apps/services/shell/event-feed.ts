@@ -1,4 +1,4 @@
-/** Serves the recent events and the timeline from this agent's copies, and holds a request until there are new ones. */
+/** Serves the timeline from this agent's copy, and holds a request until there are new ones. */
 
 import type { Grant } from "../../../api/core/access.ts";
 import { Instant } from "../../../base/ids.ts";
@@ -10,13 +10,13 @@ import { defaultProject, projectOf } from "../../spec/names.ts";
 import { timelineHeadKey } from "../../timeline/core/entries.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { serviceNames } from "../core/catalog.ts";
-import { eventsAfter, withTimeline } from "../core/events.ts";
+import { eventsOf } from "../core/events.ts";
 import type { EventPage } from "../core/views.ts";
 
 const waitMsMax = 30_000;
 const waitersMax = 256;
 
-/** Of the timeline, for a request that names neither a time nor a cursor. */
+/** Besides the routine ones, for a request that names neither a time nor a cursor. */
 const defaultEntries = 500;
 
 export interface EventQuery {
@@ -79,10 +79,8 @@ export class EventFeed {
       time <= until &&
       (project === undefined || own === project) &&
       hasProject(grant, own ?? defaultProject);
-    const { events, cursor } = eventsAfter(registry, after, service);
-    const recent = events.filter((event) => isShown(event.time, projectOf(event.service)));
     const through = registry.records.get(timelineHeadKey)?.revision ?? 0;
-    if (through <= after) return { events: recent, cursor };
+    if (through <= after) return { events: [], cursor: after };
     const entries = await this.#timeline.read(
       { since, after, through },
       (entry) =>
@@ -90,23 +88,16 @@ export class EventFeed {
         (service === undefined || (entry.service ?? service) === service) &&
         (!entry.adminsOnly || query.isAdmin === true),
     );
-    const all = eventsAfter(registry, 0, service).events;
     // Without this, a misspelt name would get the events of its project instead of an error.
     const isKnown =
       service === undefined ||
-      all.length > 0 ||
       serviceNames(registry).has(service) ||
       entries.some((entry) => entry.service === service);
     const isOpenEnded = after === 0 && query.since === undefined;
+    const omitted = new Set(isOpenEnded ? entries.filter(({ kind }) => kind).slice(0, -defaultEntries) : []);
     return {
-      events: isKnown
-        ? withTimeline(
-            recent,
-            isOpenEnded ? entries.slice(-defaultEntries) : entries,
-            all.slice(0, all.length - events.length),
-          )
-        : [],
-      cursor: Math.max(cursor, through),
+      events: isKnown ? eventsOf(entries.filter((entry) => !omitted.has(entry))) : [],
+      cursor: through,
     };
   }
 

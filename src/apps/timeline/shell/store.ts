@@ -5,19 +5,18 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
-import type { Init, KvClient } from "../../../store/kv.ts";
+import type { Init, KvClient, RequestOp } from "../../../store/kv.ts";
 import type { KeyValue, RangeRequest } from "../../../store/wire/messages.ts";
-import { recordsPrefix } from "../../../units/core/registry.ts";
-import { put, remove } from "../../../units/core/registry-writes.ts";
+import { remove } from "../../../units/core/registry-writes.ts";
 import {
-  clipped,
+  entryId,
   expiredKeys,
   firstKeyAt,
-  keyOf,
-  parseEntry,
+  pairsOf,
+  parseEntries,
   type TimelineEntry,
-  timelineHeadKey,
   timelinePrefix,
+  timelineWrites,
 } from "../core/entries.ts";
 
 export interface TimelineModules {
@@ -64,20 +63,28 @@ export class TimelineStore {
   }
 
   add(entries: readonly TimelineEntry[]): void {
-    const { clock, logger } = this.#modules;
     if (entries.length === 0) return;
-    for (const entry of entries) {
-      const id = `${this.#writerId}-${`${++this.#added}`.padStart(9, "0")}`;
-      const value = JSON.stringify({
-        ...entry,
-        time: Math.floor(entry.time),
-        message: clipped(entry.message),
-      });
-      if (this.#queue.length < queuedMax) this.#queue.push({ key: keyOf(entry, clock.wallMs(), id), value });
-      else logger.warn({ event: value }, "dropped an entry of the timeline");
+    for (const pair of pairsOf(entries, this.#modules.clock.wallMs(), () => this.#nextId())) {
+      if (this.#queue.length < queuedMax) this.#queue.push(pair);
+      else this.#modules.logger.warn({ event: pair.value }, "dropped an entry of the timeline");
     }
     this.start();
     this.#loop!.wake();
+  }
+
+  /** For a caller that stores the entries together with the change that they describe. */
+  writesOf(entries: readonly TimelineEntry[]): Init<RequestOp>[] {
+    return timelineWrites(pairsOf(entries, this.#modules.clock.wallMs(), () => this.#nextId()));
+  }
+
+  /** Call it when entries have been stored without `add`. */
+  written(): void {
+    this.start();
+    if (++this.#added - this.#pruned.added >= pruneEvery.entries) this.#loop!.wake();
+  }
+
+  #nextId(): string {
+    return entryId(this.#writerId, ++this.#added);
   }
 
   /** From now on, this agent also deletes expired entries. */
@@ -117,8 +124,8 @@ export class TimelineStore {
       serializable: !isLinearizable,
     };
     for await (const { value, mod_revision: revision } of this.#pairs(firstKeyAt(since), options)) {
-      const entry = parseEntry(utf8.decode(value));
-      if (entry && entry.time >= since && accepts(entry)) found.push({ entry, revision });
+      for (const entry of parseEntries(utf8.decode(value)))
+        if (entry.time >= since && accepts(entry)) found.push({ entry, revision });
     }
     return found.sort((a, b) => a.revision - b.revision).map(({ entry }) => entry);
   }
@@ -140,10 +147,7 @@ export class TimelineStore {
     const { kv, signal } = this.#modules;
     while (this.#queue.length > 0) {
       const batch = this.#queue.slice(0, batchSize);
-      const success = [
-        ...batch.map(({ key, value }) => put(key, value)),
-        put(recordsPrefix + timelineHeadKey, "{}"),
-      ];
+      const success = timelineWrites(batch);
       this.#revision = (await kv.txn({ success }, { signal })).header!.revision;
       this.#queue.splice(0, batch.length);
     }

@@ -1,6 +1,7 @@
 /** The API of measured usage. */
 import { admins, readsUnits, viewers } from "../../../api/core/access.ts";
 import {
+  flag,
   integer,
   list,
   machineId,
@@ -17,7 +18,8 @@ import {
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
-import type { Series } from "../core/history.ts";
+import type { MinutePoints } from "../core/copies.ts";
+import type { Series, Window } from "../core/history.ts";
 import type { HostReport } from "../core/samples.ts";
 import {
   type DiskUsage,
@@ -29,6 +31,7 @@ import {
   type Usage,
   type UsageHistory,
 } from "../core/views.ts";
+import type { Subject } from "../host/history-files.ts";
 import type { ClusterUsage, HostUsageSource } from "../shell/cluster-usage.ts";
 
 export interface UsageModules {
@@ -58,7 +61,11 @@ const limits = {
   memoryLimitBytes: nullable(number(536_870_912, "Null for no limit")),
 };
 const unreachable = list(
-  view<UnreachableHost>("UnreachableHost", { host: text("h3"), problem: text("connection refused") }),
+  view<UnreachableHost>("UnreachableHost", {
+    host: text("h3"),
+    problem: text("connection refused"),
+    hasCopy: optional(flag(true, "A history has this host until it was lost, from a server's copy")),
+  }),
   "The hosts that the figures leave out",
 );
 
@@ -140,6 +147,18 @@ function ownHost(
   throw conflict("the request is for another host; check --advertise-client-urls");
 }
 
+function subjectIn(query: Readonly<Record<string, unknown>>): Subject {
+  return { project: query.project?.toString(), service: query.service?.toString() };
+}
+
+function windowIn(query: Readonly<Record<string, unknown>>): Window {
+  const [first = 0, stepMinutes = 0, steps = 0] = [query.first, query.stepMinutes, query.steps].map(Number);
+  const isValid = [first, stepMinutes, steps].every((each) => Number.isSafeInteger(each) && each > 0);
+  if (isValid && stepMinutes * steps * 60 <= 2 * historyLimits.rangeSeconds)
+    return { first, stepMinutes, steps };
+  throw new ServiceError("services.invalid", '"first", "stepMinutes" and "steps" must span up to two weeks');
+}
+
 export const usageRoutes = {
   tag: "Services",
   ...serviceErrors,
@@ -181,19 +200,21 @@ export const usageRoutes = {
       summary: "Get the recent usage of one host",
       ...betweenAgents,
       response: undescribed<Series>(),
-      async handle({ query }, modules) {
-        const [first = 0, stepMinutes = 0, steps = 0] = [query.first, query.stepMinutes, query.steps].map(
-          Number,
-        );
-        const isValid = [first, stepMinutes, steps].every((each) => Number.isSafeInteger(each) && each > 0);
-        if (!isValid || stepMinutes * steps * 60 > 2 * historyLimits.rangeSeconds)
-          throw new ServiceError(
-            "services.invalid",
-            '"first", "stepMinutes" and "steps" must span up to two weeks',
-          );
-        const subject = { project: query.project?.toString(), service: query.service?.toString() };
-        return (await ownHost(query, modules)).history(subject, { first, stepMinutes, steps });
-      },
+      handle: async ({ query }, modules) =>
+        (await ownHost(query, modules)).history(subjectIn(query), windowIn(query)),
+    }),
+    route("GET /argosy/v1/host-usage/recent", {
+      summary: "Get the last records of one host's history, for a copy",
+      ...betweenAgents,
+      response: undescribed<readonly MinutePoints[]>(),
+      handle: async ({ query }, modules) => (await ownHost(query, modules)).recent(),
+    }),
+    route("GET /argosy/v1/host-usage/copy", {
+      summary: "Get one server's copy of the history of another host",
+      ...betweenAgents,
+      response: undescribed<Series>(),
+      handle: async ({ query }, modules) =>
+        (await ownHost(query, modules)).copy(String(query.of), subjectIn(query), windowIn(query)),
     }),
   ],
 } satisfies RouteGroup<UsageModules>;

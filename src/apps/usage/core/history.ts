@@ -11,7 +11,7 @@ import { figureNames, type HistoryQuery, trafficNames, type UsageHistory } from 
 
 export const minuteMs = 60_000;
 /** In the order of a record's fields. */
-const storedNames = [
+export const storedNames = [
   ...figureNames,
   ...trafficNames,
   "diskUsedBytes",

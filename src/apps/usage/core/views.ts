@@ -58,6 +58,8 @@ export interface ServiceUsage extends Figures, Limits, Traffic {
 export interface UnreachableHost {
   readonly host: string;
   readonly problem: string;
+  /** In a history: the figures have this host until it was lost, from a server's copy. */
+  readonly hasCopy?: boolean;
 }
 
 /** GET /usage. */

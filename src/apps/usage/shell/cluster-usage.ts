@@ -1,4 +1,5 @@
 /** Asks every host for its usage. Any server can do that, also without a leader. */
+
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
@@ -12,6 +13,7 @@ import {
 import type { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type HostResponse, readHostReport, usageOf } from "../core/cluster.ts";
+import { keeperOf, type MinutePoints, mergedCopies, readRecentPoints } from "../core/copies.ts";
 import { minuteMs, type Series, totalSeries, type Window, windowOf, withLatency } from "../core/history.ts";
 import type { HostReport } from "../core/samples.ts";
 import type { HistoryQuery, UnreachableHost, Usage, UsageHistory } from "../core/views.ts";
@@ -21,19 +23,24 @@ import type { Subject } from "../host/history-files.ts";
 export interface HostUsageSource {
   current(): Promise<HostReport>;
   history(subject: Subject, window: Window): Promise<Series>;
+  recent(): readonly MinutePoints[];
+  /** Its copy of another host's history. */
+  copy(machine: string, subject: Subject, window: Window): Promise<Series>;
 }
 
 export interface ClusterUsageModules {
   readonly machineId: string;
   readonly own: HostUsageSource;
   /** Rejects with AgentError. */
-  readonly hosts: () => Promise<readonly AgentHost[]>;
+  readonly hosts: () => Promise<readonly (AgentHost & { readonly isWitness?: boolean | undefined })[]>;
+  readonly serverNames: () => readonly string[];
   readonly catalog: () => Catalog;
   readonly pass: PassHolder;
   readonly clock: Clock;
 }
 
 const requestsMax = 64;
+const copiedHostsMax = 16;
 const timeoutMs = { host: 3000, all: 8000 } as const;
 const bytesMax = 2 << 20;
 
@@ -52,9 +59,8 @@ export class ClusterUsage {
   async history(query: HistoryQuery): Promise<UsageHistory> {
     const { own, hosts, clock } = this.#modules;
     const { host, project, service } = query;
-    const asked = (await hosts()).filter(({ name, machineId }) =>
-      [undefined, name, machineId].includes(host),
-    );
+    const all = await hosts();
+    const asked = all.filter(({ name, machineId }) => [undefined, name, machineId].includes(host));
     if (host !== undefined && asked.length === 0)
       throw new ServiceError("services.not-found", `there is no host named ${host}; see agent status`);
     const window = windowOf(query, clock.wallMs());
@@ -67,9 +73,65 @@ export class ClusterUsage {
         series = totalSeries([series, json], window.steps);
       },
     });
+    const isUnreachable = ({ name }: AgentHost): boolean => unreachable.some(({ host }) => host === name);
+    const keepers = this.#keepers(all).filter((each) => !isUnreachable(each));
+    const lost = asked.filter(isUnreachable).slice(0, copiedHostsMax);
+    const copies = await Promise.all(
+      lost.map(({ machineId }) => this.#copyOf(machineId, keepers, query, window)),
+    );
+    series = totalSeries([series, ...copies], window.steps);
+    const copied = lost.filter((_host, index) =>
+      Object.values(copies[index]!)
+        .flat()
+        .some((each) => each !== null),
+    );
     const stepMs = window.stepMinutes * minuteMs;
     const times = Array.from({ length: window.steps }, (_, step) => window.first * minuteMs + step * stepMs);
-    return { stepMs, times, series: withLatency(series), unreachable };
+    return {
+      stepMs,
+      times,
+      series: withLatency(series),
+      unreachable: unreachable.map((each) =>
+        copied.some(({ name }) => name === each.host) ? { ...each, hasCopy: true } : each,
+      ),
+    };
+  }
+
+  /** The latest records of the hosts that this server keeps a copy of. */
+  async recentPoints(): Promise<HostResponse<MinutePoints[]>[]> {
+    const { hosts, machineId } = this.#modules;
+    const all = await hosts();
+    const keepers = this.#keepers(all);
+    const self = keepers.find((each) => each.machineId === machineId);
+    const names = keepers.map(({ name }) => name);
+    const own = all.filter(
+      ({ name, isWitness }) => self && !isWitness && keeperOf(name, names) === self.name,
+    );
+    const call = { path: "/host-usage/recent", query: {}, locally: async () => [], read: readRecentPoints };
+    return (await this.#ask(own, call)).responses;
+  }
+
+  #keepers(hosts: Awaited<ReturnType<ClusterUsageModules["hosts"]>>): AgentHost[] {
+    const servers = this.#modules.serverNames();
+    return hosts.filter(({ name, isWitness }) => servers.includes(name) && !isWitness);
+  }
+
+  async #copyOf(
+    machine: string,
+    keepers: readonly AgentHost[],
+    { project, service }: Subject,
+    window: Window,
+  ): Promise<Series> {
+    const { responses } = await this.#ask(keepers, {
+      path: "/host-usage/copy",
+      query: { ...window, project, service, of: machine },
+      locally: () => this.#modules.own.copy(machine, { project, service }, window),
+      read: (json) => json,
+    });
+    return mergedCopies(
+      responses.map(({ value }) => value),
+      window.steps,
+    );
   }
 
   async #gather(): Promise<Usage> {

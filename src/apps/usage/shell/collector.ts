@@ -1,8 +1,10 @@
 /** Samples this host once a minute for its history, and more often only while a client asks. */
+
 import { messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { type MinutePoints, recentMinutesMax } from "../core/copies.ts";
 import { minuteMs, pointsOf } from "../core/history.ts";
 import { type HostReport, reportOf, type Sample } from "../core/samples.ts";
 import type { HistoryFiles } from "../host/history-files.ts";
@@ -26,6 +28,8 @@ export class Collector {
   readonly #modules: CollectorModules;
   readonly #sampling = new SharedRun(() => this.#sample());
   readonly #reporting = new SharedRun(() => this.#report());
+  /** Oldest first. */
+  recentPoints: readonly MinutePoints[] = [];
   #latest: Sample | null = null;
   #previous: Sample | null = null;
   #reuseMs: number = reuseMs.min;
@@ -54,8 +58,11 @@ export class Collector {
       if (signal.aborted) return;
       const minute = Math.round(clock.wallMs() / minuteMs) - 1;
       const after = await this.#sampling.run();
+      const points = pointsOf(reportOf(before, after));
+      const latest = { minute, host: points.host, services: [...points.services] };
+      this.recentPoints = [...this.recentPoints, latest].slice(-recentMinutesMax);
       try {
-        await history.write(minute, pointsOf(reportOf(before, after)));
+        await history.write(minute, points);
         if (round % pruneEveryMinutes === 0) await history.prune(clock.wallMs());
         isFailing = false;
       } catch (error) {

@@ -1,5 +1,8 @@
 /** Puts together this host's collector and the queries over all hosts. */
+
 import { join, resolve } from "node:path";
+import { messageOf } from "../../../base/errors.ts";
+import { sleep } from "../../../base/sleep.ts";
 import { fixedLinkName } from "../../../network/host/netns/link-name.ts";
 import { reportedDiskPercent } from "../../../units/core/report.ts";
 import { containerNameOf, podIdOf } from "../../replicas/core/unit.ts";
@@ -7,7 +10,9 @@ import type { AppsContext, Runtime } from "../../runtime/open.ts";
 import { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { volumesDirectory } from "../../spec/volumes.ts";
+import { minuteMs } from "../core/history.ts";
 import { percentFull, type Sample } from "../core/samples.ts";
+import { HistoryCopies } from "../host/history-copies.ts";
 import { HistoryFiles } from "../host/history-files.ts";
 import { KernelFiles } from "../host/kernel-files.ts";
 import { type MeasuredReplica, takeSample } from "../host/sampler.ts";
@@ -25,6 +30,8 @@ export interface OpenedUsage {
   record(): Promise<void>;
 }
 
+const copyDelayMs = 3000;
+
 export function openCollector(context: UsageContext): OpenedUsage {
   const {
     machineId,
@@ -39,6 +46,7 @@ export function openCollector(context: UsageContext): OpenedUsage {
   const { dataDir } = context.config;
   const { signal } = context.scope;
   const history = new HistoryFiles(join(dataDir, "usage"), clock);
+  const copies = new HistoryCopies(join(dataDir, "usage-copies"), clock);
   const sources = {
     ...{ routes, clock, files: new KernelFiles(), replicas: () => measuredReplicas(runtime) },
     diskPaths: ["/", resolve(dataDir), "/var/lib/containers", volumesDirectory],
@@ -50,6 +58,8 @@ export function openCollector(context: UsageContext): OpenedUsage {
   const own: HostUsageSource = {
     current: () => collector.current(),
     history: (subject, window) => history.read(subject, window),
+    recent: () => collector.recentPoints,
+    copy: (machine, subject, window) => copies.read(machine, subject, window),
   };
   let reported = "";
   const reportDisks = ({ disks }: Sample): void => {
@@ -59,16 +69,43 @@ export function openCollector(context: UsageContext): OpenedUsage {
     if (JSON.stringify(fullDisks) !== reported) units.describe({ fullDisks });
     reported = JSON.stringify(fullDisks);
   };
+  const cluster = new ClusterUsage({
+    ...{ machineId, own, pass, clock },
+    hosts: context.hostAddresses,
+    serverNames: () => context.server?.store.members.list().map(({ name }) => name) ?? [],
+    catalog: () => services.cluster?.catalog ?? new Catalog(units.view.registry),
+  });
   return {
     own,
-    cluster: new ClusterUsage({
-      ...{ machineId, own, pass, clock },
-      hosts: context.hostAddresses,
-      catalog: () => services.cluster?.catalog ?? new Catalog(units.view.registry),
-    }),
+    cluster,
     counters: () => collector.counters(),
-    record: () => collector.record(reportDisks),
+    async record() {
+      await Promise.all([
+        collector.record(reportDisks),
+        context.server && keepCopies(cluster, copies, context),
+      ]);
+    },
   };
+}
+
+/** Runs until the agent stops, each time a few seconds after the hosts have recorded a minute. */
+async function keepCopies(
+  cluster: ClusterUsage,
+  copies: HistoryCopies,
+  context: UsageContext,
+): Promise<void> {
+  const { units, scope, clock, logger } = context;
+  for (let round = 0; ; round++) {
+    await sleep(clock, minuteMs + copyDelayMs - (clock.wallMs() % minuteMs), scope.signal);
+    if (scope.signal.aborted) return;
+    if (units.view.registry.units.size === 0) continue;
+    try {
+      for (const { machineId, value } of await cluster.recentPoints()) await copies.write(machineId, value);
+      if (round % 60 === 0) await copies.prune(clock.wallMs());
+    } catch (error) {
+      logger.debug({ problem: messageOf(error) }, "failed to copy the usage of other hosts");
+    }
+  }
 }
 
 function measuredReplicas(runtime: Runtime): MeasuredReplica[] {

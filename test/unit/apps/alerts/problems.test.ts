@@ -85,8 +85,11 @@ test("a lost host is one message with its consequences, and so is its return", a
     },
   ]);
   world.cluster().table.answering.add(host);
-  t.match(world.look()[1].message, /may still be serving; run systemctl restart argosy on h\d/);
-  t.notMatch(world.look()[1].message, "--empty");
+  t.match(world.look()[1], {
+    message: /may still be serving/,
+    advice: /run systemctl restart argosy on h\d/,
+  });
+  t.notMatch(world.look()[1].advice, "--empty");
   world.down.clear();
   await world.addHost(host);
   t.strictSame(await world.watch(100), [`-host:${host} -service:db`]);
@@ -213,7 +216,7 @@ test("crashes, failed rollouts and failed jobs", async (t) => {
   const byId = () => Object.fromEntries(world.look().map((problem) => [problem.id, problem]));
   t.match(byId(), {
     "service:web": { kind: "service-down", severity: "critical" },
-    "service:flaky": { kind: "service-crashing", severity: "warning", command: "agent logs flaky" },
+    "service:flaky": { kind: "service-crashing", severity: "warning", advice: "agent logs flaky" },
     "rollout:api": { message: /^the rollout of version 2 of api failed, and version 1 stays: / },
   });
   t.notMatch(JSON.stringify(byId()), /PRIVATE/);
@@ -368,7 +371,7 @@ test("a failed operation is a problem until the next one on its subject, or for 
   await world.pass(60_000, 500);
   const failed = (aheadMs) => world.look(aheadMs).filter(({ kind }) => kind === "operation-failed");
   t.match(failed(), [
-    { project: "shop", message: "the start of shop failed", command: `agent operation status ${operation}` },
+    { project: "shop", message: "the start of shop failed", advice: `agent operation status ${operation}` },
   ]);
   t.same(failed(86_400_000), []);
   t.equal(failed().length, 1);

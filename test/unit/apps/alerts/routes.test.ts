@@ -115,7 +115,7 @@ test("a route whose login service has no replica names that service", async (t) 
     [
       {
         message: /because its login service login.shop has no healthy replica/,
-        command: "agent service status login.shop",
+        advice: "agent service status login.shop",
       },
     ],
   );

@@ -44,7 +44,7 @@ test("the format follows from the URL", async (t) => {
 test("text stays text", async (t) => {
   const message = messageOf("<!channel> @everyone *a* [b](c) `d` & é");
   t.hasStrict(JSON.parse(requestOf("slack", message, "c").body), {
-    text: "Argosy: 1 problem\nCRITICAL: &lt;!channel&gt; @everyone *a* [b](c) `d` &amp; é (run: agent status)",
+    text: "Argosy: 1 problem\nCRITICAL: &lt;!channel&gt; @everyone *a* [b](c) `d` &amp; é; run agent status",
     mrkdwn: false,
   });
   const discord = JSON.parse(requestOf("discord", message, "c").body);

@@ -1,13 +1,12 @@
 import { test } from "tap";
 import { routeGroups } from "../../../../src/agent/routes.ts";
-import { withTimeline } from "../../../../src/apps/services/core/events.ts";
 import { EventFeed } from "../../../../src/apps/services/shell/event-feed.ts";
 import { expiredKeys, keyOf, timelineLimits } from "../../../../src/apps/timeline/core/entries.ts";
 import { TimelineStore } from "../../../../src/apps/timeline/shell/store.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { changeNotes } from "../../../../src/trust/core/audit.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
-import { servicesWorld } from "../../../support/services-world.ts";
+import { servicesWorld, spec } from "../../../support/services-world.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const dayMs = 86_400_000;
@@ -98,9 +97,22 @@ test("the feed shows each role and each filter its own part", async (t) => {
   t.match((await next).events, [{ service: "", message: "changed by late", kind: "change" }]);
 });
 
-test("a follower gets an event once, although the timeline has it later than the recent events", async (t) => {
-  const event = { time: 1, service: "web", message: "removed" };
-  t.same(withTimeline([], [{ ...event, kind: "change" }], [event]), []);
+test("a rollout's events are in the timeline once, and routine ones displace no others", async (t) => {
+  const world = await servicesWorld(t, { h1: {} });
+  const clock = new VirtualClock();
+  const feed = new EventFeed(world.view, storeOf(t, world.kv, clock), clock);
+  await world.deploy(spec("web"));
+  const { cursor, events } = await feed.page({ after: 0, waitMs: 0 });
+  t.match(events[0], { service: "web", kind: undefined });
+  await world.call("remove", "web");
+  await world.pass();
+  const later = (await feed.page({ after: cursor, waitMs: 0 })).events;
+  t.same(
+    later.filter(({ message }) => message === "the service is removed").map(({ kind }) => kind),
+    ["change"],
+  );
+  const routine = Array.from({ length: 600 }, (_, time) => keyOf({ time: time + 1, message: "" }, 0, "a"));
+  t.same(expiredKeys([keyOf(change(0, "ann"), 0, "a"), ...routine], 1000), routine.slice(0, 100));
 });
 
 test("no body hides a change, or fails its request", async (t) => {
@@ -118,6 +130,8 @@ test("no body hides a change, or fails its request", async (t) => {
   t.same(notes("PATCH /fleet/v1/machines", '[{"Op": "remove", "PATH": "/m/metadata/k"}]'), [
     "metadata k of the machine m removed",
   ]);
+  const drain = '[{"op": "add", "path": "/m/metadata/argosy.draining", "value": {"value": "true"}}]';
+  t.same(notes("PATCH /fleet/v1/machines", drain), ["drain of the machine m started"]);
   t.same(notes("PUT /argosy/v1/secrets/:name", { dryRun: true }), ["secret a updated"]);
   t.same(notes("PUT /argosy/v1/secrets/:name", {}, 409), ["secret a updated, with an error,"]);
   t.same(notes("POST /argosy/v1/deploys", { dryRun: true }), []);
