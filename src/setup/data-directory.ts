@@ -126,6 +126,7 @@ function ownPaths({ settingsPath, clusterKeyPath, tlsDirectory, dataDir }: HostF
     "unit-logs",
     "unit-timers",
     "usage",
+    "usage-copies",
     "machine-id",
     "upgrade",
     "snapshots",

@@ -3,9 +3,15 @@
 import { test } from "tap";
 import { alertLimits, alertsKey } from "../../src/apps/alerts/core/state.ts";
 import { AlertOperations } from "../../src/apps/alerts/shell/operations.ts";
+import { rejectionsKey } from "../../src/apps/ingress/core/hold.ts";
+import { backendName } from "../../src/apps/ingress/core/names.ts";
+import { RouteHistoryLog } from "../../src/apps/ingress/core/route-history.ts";
+import { noRequests } from "../../src/apps/ingress/core/state.ts";
+import { operationKey } from "../../src/apps/operations/core/records.ts";
 import { Secrets } from "../../src/apps/secrets/shell/store.ts";
 import { Catalog } from "../../src/apps/services/core/catalog.ts";
 import { TimelineStore } from "../../src/apps/timeline/shell/store.ts";
+import { highestFormat } from "../../src/base/format.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
 import { sharedProblems } from "../../src/status/shared-problems.ts";
@@ -26,12 +32,17 @@ async function world(t, names = ["h1", "h2", "h3"]) {
   const self = {
     clock,
     kv,
+    parts,
+    machineId: names[0],
     down: new Set(),
+    /** Hosts that are down, and whose kernel still responds. */
+    answering: new Set(),
     alarms: [],
     received: [],
     beats: 0,
     respond: () => ({ status: 200 }),
   };
+  Object.defineProperty(parts.catalog.registry, "format", { value: highestFormat });
   let terms = 0;
   let term = { abort: new AbortController(), isCutOff: false };
   /** A leader that has crashed or is cut off reaches the store no more. One that has stepped down does. */
@@ -60,6 +71,8 @@ async function world(t, names = ["h1", "h2", "h3"]) {
       ...{ secrets, clock, logger: silent, clusterId: "c" },
       kv: reached,
       timeline: self.timeline,
+      machineId: self.machineId,
+      isUnreachable: async (machine) => !self.answering.has(machine),
       facts: async () => ({
         hosts: names.map((name) => ({ name, machineId: name, state: self.down.has(name) ? "down" : "up" })),
         shared: sharedProblems({ alarms: self.alarms, network: null }),
@@ -229,4 +242,158 @@ test("concurrent additions get different names, and a URL is added once", async 
     { value: { name: "json-3" } },
     { reason: { message: /already has this URL/ } },
   ]);
+});
+
+test("an acknowledgement outlasts its leader, and hides no later failure", async (t) => {
+  const self = await world(t);
+  const fail = (id) => {
+    const operation = {
+      format: 1,
+      id,
+      kind: "stop",
+      subject: "shop",
+      project: "shop",
+      state: "failed",
+      log: [],
+    };
+    const value = JSON.stringify({ ...operation, finishedAt: self.clock.now() });
+    self.parts.catalog.registry.records.set(operationKey(id), { value, revision: id });
+  };
+  const ids = async () => (await self.leader.problems()).map(({ id }) => id);
+  fail(1);
+  self.down.add("h2");
+  await self.pass(90);
+  await t.rejects(self.leader.acknowledge({ id: "host:h2" }), {
+    message: /lasts: .* agent machine remove h2/,
+  });
+  await t.rejects(self.leader.acknowledge({ id: "typo" }), { code: "services.not-found" });
+  await self.leader.acknowledge({ id: "operation:shop" });
+  t.same(await ids(), ["host:h2"]);
+  self.changeLeader({ crash: true });
+  t.same(await ids(), ["host:h2"]);
+  await self.pass(120);
+  fail(2);
+  await self.pass(120);
+  t.same(self.changes().slice(1), ["-operation:shop", "+operation:shop"]);
+});
+
+/** Each host's proxy gets four requests a second for one route, and reports them to whichever host leads. */
+async function trafficWorld(t) {
+  const self = await world(t);
+  const { clock, parts } = self;
+  const route = { host: "shop.example.com", path: "/", port: 80, http: "only" };
+  const newHost = () => ({ log: new RouteHistoryLog(), since: clock.now() });
+  const hosts = new Map(["h1", "h2", "h3"].map((name) => [name, newHost()]));
+  const reports = new Map();
+  let ledSince = 0;
+  Object.defineProperty(parts.catalog, "names", { value: new Set(["web.shop"]) });
+  parts.catalog.endpoints = () => ({ name: "web.shop", replicas: [], routes: [route] });
+  Object.defineProperty(parts.table, "machines", { value: reports });
+  Object.assign(parts.table, {
+    descriptionOf: (id) => reports.get(id)?.report.machine,
+    conditionOf: (id) => (reports.has(id) && !self.down.has(id) ? "live" : "gone"),
+    silences: () =>
+      new Map([...self.down].map((id) => [id, clock.now() - (reports.get(id)?.at ?? ledSince)])),
+  });
+  self.elect = () => {
+    self.machineId = [...hosts.keys()].find((name) => !self.down.has(name) && name !== self.machineId);
+    reports.clear();
+    ledSince = clock.now();
+    self.changeLeader({ crash: true });
+  };
+  self.boot = (name) => {
+    hosts.set(name, newHost());
+    self.down.delete(name);
+  };
+  self.serve = async (seconds, { requests = 4, failures = 0, key = backendName(route), more = {} } = {}) => {
+    for (let second = 0; second < seconds; second++) {
+      await clock.pass(1000, 1000);
+      for (const [id, { log, since }] of hosts) {
+        const added = new Map([[key, { ...noRequests, requests, failures, ...more }]]);
+        const ingress = { history: log.update(added, [{ route }], clock.now()) };
+        const machine = { id, name: id, metadata: {}, ingress };
+        if (!self.down.has(id)) reports.set(id, { report: { machine }, steadySince: since, at: clock.now() });
+      }
+    }
+  };
+  self.rejections = rejectionsKey(backendName(route));
+  self.outages = async () =>
+    (await self.timeline.read({}, ({ outage }) => outage)).map(({ outage }) => outage);
+  await self.serve(90);
+  return self;
+}
+
+test("each outage is recorded and announced once, whatever happens to the leader", async (t) => {
+  for (let seed = 1; seed <= repetitions(5); seed++) {
+    const random = seededRandom(seed);
+    const self = await trafficWorld(t);
+    const expected = [];
+    const disturb = () => {
+      if (random.chance(0.5)) self.elect();
+      if (random.chance(0.5))
+        self.kv.fail({ code: "kv.timeout", method: "txn", happens: random.chance(0.5) });
+    };
+    for (let round = 0; round < 5; round++) {
+      const kind = random.pick(["replicas", "hold", "leader", "follower", "agent"]);
+      const victim =
+        kind === "leader" ? self.machineId : ["h1", "h2", "h3"].find((name) => name !== self.machineId);
+      const isHost = kind !== "replicas" && kind !== "hold";
+      const traffic = isHost ? {} : { failures: 4, key: kind === "hold" ? self.rejections : undefined };
+      const [startedAt, seconds] = [self.clock.now(), random.pick([30, 41, 90])];
+      if (isHost) self.down.add(victim);
+      if (kind === "agent") self.answering.add(victim);
+      if (kind === "leader") self.elect();
+      await self.serve(25, traffic);
+      disturb();
+      await self.serve(seconds - 25, traffic);
+      if (isHost) self.boot(victim);
+      self.answering.clear();
+      await self.serve(random.pick([3, 16]));
+      disturb();
+      await self.serve(100);
+      const cause = isHost ? `${victim} went down` : "web.shop did not respond";
+      if (kind !== "agent")
+        expected.push({ startedAt, seconds, cause, isHost, count: seconds * (isHost ? 4 : 12) });
+    }
+    await self.serve(300);
+    const outages = await self.outages();
+    const isRight = (outage, { startedAt, seconds, cause, isHost, count }) =>
+      outage.cause === cause &&
+      Math.abs(outage.startedAt - startedAt) <= 1000 &&
+      Math.abs(outage.durationMs - seconds * 1000) <= 1000 &&
+      Math.abs(outage.failedRequests - count) <= (isHost ? count / 5 : 0) &&
+      outage.estimatedRequests > 0 === isHost;
+    const told = [...new Map(self.received.map((each) => [each.id, each])).values()]
+      .flatMap((message) => message.outages)
+      .filter(({ isOver }) => isOver);
+    t.same(
+      [outages.map((outage, index) => expected[index] && isRight(outage, expected[index])), told.length],
+      [expected.map(() => true), expected.length],
+      `seed ${seed}`,
+      { expected, outages },
+    );
+  }
+});
+
+test("a lost host's outage shows while it lasts, and ends when the others get its requests", async (t) => {
+  const self = await trafficWorld(t);
+  self.down.add("h3");
+  await self.serve(60);
+  const lasting =
+    /^shop.example.com has been failing for \d+ s for the clients of h3; h3 went down; about 2\d\d .* estimate/;
+  t.match((await self.leader.overview()).outages, [{ message: lasting, isOver: false }]);
+  t.match(self.received[0].text, /^Argosy: 1 outage, 1 problem\nOUTAGE: shop.example.com has been failing/);
+  await self.serve(200, { requests: 6 });
+  t.same(
+    (await self.outages()).map(({ durationMs }) => Math.abs(durationMs - 60_000) < 10_000),
+    [true],
+  );
+});
+
+test("a broken URL is no outage, and steady traffic causes no writes", async (t) => {
+  const self = await trafficWorld(t);
+  const { revision } = self.kv.store;
+  await self.serve(120, { failures: 1, more: { definiteFailures: 1 } });
+  await self.serve(60);
+  t.same([await self.outages(), self.kv.store.revision], [[], revision]);
 });

@@ -20,7 +20,7 @@ import type { Secrets } from "../secrets/shell/store.ts";
 import { recordKeys } from "../services/core/records.ts";
 import type { TimelineStore } from "../timeline/shell/store.ts";
 import { alertRoutes } from "./api/routes.ts";
-import type { Facts } from "./core/problems.ts";
+import type { Facts } from "./core/facts.ts";
 import { alertsKey } from "./core/state.ts";
 import type { ClusterProblem, Overview } from "./core/views.ts";
 import { problemMetrics } from "./metrics.ts";

@@ -21,7 +21,7 @@ import { RestoreError } from "./errors.ts";
 /** What mkfs puts at the root of an empty file system, and what is in a data directory besides the member's files (docs/reference/files-and-ports.md). */
 const notOfTheMember = new Set([
   ...["lost+found", "fixtures", "incarnation", "machine-id"],
-  ...["run", "unit-logs", "unit-timers", "usage"],
+  ...["run", "unit-logs", "unit-timers", "usage", "usage-copies"],
 ]);
 
 export interface Place {

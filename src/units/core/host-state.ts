@@ -139,3 +139,8 @@ export function mayBeLateForMs(id: string, hosts: Hosts): number {
   const silentMs = hosts.table.silences([id], hosts.now).get(id) ?? 0;
   return silentMs < hostTimings.late ? 0 : Math.max(0, lateMsMax(hosts) - silentMs);
 }
+
+/** For how long it has not reported, to this leader or an earlier one that found it gone. */
+export function silenceMsOf(id: string, { table, now }: Hosts): number {
+  return (table.silences([id], now).get(id) ?? 0) + table.earlierSilenceMs(id);
+}

@@ -23,7 +23,7 @@ const network = "/coreos.com/network/../coreos.com/network0";
 const expected: Record<string, RegExp> = {
   open: /^GET \/(version|health|metrics|debug\/vars|(livez|readyz)(\/\w+)?|ui(\/:file)?|argosy\/v1\/host-channel)$/,
   agent:
-    /^(POST \/argosy\/v1\/(machines\/:id\/(report|pairing)|open-ports|engine\/\w+|tool-images|host-(backup|(volumes|images)\/:operation))|GET \/argosy\/v1\/(host-logs\/:name|host-sessions\/:unit|host-proxy|host-usage(\/history)?|volumes\/:id(\/snapshots\/:time)?\/archive|(host-images\/content|image-parts)\/:digest)|PUT \/argosy\/v1\/(volume-uploads\/:task|host-images\/content\/:digest))$/,
+    /^(POST \/argosy\/v1\/(machines\/:id\/(report|pairing)|open-ports|engine\/\w+|tool-images|host-(backup|(volumes|images)\/:operation))|GET \/argosy\/v1\/(host-logs\/:name|host-sessions\/:unit|host-proxy|host-usage(\/(history|recent|copy))?|volumes\/:id(\/snapshots\/:time)?\/archive|(host-images\/content|image-parts)\/:digest)|PUT \/argosy\/v1\/(volume-uploads\/:task|host-images\/content\/:digest))$/,
   probe: /^POST \/argosy\/v1\/network\/check$/,
   [`${fleet} ${network}`]: /^GET \/argosy\/v1\/(status|whoami|network\/explain-service)$/,
   "/coreos.com/network/config..": /^GET \/argosy\/v1\/network\/config$/,

@@ -68,7 +68,8 @@ test("each format has its migration, and each of those has work in some fixture"
   for (const fixture of clusterFixtures) {
     const store = storeOf(fixture);
     await migrate(store, fixture, (writes) => {
-      const key = Buffer.from(writes[0].success[0].request_put.key).toString();
+      const [{ request_put: put, request_delete_range: removal }] = writes[0].success;
+      const key = Buffer.from((put ?? removal).key).toString();
       if (key.startsWith(recordsPrefix)) used.add(store.registry.format + 1);
       return writes;
     });

@@ -3,8 +3,8 @@ import { failsOver } from "../../services/core/observe.ts";
 import { plannedAbsence } from "../../services/core/planned-work.ts";
 import { projectOf } from "../../spec/names.ts";
 import { acknowledgement, type Remedy, remedy } from "../../spec/remedy.ts";
+import type { Facts } from "./facts.ts";
 import { type Finding, hostProblemId } from "./findings.ts";
-import type { Facts } from "./problems.ts";
 
 type Host = Facts["hosts"][number];
 

@@ -1,11 +1,11 @@
 /** What the leader knows about the proxies, and why a route may have failed. */
-import { isReporting } from "../../../units/core/host-state.ts";
+import { isReporting, silenceMsOf } from "../../../units/core/host-state.ts";
 import { plannedAbsence } from "../../services/core/planned-work.ts";
 import { goalOf } from "../../services/core/records.ts";
 import { routesIn } from "../../spec/endpoints.ts";
 import { projectOf } from "../../spec/names.ts";
 import { routeId } from "../../spec/route.ts";
-import type { Facts } from "./problems.ts";
+import type { Facts } from "./facts.ts";
 import type { Cause, OutageFacts, ProxyHost } from "./route-outages.ts";
 import type { ClusterProblem } from "./views.ts";
 
@@ -43,10 +43,6 @@ export function outageFacts(sources: Sources): OutageFacts {
 
 function proxyHosts({ cluster, hosts, dead }: Sources): ProxyHost[] {
   const { table, catalog, now, wallMs } = cluster;
-  const silences = table.silences(
-    hosts.map(({ machineId }) => machineId),
-    now,
-  );
   return hosts.map(({ name, machineId: machine, lastContactMs }) => {
     const absence = plannedAbsence(machine, catalog);
     const planned = absence && (absence.state === "rebooting" ? "was rebooting" : "was drained and off");
@@ -62,7 +58,7 @@ function proxyHosts({ cluster, hosts, dead }: Sources): ProxyHost[] {
         state: "reporting",
         since: wallMs - (now - table.machines.get(machine)!.steadySince),
       };
-    const silentMs = lastContactMs ?? (silences.get(machine) ?? 0) + table.earlierSilenceMs(machine);
+    const silentMs = lastContactMs ?? silenceMsOf(machine, cluster);
     return { ...common, state: dead.has(machine) ? "dead" : "silent", since: wallMs - silentMs };
   });
 }

@@ -3,8 +3,6 @@
 import { roundedDurationText } from "../../../base/duration.ts";
 import { printable } from "../../../base/printable.ts";
 import type { Steps } from "../../../base/steps.ts";
-import type { HostView } from "../../../trust/core/messages.ts";
-import type { CredentialRecord } from "../../../trust/core/records.ts";
 import { backupFaults, nameOf } from "../../backup/core/status.ts";
 import { certificateViews } from "../../certificates/core/views.ts";
 import { RouteTable } from "../../ingress/core/table.ts";
@@ -15,6 +13,7 @@ import { volumeId } from "../../spec/volumes.ts";
 import { clipped } from "../../timeline/core/entries.ts";
 import { withReleaseCauses } from "./consequences.ts";
 import { lacksEvidence } from "./evidence.ts";
+import type { Facts } from "./facts.ts";
 import { faultyHosts, repairOn, reportedProblems } from "./faulty-hosts.ts";
 import { type Finding, hostProblemId, type Observation } from "./findings.ts";
 import { hostHoldMs, lostHostFinding } from "./hosts.ts";
@@ -26,29 +25,8 @@ import type { RestartLog } from "./restarts.ts";
 import { addressFindings, routeFindings, unprovenRoutes } from "./routes.ts";
 import { isRestoring, serviceFindings } from "./services.ts";
 import { standbyFindings } from "./standby.ts";
-import type { Acknowledgement } from "./state.ts";
 import { unitFindings } from "./units.ts";
-import type { AlertView, ClusterProblem } from "./views.ts";
 import { visibleVariableFindings } from "./visible-variables.ts";
-
-export interface Facts {
-  readonly cluster: Cluster;
-  readonly hosts: readonly Pick<HostView, "name" | "machineId" | "state" | "lastContactMs">[];
-  /** False unless the cluster was created by `agent init`. */
-  readonly keepsHosts?: boolean;
-  /** Those of status/shared-problems.ts. */
-  readonly shared?: readonly (Pick<ClusterProblem, "id" | "kind" | "advice" | "command"> & {
-    readonly problem: string;
-  })[];
-  readonly acknowledged?: readonly Acknowledgement[] | undefined;
-  readonly credentials?: readonly Pick<CredentialRecord, "name" | "lifetimeMs" | "expires">[] | undefined;
-  readonly webhooks?: readonly Pick<AlertView, "name" | "lastError">[];
-  readonly announced?: readonly ClusterProblem[];
-  /** Why an upgrade of the cluster has stopped, if one has. */
-  readonly upgradeProblem?: string | undefined;
-  /** Present while an upgrade runs. `host` may restart its agent now. */
-  readonly upgrade?: { readonly host: string | null } | undefined;
-}
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;

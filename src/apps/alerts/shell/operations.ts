@@ -14,10 +14,11 @@ import { recordKeys } from "../../services/core/records.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
+import type { Facts } from "../core/facts.ts";
 import type { Observation } from "../core/findings.ts";
 import { OutageLog } from "../core/outages.ts";
 import { ProblemLog } from "../core/problem-log.ts";
-import { type Facts, observe } from "../core/problems.ts";
+import { observe } from "../core/problems.ts";
 import { RestartLog } from "../core/restarts.ts";
 import {
   type AlertState,
