@@ -110,7 +110,7 @@ groups:
         annotations:
           summary: Requests to this route or proxy keep failing. See agent route list.
       - alert: ArgosyProblem
-        expr: max by (cluster, kind) (argosy_problem{id!~"certificate:uploaded:.*",kind=~"store-alarm|disk-filling|certificate-expiring|upgrade-stopped|operation-failed|alert-failing|(dns|network|balancer|units)-failed|store-degraded|image-uncopied|witness-unreachable|port-open|variables-visible|project-open"}) > 0
+        expr: max by (cluster, kind) (argosy_problem{id!~"certificate:uploaded:.*",kind=~"store-alarm|disk-filling|certificate-expiring|upgrade-stopped|operation-failed|alert-failing|(dns|network|balancer|units)-failed|store-degraded|image-uncopied|witness-unreachable|trust-failed|security|port-open|variables-visible|project-open"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -324,6 +324,7 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/alerts`, { name: "ops", url: `http://${address(1)}:2379/` });
   await call(`POST ${v1}/alerts/ops/test`);
   await call(`GET ${v1}/alerts`);
+  await call(`POST ${v1}/problems/acknowledge`, { id: "typo" }, 404);
   await call(`DELETE ${v1}/alerts/ops`);
   await call(`PUT ${v1}/secrets/db`, { value: "Yg==" });
   const { pem } = pki.signerOf(pki.newCa(Date.now()))("shop.example.com", Date.now());
