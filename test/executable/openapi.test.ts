@@ -226,6 +226,14 @@ async function plainCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/services/web/rollback`, { version: 1 });
   await deployed();
   await call(`POST ${v1}/rebalance`);
+  await call(`POST ${v1}/deploys`, {
+    services: [service("broken", { mode: "job", unit: exec("/bin/false") })],
+  });
+  const { id } = await until("the failure is a problem", async () =>
+    (await get(`${v1}/problems`)).problems.find(({ canAcknowledge }) => canAcknowledge),
+  );
+  await call(`POST ${v1}/problems/acknowledge`, { id });
+  await call(`POST ${v1}/problems/acknowledge`, { id }, 404);
   const { body: slow } = await call(`POST ${v1}/deploys`, {
     services: [service("slow", { rollout: { healthyForMs: 60_000 } })],
   });
@@ -324,7 +332,6 @@ async function securedCluster(t): Promise<DocumentedApi> {
   await call(`POST ${v1}/alerts`, { name: "ops", url: `http://${address(1)}:2379/` });
   await call(`POST ${v1}/alerts/ops/test`);
   await call(`GET ${v1}/alerts`);
-  await call(`POST ${v1}/problems/acknowledge`, { id: "typo" }, 404);
   await call(`DELETE ${v1}/alerts/ops`);
   await call(`PUT ${v1}/secrets/db`, { value: "Yg==" });
   const { pem } = pki.signerOf(pki.newCa(Date.now()))("shop.example.com", Date.now());

@@ -108,11 +108,11 @@ export interface Failover {
 
 export function lossText({ time, from, to, lostSince, lostUntil, hasAnsweredWrites }: Failover): string {
   const span = (ms: number): string => roundedDurationText(Math.max(1000, ms));
-  const until = lostUntil && lostUntil > time ? ` until ${span(lostUntil - time)} after it` : "";
+  const until = lostUntil && lostUntil > time ? ` or the ${span(lostUntil - time)} after it` : "";
   const writes = hasAnsweredWrites
     ? " with every answered write of its synchronous routes; any other writes"
     : "; any writes";
-  return `failed over from ${from} to ${to}${writes} that ${from} accepted from ${span(time - lostSince)} before the failover${until} are only in the kept copy there`;
+  return `failed over from ${from} to ${to}${writes} that ${from} accepted in the ${span(time - lostSince)} before the failover${until} are only in the kept copy there`;
 }
 
 /** What the primary has stated about its standby. The protocol is in apps/volumes/standby/FAILOVER.md. */

@@ -16,6 +16,7 @@ import type { Endpoints } from "../../../src/apps/spec/endpoints.ts";
 import type { Membership } from "../../../src/apps/spec/membership.ts";
 import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/spec.ts";
 import { isHeld } from "../../../src/apps/spec/volumes.ts";
+import { parseEntries, timelinePrefix } from "../../../src/apps/timeline/core/entries.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { AgentError } from "../../../src/base/errors.ts";
 import { Instant } from "../../../src/base/ids.ts";
@@ -207,8 +208,10 @@ export class Deployer {
 
   /** No unhealthy replica recovers here, so its problem is one event, whichever leaders see it. */
   #repeatedEventsIn(request: Txn): string[] {
-    const messages = recordsIn<{ message: string }[]>(request, "events")
-      .flat()
+    const messages = (request.success ?? [])
+      .flatMap(({ request_put: put }) =>
+        put && utf8.decode(put.key!).startsWith(timelinePrefix) ? parseEntries(utf8.decode(put.value!)) : [],
+      )
       .map(({ message }) => message);
     const repeated = messages.filter((message) => this.#problemEvents.has(message));
     for (const message of messages) if (message.includes(" is unhealthy: ")) this.#problemEvents.add(message);

@@ -58,13 +58,7 @@ test("each format has its migration, and each of those has work in some fixture"
     migrations.map((_, index) => index + 1),
   );
   t.equal(migrations.length, highestFormat);
-  const used = new Set([
-    formats.usageFiles,
-    formats.keptData,
-    formats.checkedReleases,
-    formats.pairs,
-    formats.outages,
-  ]);
+  const used = new Set([formats.usageFiles, formats.keptData, formats.checkedReleases, formats.pairs]);
   for (const fixture of clusterFixtures) {
     const store = storeOf(fixture);
     await migrate(store, fixture, (writes) => {
@@ -74,7 +68,10 @@ test("each format has its migration, and each of those has work in some fixture"
       return writes;
     });
   }
-  t.same([...used].sort(), Object.values(formats));
+  t.same(
+    [...used].sort((a, b) => a - b),
+    Object.values(formats),
+  );
 });
 
 for (const fixture of clusterFixtures) {

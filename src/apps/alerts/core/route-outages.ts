@@ -96,7 +96,7 @@ const dayMs = 86_400_000;
 const partsMax = 300;
 /** Each is an operation of one transaction. The others follow with the next. */
 const endedMax = 100;
-const rateChange = { share: 0.3, min: 0.05 } as const;
+const rateChange = { share: 0.15, min: 0.05 } as const;
 
 export function advance(stored: OutageRecord, facts: OutageFacts): OutageStep {
   const { wallMs, services } = facts;

@@ -73,11 +73,14 @@ export class RouteHistoryLog {
       const complete = buckets.filter(({ index }) => index < current);
       if (complete.length === 0) continue;
       const recent = complete.filter(({ index }) => current - index <= windowBuckets.recent);
-      const usualBuckets =
-        sum(complete) < steadyRequestsMin ? windowBuckets.usual : current - complete[0]!.index;
+      // Steady requests may have begun within the window, and then fill only a part of their first bucket.
+      const isSteady = sum(complete) >= steadyRequestsMin && complete.length > 1;
+      const usual = isSteady
+        ? perSecond(complete.slice(1), current - complete[0]!.index - 1)
+        : perSecond(complete, windowBuckets.usual);
       rates.push({
         route,
-        usual: perSecond(complete, usualBuckets),
+        usual,
         recent: perSecond(recent, windowBuckets.recent),
       });
     }

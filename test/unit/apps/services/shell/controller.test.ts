@@ -66,7 +66,9 @@ test("a rollout starts each new replica before it stops an old one", async (t) =
   t.same(
     keys.kvs
       .map(({ key }) => `${key}`)
-      .filter((key) => !/events|operations|removed|engine-leader|format|secret-version|values-key/.test(key)),
+      .filter(
+        (key) => !/timeline|operations|removed|engine-leader|format|secret-version|values-key/.test(key),
+      ),
     [],
     "removal leaves no unit or version",
   );
