@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
-import { holdsFile } from "../../../../src/apps/ingress/core/hold.ts";
+import { holdsFile, rejectionsKey } from "../../../../src/apps/ingress/core/hold.ts";
 import { RuntimeApi } from "../../../../src/apps/ingress/host/runtime-api.ts";
 import { until } from "../../../support/until.ts";
 import { connectH2, replica, request, requestH2, runDirectory, to, World } from "./proxy-world.ts";
@@ -66,10 +66,16 @@ test("a hold outlasts a reload and a restart of the agent", async (t) => {
 });
 
 test("a request that has waited for too long gets 503", async (t) => {
+  let rejected = 0;
+  world.proxy.onRequests((added) => {
+    for (const [key, { failures }] of added) if (key.startsWith(rejectionsKey(""))) rejected += failures;
+  });
   await change(site([], { ms: 300, callers: [] }));
   t.match(await request("http://a.test/"), { status: 503, headers: { "retry-after": "5" } });
   t.match((await world.proxy.counts()).get("a.test"), { serverErrors: 0 });
   await change(site([next]));
+  await until("it is counted for the record of outages", () => rejected > 0);
+  t.equal(rejected, 1);
 });
 
 test("the request of a client that has left is not sent", async (t) => {
