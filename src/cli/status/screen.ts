@@ -2,6 +2,7 @@
 
 import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
+import { lossObstacle, type ServerFacts } from "../../server/core/quorum.ts";
 import type { AgentStatus, HostStatus, SubnetStatus } from "../../status/document.ts";
 import { roleNameOf } from "../../trust/core/records.ts";
 import { hostStateText, metadataText } from "../machine/list.ts";
@@ -60,14 +61,23 @@ function hosts(status: AgentStatus, found: readonly ClusterProblem[]): string[] 
 /** The sentences below the table of hosts. */
 export function hostNotes({ hosts: list, quorum }: AgentStatus): string {
   const outdated = list.filter((host) => host.needsReboot && !host.isRebooting).map(({ name }) => name);
-  const verb = outdated.length === 1 ? "needs" : "need";
+  const byHand = outdated.filter((name) => isAlwaysNeeded(name, quorum?.servers ?? []));
+  const byCommand = outdated.filter((name) => !byHand.includes(name));
+  const need = (names: readonly string[]): string =>
+    `${names.join(", ")} ${names.length === 1 ? "needs" : "need"} a reboot`;
   const lines = [
     ...list.flatMap(({ drain, isRebooting }) => (drain && !isRebooting ? `${drain.text}.` : [])),
-    outdated.length > 0 &&
-      `${outdated.join(", ")} ${verb} a reboot; run agent machine reboot ${outdated.join(" ")}`,
+    byCommand.length > 0 && `${need(byCommand)}; run agent machine reboot ${byCommand.join(" ")}`,
+    byHand.length > 0 &&
+      `${need(byHand)}; run systemctl reboot there, which pauses a cluster with so few servers`,
     quorum?.text,
   ];
   return lines.flatMap((line) => (line ? `${printable(line)}\n` : [])).join("");
+}
+
+/** `agent machine reboot` refuses such a server. */
+function isAlwaysNeeded(host: string, servers: readonly ServerFacts[]): boolean {
+  return servers.some(({ id, name }) => name === host && lossObstacle(servers, id)?.cause === "too-few");
 }
 
 export function hostState(host: HostStatus, found: readonly ClusterProblem[]): string {

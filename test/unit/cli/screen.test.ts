@@ -1,9 +1,11 @@
 /** The status on one screen. */
 import { test } from "tap";
 import { survivalOf } from "../../../src/apps/projects/core/status.ts";
-import { screen } from "../../../src/cli/status/screen.ts";
+import { hostNotes, screen } from "../../../src/cli/status/screen.ts";
 import { summary } from "../../../src/cli/status/summary.ts";
 import { table } from "../../../src/cli/table.ts";
+import { quorumStatus } from "../../../src/server/core/quorum.ts";
+import { serversNamed } from "../../support/servers.ts";
 import { sampleStatus } from "./sample-status.ts";
 
 test("all parts", async (t) => {
@@ -58,6 +60,15 @@ test("warnings come first, and hosts before members", async (t) => {
   const text = screen({ ...sampleStatus, warnings: ["no authentication"], hosts });
   t.match(text, /^WARNING: no authentication\nh1 \(server/);
   t.match(text, "\n\nHOST  ROLE    ADDRESS   STATE  VERSION\nw1    worker  10.0.0.4  down   -\n\nMEMBER");
+});
+
+test("a server that the command would refuse to reboot gets other advice", async (t) => {
+  const hosts = ["h1", "w1"].map((name) => ({ name, state: "up", needsReboot: true }));
+  t.match(hostNotes({ hosts, quorum: quorumStatus(serversNamed(["h1"])) }).split("\n"), [
+    "w1 needs a reboot; run agent machine reboot w1",
+    /^h1 needs a reboot; run systemctl reboot there/,
+    "The cluster cannot lose a server.",
+  ]);
 });
 
 test("table", async (t) => {

@@ -25,11 +25,13 @@ export class OwnReboot {
   readonly #loop: TaskLoop;
   #waitsFor: string | undefined;
   /** The leader checked the quorum when it gave the order, which is out of date once this host has had to wait. */
-  #isOrderDelayed = false;
+  #isOrderDelayed: boolean;
   #isShuttingDown = false;
 
   constructor(modules: OwnRebootModules) {
     this.#modules = modules;
+    // An agent that has restarted finds an order of unknown age.
+    this.#isOrderDelayed = modules.turn() === "ordered";
     this.#loop = new TaskLoop({ action: "reboot this host", step: () => this.#step() }, modules);
   }
 
@@ -57,9 +59,9 @@ export class OwnReboot {
     const obstacle = (this.#isOrderDelayed && (await quorumObstacle())) || (await localObstacle());
     // The operation may have been cancelled during the checks.
     if (obstacle || turn !== "ordered" || this.#modules.turn() !== "ordered") return obstacle;
-    if (!this.#isOrderDelayed) logger.info({}, "rebooting this host");
     const refusal = await reboot();
     this.#isShuttingDown = refusal === undefined;
+    if (this.#isShuttingDown) logger.info({}, "rebooting this host");
     return refusal;
   }
 }

@@ -136,8 +136,14 @@ function switchOffProblem(
   cluster: Cluster,
 ): string | undefined {
   if (!isReporting(machine, cluster)) return "does not respond";
-  const quorum = quorumObstacleOn(machine, withEarlierDrains(machine, servers, cluster), cluster);
+  const quorum = quorumObstacleOn(machine, servers, cluster);
   if (quorum) return `must stay on: ${quorumText("it", quorum)}`;
+  const earlier = serversDrainedBefore(machine, servers, cluster);
+  const later = servers.map(
+    (each): ServerFacts => (earlier.includes(each) ? { ...each, state: "leaving" } : each),
+  );
+  if (quorumObstacleOn(machine, later, cluster))
+    return `must stay on for the quorum until you undrain ${earlier.map(({ name }) => name).join(", ")}`;
   const member = memberObstacle(machine, cluster);
   if (member) return `must stay on while ${member}`;
   const interrupted = new Set(occupants.flatMap(({ interrupts }) => interrupts ?? []));
@@ -145,19 +151,16 @@ function switchOffProblem(
 }
 
 /** A server that was drained earlier may be switched off at any moment, so two drained servers never count on each other. */
-function withEarlierDrains(
+function serversDrainedBefore(
   machine: string,
   servers: readonly ServerFacts[],
   cluster: Cluster,
 ): ServerFacts[] {
   const { drains } = cluster.catalog.registry;
   const own = drains.get(machine) ?? Number.POSITIVE_INFINITY;
-  const leaving = [...drains]
+  return [...drains]
     .filter(([id, revision]) => id !== machine && revision <= own && isReporting(id, cluster))
     .flatMap(([id]) => serversOn(id, servers, cluster));
-  return servers.map((each) =>
-    each.state === "up" && leaving.includes(each) ? { ...each, state: "leaving" } : each,
-  );
 }
 
 function occupantsOf(machine: string, cluster: Cluster): Occupant[] {
