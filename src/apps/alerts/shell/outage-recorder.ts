@@ -1,5 +1,6 @@
 /** Stores the leader's view of outages, and adds each one that ends to the timeline in the same transaction. */
 import { isDeepStrictEqual } from "node:util";
+import { unlessAgentError } from "../../../base/errors.ts";
 import { formats } from "../../../base/format.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
@@ -35,6 +36,10 @@ export class OutageRecorder {
   readonly #modules: OutageRecorderModules;
   readonly #firstAt: number;
   #dead: ReadonlySet<string> = new Set();
+  #recorded: { readonly version: string; readonly outages: readonly OutageView[] } = {
+    version: "[]",
+    outages: [],
+  };
   #savedAt = Number.NEGATIVE_INFINITY;
   ongoing: readonly OutageView[] = [];
   /** True if an outage can begin or end without any change of the records. */
@@ -46,13 +51,8 @@ export class OutageRecorder {
     this.#firstAt = modules.clock.now() + firstRecordMs;
   }
 
-  /** Rejects with KvError. */
   async recent(sources: OutageSources): Promise<OutageView[]> {
-    const since = sources.cluster.wallMs - 2 * recent.ms;
-    const entries = await this.#modules.timeline.read({ since }, ({ kind }) => kind === "outage");
-    const recorded = entries.flatMap(({ outage, project = "", message }) =>
-      outage ? { ...outage, project, message, isOver: true } : [],
-    );
+    const recorded = await this.#readRecorded(sources.cluster.wallMs - 2 * recent.ms);
     const { ongoing, ended } = this.#advance(this.#store.state, sources);
     return [...recorded, ...ended, ...ongoing]
       .filter(({ startedAt, durationMs }) => sources.cluster.wallMs - startedAt - durationMs < recent.ms)
@@ -82,6 +82,21 @@ export class OutageRecorder {
       return withOutages(state, next);
     });
     this.#savedAt = clock.now();
+  }
+
+  /** The dashboard asks every few seconds, so the timeline is read again only after another outage has been recorded. */
+  async #readRecorded(since: number): Promise<readonly OutageView[]> {
+    const version = JSON.stringify(this.#store.state.outages?.recordedUntil ?? []);
+    if (version === this.#recorded.version) return this.#recorded.outages;
+    const entries = await unlessAgentError(
+      this.#modules.timeline.read({ since }, ({ kind }) => kind === "outage"),
+    );
+    if (!entries) return this.#recorded.outages;
+    const outages = entries.flatMap(({ outage, project = "", message }) =>
+      outage ? { ...outage, project, message, isOver: true } : [],
+    );
+    this.#recorded = { version, outages };
+    return outages;
   }
 
   async #probe({ cluster, hosts }: OutageSources): Promise<void> {
