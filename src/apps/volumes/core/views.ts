@@ -124,6 +124,8 @@ export interface VolumeMove {
 export interface DrainRequest {
   readonly machine: string;
   readonly force: boolean;
+  /** The leader started it for a host that was drained by its metadata. */
+  readonly keepsVolumes?: true;
 }
 
 export interface DrainResult extends TaskProgress {

@@ -50,7 +50,7 @@ export function beginDrain(
     const own = operations
       .active<DrainRequest, DrainResult>("drain")
       .filter((each) => each.state === "running" && each.request.machine === machine);
-    for (const waiting of own.filter(({ result }) => result.isDoneWithVolumes))
+    for (const waiting of own.filter((each) => each.request.keepsVolumes))
       operations.end(write, waiting, "cancelled", "a drain that moves the volumes replaced it");
     const same = own.find((each) => !each.result.isDoneWithVolumes && each.request.force === force);
     const result: DrainResult = { ...noTask, volumes: [] };

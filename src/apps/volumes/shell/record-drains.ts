@@ -27,7 +27,7 @@ export function recordDrains(
         kind: "drain",
         subject: hostName(machine, cluster),
         project: null,
-        request: { machine, force: false },
+        request: { machine, force: false, keepsVolumes: true },
         result: { ...noTask, volumes: [], isDoneWithVolumes: true },
       });
     }, freesSpace);

@@ -69,6 +69,20 @@ test("it says what stays, and moves no volume unless that is asked for", async (
   t.match(world.view(host), { maySwitchOff: true, stays: { length: 0 } });
 });
 
+test("a request to move the volumes replaces a plain drain, but no other such request", async (t) => {
+  const world = await drainWorld(t);
+  await world.deploy(spec("web", "good", { replicas: 3 }));
+  for (const name of names) world.faults.set(name, { health: "starting" });
+  await world.drain("h2");
+  await world.pass(1000);
+  await world.volume("drain", "h2", false);
+  await world.volume("drain", "h2", false);
+  t.same(
+    world.drains().map(({ state }) => state),
+    ["cancelled", "running", "running"],
+  );
+});
+
 test("of two drained servers, only the first may be switched off", async (t) => {
   const world = await drainWorld(t);
   await world.deploy(spec("web"));
