@@ -116,7 +116,7 @@ export function UsageCharts({ title = "Usage", of, usage, mayOperate }: ChartsPr
                 {unreachable.length > 0 && (
                   <Notice
                     tone="warn"
-                    title={`The charts leave out ${unreachable.map(({ host }) => host).join(", ")}`}
+                    title={`The charts leave out ${unreachable.map(({ host }) => host).join(", ")}${unreachable.every(({ hasCopy }) => hasCopy) ? " since the last contact" : ""}`}
                   >
                     {visible(unreachable[0]!.problem)}
                   </Notice>

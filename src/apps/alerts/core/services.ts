@@ -246,7 +246,11 @@ function absentHostRemedy(
     const command = `agent volume promote ${volumeId(pooled)}`;
     return { message, advice: "its standby takes over, so no action is needed", command };
   }
-  if (!volume || !advice) return null;
+  if (!volume || !advice) {
+    const name = hostName(host, cluster);
+    const removal = remedy(`agent machine remove ${name}`, `start ${name} again or, if it is gone for good,`);
+    return replica.machine !== null && replica.condition !== "live" ? removal : null;
+  }
   return {
     message,
     advice,
