@@ -15,7 +15,13 @@ import { releaseTitle } from "../../releases/core/views.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { decideRemove } from "../../services/core/commands.ts";
 import { startsAfter } from "../../services/core/dependencies.ts";
-import { type Cluster, isExiting, stoppingProblem } from "../../services/core/observe.ts";
+import {
+  type Cluster,
+  hostName,
+  isExiting,
+  replicasOf,
+  stoppingProblem,
+} from "../../services/core/observe.ts";
 import {
   decideCancelAll,
   decideSwitch,
@@ -66,6 +72,7 @@ type Removal = RunningOperation<RemovalRequest, RemovalResult>;
 
 /** Stopping many containers at once can keep a small host from responding. */
 const removalsMax = 10;
+const recordedHostsMax = 8;
 const remainsPerWrite = 50;
 /** How long a removal waits for processes to exit before it goes on. */
 const exitMsMax = 60_000;
@@ -103,9 +110,14 @@ export class ProjectProcedures {
       await this.#removing(
         isNamed ? prunedIn(storedProject(project, catalog), catalog) : [],
         operation,
-        (_cluster, write) => {
+        (cluster, write) => {
           if (isNamed) this.#recordSuccess(project, operation, write);
-          operation.save(write, { isRecorded: true });
+          const deployed = operation.record.request.targets.map(({ name, version }) => ({
+            name,
+            version,
+            hosts: hostsOf(name, cluster),
+          }));
+          operation.save(write, { isRecorded: true, deployed });
           return [];
         },
       );
@@ -409,6 +421,14 @@ export class ProjectProcedures {
       freesSpace,
     );
   }
+}
+
+/** Every host holds the record, so a long list ends with a count. */
+function hostsOf(service: string, cluster: Cluster): string[] {
+  const machines = new Set(replicasOf(service, cluster).flatMap(({ machine }) => machine ?? []));
+  const names = [...machines].map((machine) => hostName(machine, cluster)).sort();
+  if (names.length <= recordedHostsMax) return names;
+  return [...names.slice(0, recordedHostsMax), `${names.length - recordedHostsMax} more`];
 }
 
 type Decide = (cluster: Cluster, write: Write) => readonly Edit[];

@@ -33,6 +33,12 @@ export interface RolloutResult {
   /** The services to remove after that, and those whose removal has begun. */
   readonly pruning: readonly string[];
   readonly removed: readonly string[];
+  /** Where the targets ran when their rollouts had succeeded. Absent in the default project, and in old records. */
+  readonly deployed?: readonly {
+    readonly name: string;
+    readonly version: number;
+    readonly hosts: readonly string[];
+  }[];
 }
 
 export type RolloutOperation = Operation<RolloutRequest, RolloutResult>;
